@@ -47,7 +47,7 @@ async fn repeatedly_reverted_config_is_not_ready() {
     let revert = async || {
         clients.configure("GROUP", "flapping", TOPIC_NAME, None).await;
         let topic_name = || clients.config("GROUP", "flapping", TOPIC_NAME);
-        until("the restored config", topic_name, |name| name.as_deref() == Some("dlq.reverted")).await;
+        until("the restored config", topic_name, |name| name.as_deref() == Some("dlq.flapping")).await;
     };
     let revert_and_check = async || {
         revert().await;

@@ -60,9 +60,10 @@ fn with_replays(rng: Rng) -> World<Replays> {
 }
 
 fn step_until<W: Workload>(world: &mut World<W>, description: &str, condition: impl Fn(&World<W>) -> bool) {
-    const DEADLINE: Millis = 30_000;
+    const TIMEOUT: Millis = 30_000;
+    let deadline = now() + TIMEOUT;
     while !condition(world) {
-        assert!(now() < DEADLINE, "timed out waiting for {description}");
+        assert!(now() < deadline, "timed out waiting for {description}");
         world.step();
     }
 }
