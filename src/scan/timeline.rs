@@ -27,7 +27,7 @@ pub enum Age {
     Current,
     /// An earlier topic still existed.
     Earlier,
-    /// The topic was recreated, and the dead letter was written between the last sight of one ID and the first of the next.
+    /// The topic was recreated, and the dead letter was written after the old ID was last seen and before the new one was.
     DuringRecreation,
     Unknown,
 }
@@ -45,7 +45,7 @@ pub fn build(
     }
     for start in history.starts() {
         for (topic, id) in &start.topics {
-            timelines.entry(topic.clone()).or_default().add_sighting(*id, start.at);
+            timelines.entry(topic.clone()).or_default().record_id(*id, start.at);
         }
     }
     timelines
@@ -55,7 +55,7 @@ impl Timeline {
     fn add_status(&mut self, source: &SourceStatus) {
         let mut add = |id: &str, time: &crate::api::Time| {
             if let Some(id) = parse_topic_id(id) {
-                self.add_sighting(id, time.0.as_millisecond());
+                self.record_id(id, time.0.as_millisecond());
             }
         };
         add(&source.id, &source.since);
@@ -68,7 +68,7 @@ impl Timeline {
         }
     }
 
-    fn add_sighting(&mut self, id: TopicId, at: Millis) {
+    fn record_id(&mut self, id: TopicId, at: Millis) {
         let (first, last) = self.periods.entry(id).or_insert((at, at));
         *first = at.min(*first);
         *last = at.max(*last);
@@ -139,7 +139,7 @@ mod tests {
     fn recreated() -> Timeline {
         let mut timeline = Timeline { current: Some(NEW), ..Timeline::default() };
         for (id, second) in [(OLD, 100), (NEW, 300), (OLD, 200)] {
-            timeline.add_sighting(id, second * 1000);
+            timeline.record_id(id, second * 1000);
         }
         timeline
     }

@@ -3,7 +3,7 @@
 use crate::api::{Progress, Step};
 
 /// A step smaller than this says too little about the consumer.
-const MIN_TELLING_STEP: i64 = 5;
+const MIN_STEP_SIZE: i64 = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Blame {
@@ -16,7 +16,7 @@ pub enum Blame {
 pub fn blame(progress: &Progress, last_step: Option<&Step>) -> Blame {
     // A consumer that broke during the replay fails the last step, however much had settled before.
     let has_step_failed = last_step.is_some_and(|step| {
-        step.sent >= MIN_TELLING_STEP && step.settled == 0 && is_nearly_all(progress.returned, step.sent)
+        step.sent >= MIN_STEP_SIZE && step.settled == 0 && is_nearly_all(progress.returned, step.sent)
     });
     if has_step_failed || is_nearly_all(progress.returned, progress.sent) {
         Blame::Consumer
