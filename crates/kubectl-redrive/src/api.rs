@@ -16,6 +16,7 @@ mod report;
 pub mod status;
 mod successor;
 mod watch;
+mod why;
 
 pub use cluster::{Cluster, OPERATOR_TIMEOUT, Object, Scope, call, object_json, qualified_name};
 pub use diagnosis::{Diagnosis, diagnose};

@@ -7,6 +7,7 @@ mod pager;
 mod questions;
 mod seal;
 mod status;
+mod why;
 
 pub use answers::*;
 pub use content::Content;
@@ -15,12 +16,13 @@ pub use pager::{PagerError, QueryPager, Question};
 pub use questions::*;
 pub use seal::{AnswerKey, Recipient, SealError};
 pub use status::*;
+pub use why::*;
 
 use crate::{DlqRef, schema};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
-/// The query. Set exactly one of messages, message, groups, activity and sent. Immutable.
+/// The query. Set exactly one of messages, message, groups, why, activity and sent. Immutable.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "redrive.dev",
@@ -41,9 +43,9 @@ use serde::{Deserialize, Serialize};
 #[x_kube(validation = Rule::new("self == oldSelf")
     .message("spec cannot change; create a new DLQQuery")
     .reason(Reason::FieldValueForbidden))]
-#[x_kube(validation = Rule::new("[has(self.messages), has(self.message), has(self.groups), has(self.activity), has(self.sent)].exists_one(asked, asked)")
-    .message("set exactly one of messages, message, groups, activity and sent"))]
-#[x_kube(validation = Rule::new("has(self.answerTo) || !(has(self.messages) || has(self.message))")
+#[x_kube(validation = Rule::new("[has(self.messages), has(self.message), has(self.groups), has(self.why), has(self.activity), has(self.sent)].exists_one(asked, asked)")
+    .message("set exactly one of messages, message, groups, why, activity and sent"))]
+#[x_kube(validation = Rule::new("has(self.answerTo) || !(has(self.messages) || has(self.message) || has(self.why))")
     .message("answers that contain payloads must be encrypted; set answerTo, or use kubectl redrive messages")
     .field_path(".answerTo")
     .reason(Reason::FieldValueRequired))]
@@ -63,6 +65,10 @@ pub struct DLQQuerySpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub groups: Option<GroupsQuestion>,
 
+    /// Find what failed messages have in common, compared with neighbors that did not fail.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub why: Option<WhyQuestion>,
+
     /// List replays and dismissals: who requested each one, when and why, and how it ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub activity: Option<ActivityQuestion>,
@@ -71,7 +77,7 @@ pub struct DLQQuerySpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sent: Option<SentQuestion>,
 
-    /// A one-time X25519 public key (32 bytes in base64) to encrypt the answer to. Required for messages and message. If
+    /// A one-time X25519 public key (32 bytes in base64) to encrypt the answer to. Required for messages, message and why. If
     /// omitted, the answer is plain JSON.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]

@@ -56,6 +56,7 @@ impl<Q: Question> QueryPager<Q> {
             messages: None,
             message: None,
             groups: None,
+            why: None,
             activity: None,
             sent: None,
         };

@@ -1,4 +1,4 @@
-//! The five kinds of query.
+//! The queries that list and count.
 
 use crate::{Selection, schema};
 use schemars::JsonSchema;

@@ -1,0 +1,97 @@
+//! The `why` query: what failed messages have in common, compared with neighbors that did not fail.
+
+use super::{DLQQuerySpec, Question};
+use crate::{PartitionRanges, Selection, Time};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct WhyQuestion {
+    /// Filters as in a DLQReplay, except for limit. If omitted, selects all messages not yet replayed or dismissed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-kubernetes-validations" = [{"rule": "!has(self.limit)", "message": "why chooses its own sample; remove selection.limit"}]))]
+    pub selection: Option<Selection>,
+}
+
+/// All counts except `messages` refer to the messages that were compared, which may be a sample.
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct WhyAnswer {
+    /// The number of messages that match the selection.
+    pub messages: u64,
+    /// Whether `messages` was extrapolated from a part of the queue.
+    pub estimated: bool,
+    /// Whether only a sample of `messages` was compared.
+    pub sampled: bool,
+    /// The number of failed messages that were compared.
+    pub failed: u64,
+    /// The number of neighbors that they were compared with. If there are none, only malformed values can be found.
+    pub others: u64,
+    /// Failed messages that could not be compared, because their payload is gone or may not be read.
+    pub unreadable: u64,
+    /// Why the values cannot be decoded, if that is so for most of them and no finding says so. Only their keys, headers,
+    /// schema IDs and sizes were compared then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undecodable: Option<String>,
+    /// Largest first. A message may match several.
+    pub findings: Vec<Finding>,
+    /// Largest first.
+    pub outages: Vec<Outage>,
+    /// Failed messages that match no finding and belong to no outage.
+    pub unexplained: u64,
+    /// The dead letters of those messages, for `selection.offsets`.
+    pub unexplained_offsets: Vec<PartitionRanges>,
+}
+
+/// A condition that is much more common among the failed messages than among their neighbors.
+#[derive(Serialize, Deserialize, Clone, PartialEq, Eq)]
+pub struct Finding {
+    /// An expression for `selection.where`. It contains payload data.
+    #[serde(rename = "where")]
+    pub expression: String,
+    /// How many of the failed messages match.
+    pub failed: u64,
+    /// How many of the neighbors match.
+    pub others: u64,
+    /// What the expression does not say, such as why the values are malformed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
+}
+
+/// Omits the expression so that payloads cannot leak into logs.
+impl fmt::Debug for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "a finding with {} failed and {} others", self.failed, self.others)
+    }
+}
+
+/// A period in which consecutive messages failed, whatever they contained.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+pub struct Outage {
+    /// When its first message was dead-lettered.
+    pub from: Time,
+    /// When its last message was dead-lettered. Unlike `deadLettered.until` in a selection, this is inclusive.
+    pub until: Time,
+    pub failed: u64,
+    /// Values that only these messages have. They are weak evidence, because any batch of messages has some.
+    pub hints: Vec<Finding>,
+}
+
+impl Question for WhyQuestion {
+    type Answer = WhyAnswer;
+
+    fn put(self, spec: &mut DLQQuerySpec) {
+        spec.why = Some(self);
+    }
+
+    /// The answer always fits one page.
+    fn rest(self, _: &WhyAnswer, _: String) -> Option<Self> {
+        None
+    }
+
+    fn join(merged: &mut WhyAnswer, page: WhyAnswer) {
+        *merged = page;
+    }
+}
