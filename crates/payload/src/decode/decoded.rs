@@ -1,0 +1,103 @@
+//! The result of decoding a key or a value.
+
+use std::fmt;
+
+use super::{DecodeError, Encoding};
+use crate::{SchemaId, Value};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Decoded {
+    /// The format that was tried, even if decoding failed.
+    pub format: Format,
+    pub schema_id: Option<SchemaId>,
+    pub value: Result<Value, DecodeError>,
+    pub notes: Vec<Note>,
+}
+
+impl Decoded {
+    pub fn new(format: Format, value: Result<Value, DecodeError>) -> Self {
+        Self { format, schema_id: None, value, notes: Vec::new() }
+    }
+
+    /// A missing key, or the value of a tombstone.
+    pub fn null() -> Self {
+        Self::new(Format::Null, Ok(Value::Null))
+    }
+
+    pub(super) fn binary(error: DecodeError) -> Self {
+        Self::new(Format::Binary, Err(error))
+    }
+
+    /// Makes an error's position count the `prefix_bytes` in front of the body that was decoded.
+    pub(super) fn offset_by(self, prefix_bytes: usize) -> Self {
+        Self { value: self.value.map_err(|error| error.map_position(|position| position + prefix_bytes)), ..self }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Format {
+    Null,
+    Text,
+    Json,
+    Avro,
+    Protobuf,
+    /// The format is unknown, so `value` is an error.
+    Binary,
+}
+
+impl Format {
+    /// The lowercase name, for JSON output.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Null => "null",
+            Self::Text => "text",
+            Self::Json => "json",
+            Self::Avro => "avro",
+            Self::Protobuf => "protobuf",
+            Self::Binary => "binary",
+        }
+    }
+}
+
+impl fmt::Display for Format {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Json => "JSON",
+            Self::Avro => "Avro",
+            Self::Protobuf => "Protobuf",
+            other => other.as_str(),
+        })
+    }
+}
+
+/// Something that the decoded value does not show, but that may be what broke the consumer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Note {
+    /// The text is not in UTF-8.
+    Encoding(Encoding),
+    ByteOrderMark,
+    LeadingWhitespace,
+    TrailingWhitespace,
+    /// This many bytes follow the Avro value.
+    TrailingBytes(usize),
+    /// This many Protobuf fields are not in the schema.
+    UnknownFields(usize),
+    /// The payload is JSON, although the topic has a schema for this format.
+    JsonInsteadOf(Format),
+}
+
+impl fmt::Display for Note {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Encoding(encoding) => write!(f, "encoded as {encoding}, not UTF-8"),
+            Self::ByteOrderMark => f.write_str("starts with a byte-order mark"),
+            Self::LeadingWhitespace => f.write_str("starts with whitespace"),
+            Self::TrailingWhitespace => f.write_str("ends with whitespace"),
+            Self::TrailingBytes(1) => f.write_str("1 extra byte follows the value"),
+            Self::TrailingBytes(count) => write!(f, "{count} extra bytes follow the value"),
+            Self::UnknownFields(1) => f.write_str("1 field is not in the schema"),
+            Self::UnknownFields(count) => write!(f, "{count} fields are not in the schema"),
+            Self::JsonInsteadOf(format) => write!(f, "JSON, although the topic's schema is {format}"),
+        }
+    }
+}

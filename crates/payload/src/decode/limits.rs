@@ -1,0 +1,40 @@
+//! Bounds the time and memory that one key or value can take, whatever it claims about itself.
+
+use super::{DecodeError, Limit};
+
+pub const MAX_BYTES: usize = 16 << 20;
+pub const MAX_DEPTH: usize = 128;
+pub const MAX_ITEMS: usize = 500_000;
+/// Bounds the rendered size of Avro and Protobuf, where a single byte can stand for a long name from the schema.
+pub const MAX_TEXT_BYTES: usize = 32 << 20;
+
+/// What one key or value has used so far.
+#[derive(Default)]
+pub(super) struct Budget {
+    depth: usize,
+    items: usize,
+    text_bytes: usize,
+}
+
+impl Budget {
+    pub fn enter(&mut self) -> Result<(), DecodeError> {
+        charge(&mut self.depth, 1, MAX_DEPTH, Limit::Depth)
+    }
+
+    pub fn leave(&mut self) {
+        self.depth -= 1;
+    }
+
+    pub fn add_items(&mut self, count: usize) -> Result<(), DecodeError> {
+        charge(&mut self.items, count, MAX_ITEMS, Limit::Items)
+    }
+
+    pub fn add_text(&mut self, bytes: usize) -> Result<(), DecodeError> {
+        charge(&mut self.text_bytes, bytes, MAX_TEXT_BYTES, Limit::Text)
+    }
+}
+
+fn charge(used: &mut usize, amount: usize, max: usize, limit: Limit) -> Result<(), DecodeError> {
+    *used = used.saturating_add(amount);
+    if *used > max { Err(DecodeError::Limit(limit)) } else { Ok(()) }
+}

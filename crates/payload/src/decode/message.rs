@@ -1,0 +1,115 @@
+//! A record whose parts are decoded when they are first read.
+
+use std::sync::{LazyLock, OnceLock};
+
+use super::text::{self, JsonPolicy};
+use super::{DecodeError, Decoded, Decoder, Header, Part};
+use crate::Value;
+
+/// What filters, columns, search and `why` read. A part that nobody reads is never decoded.
+#[derive(Clone)]
+pub struct DecodedMessage<'a> {
+    decoder: &'a Decoder,
+    topic: &'a str,
+    raw_key: Option<&'a [u8]>,
+    raw_value: Option<&'a [u8]>,
+    raw_headers: Vec<Header<'a>>,
+    key: OnceLock<Decoded>,
+    value: OnceLock<Decoded>,
+    headers: OnceLock<Value>,
+}
+
+impl Decoder {
+    /// Wraps a record of `topic` without decoding anything yet.
+    pub fn message<'a>(
+        &'a self,
+        topic: &'a str,
+        key: Option<&'a [u8]>,
+        value: Option<&'a [u8]>,
+        headers: impl IntoIterator<Item = Header<'a>>,
+    ) -> DecodedMessage<'a> {
+        DecodedMessage {
+            decoder: self,
+            topic,
+            raw_key: key,
+            raw_value: value,
+            raw_headers: headers.into_iter().collect(),
+            key: OnceLock::new(),
+            value: OnceLock::new(),
+            headers: OnceLock::new(),
+        }
+    }
+}
+
+impl<'a> DecodedMessage<'a> {
+    /// Wraps a record that is decoded without any schemas.
+    pub fn new(key: Option<&'a [u8]>, value: Option<&'a [u8]>, headers: impl IntoIterator<Item = Header<'a>>) -> Self {
+        static WITHOUT_SCHEMAS: LazyLock<Decoder> = LazyLock::new(Decoder::default);
+        WITHOUT_SCHEMAS.message("", key, value, headers)
+    }
+
+    /// Supplies a part that has already been decoded.
+    pub fn with_decoded(mut self, part: Part, decoded: Decoded) -> Self {
+        match part {
+            Part::Key => self.key = decoded.into(),
+            Part::Value => self.value = decoded.into(),
+        }
+        self
+    }
+
+    /// A record without a key has [`Format::Null`](super::Format::Null) and [`Value::Null`].
+    pub fn key(&self) -> &Decoded {
+        self.key.get_or_init(|| self.decode(Part::Key, self.raw_key))
+    }
+
+    /// A tombstone has [`Format::Null`](super::Format::Null) and [`Value::Null`].
+    pub fn value(&self) -> &Decoded {
+        self.value.get_or_init(|| self.decode(Part::Value, self.raw_value))
+    }
+
+    /// An object with the last value of each header: its text, `0x` and hex digits if it is binary, or null.
+    pub fn headers(&self) -> &Value {
+        self.headers.get_or_init(|| {
+            let field = |(name, value): &Header<'_>| (String::from_utf8_lossy(name).into(), header_value(*value));
+            let all = crate::Object::from(self.raw_headers.iter().map(field).collect::<Vec<_>>());
+            Value::Object(all.distinct().into_iter().map(|(name, value)| (name, value.clone())).collect())
+        })
+    }
+
+    /// The length of the value in bytes.
+    pub fn size(&self) -> usize {
+        self.raw_value.map_or(0, <[u8]>::len)
+    }
+
+    /// Whether the value cannot be decoded and [the record is at fault](DecodeError::is_malformed).
+    pub fn is_malformed(&self) -> bool {
+        self.value().value.as_ref().is_err_and(DecodeError::is_malformed)
+    }
+
+    pub fn raw_key(&self) -> Option<&'a [u8]> {
+        self.raw_key
+    }
+
+    pub fn raw_value(&self) -> Option<&'a [u8]> {
+        self.raw_value
+    }
+
+    pub fn raw_headers(&self) -> &[Header<'a>] {
+        &self.raw_headers
+    }
+
+    fn decode(&self, part: Part, bytes: Option<&[u8]>) -> Decoded {
+        bytes.map_or_else(Decoded::null, |bytes| self.decoder.decode(self.topic, part, bytes, &self.raw_headers))
+    }
+}
+
+fn header_value(bytes: Option<&[u8]>) -> Value {
+    let Some(bytes) = bytes else { return Value::Null };
+    text::decode(bytes, JsonPolicy::Never).value.unwrap_or_else(|_| to_hex(bytes).into())
+}
+
+/// Formats bytes as they are displayed: `0x` and lowercase hex digits.
+pub fn to_hex(bytes: &[u8]) -> String {
+    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
+    "0x".chars().chain(digits.map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)]))).collect()
+}
