@@ -1,6 +1,7 @@
 //! Limits queries. Few run at once, to protect memory and the brokers. The size of results is rate limited too, because etcd
 //! keeps every revision until it is compacted.
 
+use crate::api::dlq_query::ANSWER_BYTES_PER_MINUTE;
 use crate::runtime::IdleCache;
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use tokio::time::{Duration, Instant, sleep};
 
 /// Concurrent queries, and result bytes per minute. A single queue can never use up either global limit.
 const GLOBAL_LIMIT: (usize, usize) = (8, 32 << 20);
-const PER_QUEUE_LIMIT: (usize, usize) = (3, 16 << 20);
+const PER_QUEUE_LIMIT: (usize, usize) = (3, ANSWER_BYTES_PER_MINUTE);
 const MINUTE: Duration = Duration::from_secs(60);
 
 pub struct Limits {

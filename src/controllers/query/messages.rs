@@ -33,6 +33,7 @@ pub async fn answer(
         let messages = rows[..count].iter().filter_map(|(row, _)| row.clone()).collect();
         position.page(MessagesAnswer {
             messages,
+            columns: Vec::new(),
             unsearchable: position.unsearchable,
             uncertain: uncertain.clone(),
             open: open.clone(),
@@ -112,6 +113,10 @@ pub fn row<T>(resolved: &ResolvedMessage<T>, excerpts: Option<Excerpts>) -> Mess
         },
         key,
         value,
+        decoded_key: None,
+        decoded_value: None,
+        columns: Vec::new(),
+        matches: Vec::new(),
     }
 }
 

@@ -1,6 +1,6 @@
 //! The content of `status.answer` for each kind of query.
 
-use super::Content;
+use super::{Content, Decoded};
 use crate::{Cause, PartitionRanges, Time};
 use serde::{Deserialize, Serialize};
 use std::{cmp::Reverse, collections::BTreeMap, fmt};
@@ -9,6 +9,9 @@ use std::{cmp::Reverse, collections::BTreeMap, fmt};
 #[serde(rename_all = "camelCase")]
 pub struct MessagesAnswer {
     pub messages: Vec<Message>,
+    /// The expressions that each message's `columns` holds the results of.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub columns: Vec<String>,
     /// Messages that could not be searched because their original record is gone. They may or may not match.
     pub unsearchable: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -73,6 +76,17 @@ pub struct Message {
     /// `None` if the key is null or no longer available.
     pub key: Option<Content>,
     pub value: Option<Content>,
+    /// `None` if `key` is, or if the operator is too old to decode.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decoded_key: Option<Decoded>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decoded_value: Option<Decoded>,
+    /// The result of each column as JSON text: an array if there are several results, and `None` if there is none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub columns: Vec<Option<Content>>,
+    /// The text around each match of `selection.contains`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub matches: Vec<Content>,
 }
 
 /// The location of a record, displayed as `orders-1@51920`.
@@ -160,10 +174,13 @@ pub struct Attempt {
 }
 
 impl MessageAnswer {
-    /// Returns the key, header values and value, in the order in which a large message is split across pages.
+    /// Returns all payload data, in the order in which a large message is split across pages. The bytes come first, because
+    /// older clients know only those.
     pub fn contents(&mut self) -> impl Iterator<Item = &mut Content> {
+        let Message { key, value, decoded_key, decoded_value, columns, .. } = &mut self.message;
         let headers = self.headers.iter_mut().flat_map(|header| &mut header.value);
-        self.message.key.iter_mut().chain(headers).chain(&mut self.message.value)
+        let decoded = decoded_key.iter_mut().chain(decoded_value).flat_map(|decoded| &mut decoded.json);
+        key.iter_mut().chain(headers).chain(value).chain(decoded).chain(columns.iter_mut().flatten())
     }
 }
 

@@ -4,7 +4,8 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// All or part of a key, value or header value. It serializes as `size` plus `text` if it is UTF-8, or `base64` otherwise.
+/// All or part of a key, value or header value. It serializes as `size` plus `text` if it is UTF-8, or `base64` otherwise,
+/// and has `truncated: true` if it is only a part.
 #[derive(Serialize, Deserialize, Clone, Default, PartialEq, Eq)]
 #[serde(into = "ContentJson", try_from = "ContentJson")]
 pub struct Content {
@@ -48,13 +49,16 @@ struct ContentJson {
     text: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     base64: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    truncated: bool,
 }
 
 impl From<Content> for ContentJson {
     fn from(Content { bytes, size }: Content) -> Self {
+        let truncated = bytes.len() < size;
         match String::from_utf8(bytes) {
-            Ok(text) => Self { size, text: Some(text), base64: None },
-            Err(other) => Self { size, text: None, base64: Some(BASE64_STANDARD.encode(other.as_bytes())) },
+            Ok(text) => Self { size, text: Some(text), base64: None, truncated },
+            Err(other) => Self { size, text: None, base64: Some(BASE64_STANDARD.encode(other.as_bytes())), truncated },
         }
     }
 }
@@ -62,7 +66,7 @@ impl From<Content> for ContentJson {
 impl TryFrom<ContentJson> for Content {
     type Error = base64::DecodeError;
 
-    fn try_from(ContentJson { size, text, base64 }: ContentJson) -> Result<Self, Self::Error> {
+    fn try_from(ContentJson { size, text, base64, .. }: ContentJson) -> Result<Self, Self::Error> {
         let bytes = match base64 {
             Some(base64) => BASE64_STANDARD.decode(base64)?,
             None => text.unwrap_or_default().into_bytes(),
@@ -80,5 +84,12 @@ mod tests {
         assert_eq!(Content::excerpt("aä".as_bytes(), 2).text(), Some("a"));
         assert_eq!(Content::excerpt(b"a\xc3", 2).bytes, b"a\xc3");
         assert_eq!(Content::excerpt(b"\xff\xc3\xa4", 2).bytes, b"\xff\xc3");
+    }
+
+    #[test]
+    fn json_marks_truncated_content() {
+        let json = |max_bytes| serde_json::to_string(&Content::excerpt(b"ab", max_bytes)).unwrap();
+        assert_eq!(json(1), r#"{"size":2,"text":"a","truncated":true}"#);
+        assert_eq!(json(2), r#"{"size":2,"text":"ab"}"#);
     }
 }

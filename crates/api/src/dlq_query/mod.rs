@@ -2,7 +2,9 @@
 
 mod answers;
 mod content;
+mod decoded;
 mod deprecated;
+mod export;
 mod pager;
 mod questions;
 mod seal;
@@ -11,7 +13,9 @@ mod why;
 
 pub use answers::*;
 pub use content::Content;
+pub use decoded::Decoded;
 pub use deprecated::*;
+pub use export::*;
 pub use pager::{PagerError, QueryPager, Question};
 pub use questions::*;
 pub use seal::{AnswerKey, Recipient, SealError};
@@ -22,7 +26,7 @@ use crate::{DlqRef, schema};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
-/// The query. Set exactly one of messages, message, groups, why, activity and sent. Immutable.
+/// The query. Set exactly one of messages, message, export, groups, why, activity and sent. Immutable.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "redrive.dev",
@@ -43,9 +47,9 @@ use serde::{Deserialize, Serialize};
 #[x_kube(validation = Rule::new("self == oldSelf")
     .message("spec cannot change; create a new DLQQuery")
     .reason(Reason::FieldValueForbidden))]
-#[x_kube(validation = Rule::new("[has(self.messages), has(self.message), has(self.groups), has(self.why), has(self.activity), has(self.sent)].exists_one(asked, asked)")
-    .message("set exactly one of messages, message, groups, why, activity and sent"))]
-#[x_kube(validation = Rule::new("has(self.answerTo) || !(has(self.messages) || has(self.message) || has(self.why))")
+#[x_kube(validation = Rule::new("[has(self.messages), has(self.message), has(self.export), has(self.groups), has(self.why), has(self.activity), has(self.sent)].exists_one(asked, asked)")
+    .message("set exactly one of messages, message, export, groups, why, activity and sent"))]
+#[x_kube(validation = Rule::new("has(self.answerTo) || !(has(self.messages) || has(self.message) || has(self.export) || has(self.why))")
     .message("answers that contain payloads must be encrypted; set answerTo, or use kubectl redrive messages")
     .field_path(".answerTo")
     .reason(Reason::FieldValueRequired))]
@@ -60,6 +64,10 @@ pub struct DLQQuerySpec {
     /// Get one complete message and its replay history.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<MessageQuestion>,
+
+    /// Get complete messages, oldest first, up to the dead letters that existed when the first page was read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub export: Option<ExportQuestion>,
 
     /// Count messages by cause, broker error, source topic and time.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -77,8 +85,8 @@ pub struct DLQQuerySpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sent: Option<SentQuestion>,
 
-    /// A one-time X25519 public key (32 bytes in base64) to encrypt the answer to. Required for messages, message and why. If
-    /// omitted, the answer is plain JSON.
+    /// A one-time X25519 public key (32 bytes in base64) to encrypt the answer to. Required for messages, message, export
+    /// and why. If omitted, the answer is plain JSON.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
     #[x_kube(validation = Rule::new("self.matches('^[A-Za-z0-9+/]{43}=$')")

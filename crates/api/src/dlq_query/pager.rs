@@ -36,12 +36,14 @@ pub struct QueryPager<Q: Question> {
     pub scanned: i64,
     /// Records not scanned yet.
     pub remaining: i64,
+    /// The size of all pages so far, which counts toward [`ANSWER_BYTES_PER_MINUTE`](super::ANSWER_BYTES_PER_MINUTE).
+    pub answer_bytes: usize,
 }
 
 impl<Q: Question> QueryPager<Q> {
     pub fn new(dlq: impl Into<String>, question: Q) -> Self {
         let key = AnswerKey::generate();
-        Self { dlq: dlq.into(), question, key, answer: None, cursor: None, scanned: 0, remaining: 0 }
+        Self { dlq: dlq.into(), question, key, answer: None, cursor: None, scanned: 0, remaining: 0, answer_bytes: 0 }
     }
 
     /// Returns `None` once the answer is complete or has reached the question's limit, which may exceed one page.
@@ -55,6 +57,7 @@ impl<Q: Question> QueryPager<Q> {
             answer_to: Some(self.key.public()),
             messages: None,
             message: None,
+            export: None,
             groups: None,
             why: None,
             activity: None,
@@ -78,6 +81,7 @@ impl<Q: Question> QueryPager<Q> {
             Some(merged) => Q::join(merged, page),
             None => self.answer = Some(page),
         }
+        self.answer_bytes += sealed.len();
         self.cursor.clone_from(&status.cursor);
         self.scanned += status.scanned.unwrap_or_default();
         self.remaining = status.remaining.unwrap_or_default();

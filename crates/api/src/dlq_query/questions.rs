@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 pub const DEFAULT_LIMIT: i32 = 50;
 /// Maximum number of rows in one page of `messages` or `activity`.
 pub const MAX_LIMIT: i32 = 1000;
+/// Maximum number of `columns` in a query.
+pub const MAX_COLUMNS: usize = 100;
 
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
@@ -41,6 +43,11 @@ pub struct MessagesQuestion {
     #[schemars(range(min = 0, max = 65536))]
     pub max_value_bytes: Option<i32>,
 
+    /// Fields to return for each message. Example: [.orderId, .total.currency]. Defaults to the fields in selection.where.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = MAX_COLUMNS), inner(length(min = 1, max = 1024)))]
+    pub columns: Vec<String>,
+
     /// The status.cursor of the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 65536))]
@@ -64,6 +71,11 @@ pub struct MessageQuestion {
     /// Offset in the dead-letter topic.
     #[schemars(range(min = 0))]
     pub offset: i64,
+
+    /// Fields to return in addition to the whole message. Example: [.orderId, .total.currency].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = MAX_COLUMNS), inner(length(min = 1, max = 1024)))]
+    pub columns: Vec<String>,
 
     /// The status.cursor of the previous page, for a message that spans several pages.
     #[serde(skip_serializing_if = "Option::is_none")]

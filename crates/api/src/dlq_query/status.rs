@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 
 /// Maximum size of `status.answer` in bytes.
 pub const MAX_ANSWER_BYTES: usize = 250 * 1024;
+/// The rate limit for the answers about one queue. A minute's worth can be used in one burst.
+pub const ANSWER_BYTES_PER_MINUTE: usize = 16 << 20;
 
 /// The answer, or why there is none.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]

@@ -92,7 +92,8 @@ impl Cluster {
 fn selection(query: &DLQQuery) -> Option<&Selection> {
     let of_messages = query.spec.messages.as_ref().and_then(|question| question.selection.as_ref());
     let of_why = query.spec.why.as_ref().and_then(|question| question.selection.as_ref());
-    of_messages.or(of_why).or_else(|| query.spec.groups.as_ref()?.selection.as_ref())
+    let of_export = query.spec.export.as_ref().and_then(|question| question.selection.as_ref());
+    of_messages.or(of_export).or(of_why).or_else(|| query.spec.groups.as_ref()?.selection.as_ref())
 }
 
 impl From<PagerError> for Failure {

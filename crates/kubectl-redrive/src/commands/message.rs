@@ -1,12 +1,13 @@
 //! The `message` command, which shows one message in full.
 
-use super::messages::{content_line, name};
+use super::messages::name;
 use super::{Exit, Session};
 use crate::args::{Address, MessageArgs, OffsetRange};
 use crate::failure::Failure;
+use crate::format::payload::{self, Part, content_line};
 use crate::format::terminal::{Column::*, Page, Stream, Table, Tone};
-use crate::format::text::{ago, sanitize};
-use crate::format::{payload, uncertain};
+use crate::format::text::{ago, plural, sanitize};
+use crate::format::uncertain;
 use jiff::Timestamp;
 use redrive_api::Cause;
 use redrive_api::dlq_query::{Attempt, Message, MessageAnswer, MessageQuestion, MessageState, Origin, RecordLocation};
@@ -20,7 +21,8 @@ pub async fn show(session: &Session, args: &MessageArgs) -> Result<Exit, Failure
     }
     let queue = session.cluster.queue(&args.queue.name).await?;
     let (partition, offset) = session.cluster.locate(&queue, &args.address).await?;
-    let (answer, _) = session.query(&args.queue.name, MessageQuestion { partition, offset, cursor: None }).await?;
+    let (answer, _) =
+        session.query(&args.queue.name, MessageQuestion { partition, offset, ..MessageQuestion::default() }).await?;
     if args.raw {
         raw(&answer.message)?;
     } else {
@@ -51,7 +53,14 @@ fn page(answer: &MessageAnswer, as_hex: bool) -> Page {
         page.colored(Tone::Warning, uncertain::cause(message.unconfirmed));
     }
     page.colored(Tone::Warning, origin_note(message.origin));
-    page.verbatim(format!("Key: {}", content_line(message.key.as_ref(), message.origin)));
+    let key = Part::key(message);
+    let key_format = key.decoded.and_then(|decoded| decoded.schema_id.as_ref()).and(key.format());
+    page.verbatim(format!(
+        "Key: {}{}",
+        key.line(),
+        key_format.map(|format| format!("   ({format})")).unwrap_or_default()
+    ));
+    add_warnings(&mut page, key);
     if !answer.headers.is_empty() {
         let rows = answer
             .headers
@@ -59,12 +68,23 @@ fn page(answer: &MessageAnswer, as_hex: bool) -> Page {
             .map(|header| [header.name.clone(), content_line(header.value.as_ref(), message.origin)]);
         page.blank_line().table(Table::new([Name("HEADER"), Name("VALUE")], rows, true));
     }
-    page.blank_line().verbatim(match &message.value {
-        Some(value) if value.size > 0 && as_hex => payload::hex(&value.bytes),
-        Some(value) if value.size > 0 => payload::pretty(&value.bytes),
-        empty => content_line(empty.as_ref(), message.origin),
+    let value = Part::value(message);
+    page.blank_line();
+    if let (Some(format), Some(raw)) = (value.format(), value.raw) {
+        page.text(format!("Value: {format}, {}", plural(raw.size as i64, "byte")));
+    }
+    add_warnings(&mut page, value);
+    page.verbatim(match value.raw {
+        Some(raw) if raw.size > 0 && as_hex => payload::hex(&raw.bytes),
+        _ => value.pretty(),
     });
     page
+}
+
+fn add_warnings(page: &mut Page, part: Part<'_>) {
+    for warning in part.warnings() {
+        page.colored(Tone::Warning, warning);
+    }
 }
 
 fn describe_failure(message: &Message, now: Timestamp) -> String {

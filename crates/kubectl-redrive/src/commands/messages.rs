@@ -3,12 +3,12 @@
 use super::{Exit, Session, hints};
 use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
-use crate::format::payload;
+use crate::format::payload::Part;
 use crate::format::terminal::{Column::*, Page, Table, Tone};
 use crate::format::text::{self, age, number, plural, shell_quote};
 use jiff::Timestamp;
 use redrive_api::Selection;
-use redrive_api::dlq_query::{Content, GroupsQuestion, Message, MessageState, MessagesQuestion, Origin, QueryPager};
+use redrive_api::dlq_query::{GroupsQuestion, Message, MessageState, MessagesQuestion, QueryPager};
 use serde_json::json;
 
 const DEFAULT_LIMIT: i32 = 20;
@@ -90,8 +90,8 @@ fn table(messages: &[Message], now: Timestamp, is_wide: bool) -> Table {
             text::cause(message.cause).into(),
             state_label(message).into(),
             message.first_source.as_ref().unwrap_or(&message.source).to_string(),
-            content_line(message.key.as_ref(), message.origin),
-            content_line(message.value.as_ref(), message.origin),
+            Part::key(message).line(),
+            Part::value(message).line(),
         ]
     };
     Table::new(columns, messages.iter().map(row), is_wide)
@@ -109,14 +109,4 @@ fn state_label(message: &Message) -> &'static str {
 
 pub fn name(message: &Message) -> String {
     format!("{}@{}", message.partition, message.offset)
-}
-
-pub fn content_line(content: Option<&Content>, origin: Origin) -> String {
-    match (content, origin) {
-        (Some(content), _) if content.size == 0 => "(empty)".into(),
-        (Some(content), _) => payload::line(&content.bytes, content.is_truncated()),
-        (None, Origin::Source | Origin::Copy) => "(null)".into(),
-        (None, Origin::Gone) => "(gone)".into(),
-        (None, Origin::Forbidden) => "(unreadable)".into(),
-    }
 }

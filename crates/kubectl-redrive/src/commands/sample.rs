@@ -1,10 +1,10 @@
 //! Lists the messages of a small preview, so that the user sees which ones a command is about to affect.
 
-use super::messages::content_line;
 use super::or_dash;
 use crate::api::{Cluster, status};
 use crate::args::{OffsetRange, by_partition};
 use crate::failure::{Failure, unless_forbidden};
+use crate::format::payload::Part;
 use crate::format::terminal::{Column::*, Page, Stream, Table};
 use crate::format::text;
 use redrive_api::dlq_query::{Message, MessagesQuestion};
@@ -50,7 +50,7 @@ pub fn add(page: &mut Page, preview: &Preview, messages: &[Message]) {
             format!("{}@{}", sample.partition, sample.offset),
             or_dash(sample.origin.as_ref().or(sample.source.as_ref())),
             text::cause(sample.cause).into(),
-            or_dash(message.map(|message| content_line(message.key.as_ref(), message.origin))),
+            or_dash(message.map(|message| Part::key(message).line())),
         ]
     };
     let columns = [Name("MESSAGE"), Name("FROM"), Optional("CAUSE"), Text("KEY").only_if(!messages.is_empty())];

@@ -38,7 +38,7 @@ async fn question(context: &RequestContext) -> Result<MessageQuestion, Failure> 
         Some(_) => context.cluster.locate(&context.cluster.queue(&context.name).await?, &address).await?,
         None => (address.range.partition, address.range.first),
     };
-    Ok(MessageQuestion { partition, offset, cursor: None })
+    Ok(MessageQuestion { partition, offset, ..MessageQuestion::default() })
 }
 
 pub async fn fragment(context: RequestContext) -> Fragment {

@@ -1,10 +1,125 @@
 //! Formats keys, values and headers for display.
 
-use super::text::sanitize;
+use super::text::{sanitize, sentence};
+use redrive_api::dlq_query::{Content, Decoded, Message, Origin};
 
 const BYTES_PER_LINE: usize = 16;
 /// Indentation is capped so that deep nesting cannot make the output much larger than the payload.
 const MAX_INDENT_DEPTH: usize = 20;
+/// The longest JSON escape is a surrogate pair.
+const MAX_ESCAPE_BYTES: usize = 12;
+
+/// A key or a value, as bytes and decoded.
+#[derive(Clone, Copy)]
+pub struct Part<'a> {
+    pub raw: Option<&'a Content>,
+    pub decoded: Option<&'a Decoded>,
+    origin: Origin,
+}
+
+impl<'a> Part<'a> {
+    pub fn key(message: &'a Message) -> Self {
+        Self { raw: message.key.as_ref(), decoded: message.decoded_key.as_ref(), origin: message.origin }
+    }
+
+    pub fn value(message: &'a Message) -> Self {
+        Self { raw: message.value.as_ref(), decoded: message.decoded_value.as_ref(), origin: message.origin }
+    }
+
+    /// The decoded value as JSON text, if there is one.
+    pub fn json(self) -> Option<&'a Content> {
+        self.decoded?.json.as_ref()
+    }
+
+    /// The decoded value if it is text. A JSON payload that is a string keeps its quotes, because they are in its bytes.
+    pub fn string(self) -> Option<String> {
+        if self.decoded?.format == Decoded::JSON { None } else { unquote(self.json()?) }
+    }
+
+    /// Formats it on one line, decoded if possible.
+    pub fn line(self) -> String {
+        match (self.json(), self.string()) {
+            (Some(json), Some(string)) if !string.is_empty() => with_ellipsis(sanitize(&string), json),
+            (Some(json), None) => line(&json.bytes, json.is_truncated()),
+            _ => content_line(self.raw, self.origin),
+        }
+    }
+
+    /// Formats it in full: indented if it has fields, and as a hex dump if it is binary and cannot be decoded.
+    pub fn pretty(self) -> String {
+        match (self.raw, self.json(), self.string()) {
+            (_, _, Some(string)) if !string.is_empty() => string,
+            (_, Some(json), None) => pretty(&json.bytes),
+            (Some(raw), ..) if raw.size > 0 => pretty(&raw.bytes),
+            (empty, ..) => content_line(empty, self.origin),
+        }
+    }
+
+    /// Names the format and the schema: `Avro, schema 43`.
+    pub fn format(self) -> Option<String> {
+        let Decoded { format, schema_id, .. } = self.decoded?;
+        Some(schema_id.as_ref().map_or_else(|| format.clone(), |id| format!("{format}, schema {id}")))
+    }
+
+    /// Returns a sentence for why it cannot be decoded, and one for each note.
+    pub fn warnings(self) -> Vec<String> {
+        let Some(decoded) = self.decoded else { return Vec::new() };
+        let error = decoded.error.iter().map(|error| format!("cannot be decoded: {error}"));
+        let end = |text: String| format!("{}.", sentence(&sanitize(&text)).trim_end_matches('.'));
+        error.chain(decoded.notes.iter().cloned()).map(end).collect()
+    }
+}
+
+/// Formats undecoded bytes on one line, or says why there are none.
+pub fn content_line(content: Option<&Content>, origin: Origin) -> String {
+    match (content, origin) {
+        (Some(content), _) if content.size == 0 => "(empty)".into(),
+        (Some(content), _) => line(&content.bytes, content.is_truncated()),
+        (None, Origin::Source | Origin::Copy) => "(null)".into(),
+        (None, Origin::Gone) => "(gone)".into(),
+        (None, Origin::Forbidden) => "(unreadable)".into(),
+    }
+}
+
+/// Formats one of a message's `columns`. A string keeps its quotes only where they matter, as in `"12"` or `"CHF "`.
+pub fn cell(json: Option<&Content>) -> String {
+    let Some(json) = json else { return "-".into() };
+    let is_plain = |string: &String| {
+        !["", "-"].contains(&string.as_str())
+            && string.trim() == string
+            && *string == sanitize(string)
+            && !is_json(string)
+    };
+    match unquote(json).filter(is_plain) {
+        Some(string) => with_ellipsis(string, json),
+        None => line(&json.bytes, json.is_truncated()),
+    }
+}
+
+/// Formats the parts of a message that a search found, on one line.
+pub fn matches(message: &Message) -> String {
+    let parts = message.matches.iter().map(|part| line(&part.bytes, part.is_truncated()));
+    parts.collect::<Vec<_>>().join(" | ")
+}
+
+/// Returns the text of a JSON string, which may be truncated. Returns `None` for any other JSON value.
+pub fn unquote(json: &Content) -> Option<String> {
+    let text = json.text().filter(|text| text.starts_with('"'))?;
+    if !json.is_truncated() {
+        return serde_json::from_str(text).ok();
+    }
+    // The text may end in the middle of an escape.
+    let prefixes = (0..=MAX_ESCAPE_BYTES).filter_map(|dropped| text.get(..text.len().checked_sub(dropped)?));
+    prefixes.map(|prefix| format!("{prefix}\"")).find_map(|closed| serde_json::from_str(&closed).ok())
+}
+
+fn with_ellipsis(text: String, content: &Content) -> String {
+    if content.is_truncated() { text + "…" } else { text }
+}
+
+fn is_json(text: &str) -> bool {
+    serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok()
+}
 
 /// Returns the bytes as text, or `None` if they are binary. If `is_truncated`, the last character may be incomplete.
 pub fn text(bytes: &[u8], is_truncated: bool) -> Option<&str> {
@@ -24,7 +139,7 @@ pub fn line(bytes: &[u8], is_truncated: bool) -> String {
 /// Indents JSON, leaves other text as is, and formats binary data with [`hex`].
 pub fn pretty(bytes: &[u8]) -> String {
     match text(bytes, false) {
-        Some(json) if serde_json::from_str::<serde::de::IgnoredAny>(json).is_ok() => indent_json(json),
+        Some(json) if is_json(json) => indent_json(json),
         Some(text) => text.into(),
         None => hex(bytes),
     }
@@ -101,6 +216,24 @@ mod tests {
     #[test]
     fn truncated_utf8_is_text() {
         assert_eq!([line(b"M\xc3", true), line(b"M\xc3", false), line(b"\0a", false)], ["M…", "0x4dc3", "0x0061"]);
+    }
+
+    #[test]
+    fn cell_quotes_only_ambiguous_strings() {
+        let shown = |json: &str| cell(Some(&Content::excerpt(json.as_bytes(), usize::MAX)));
+        assert_eq!(shown(r#""CHF""#), "CHF");
+        for json in [r#""12""#, r#""null""#, r#""CHF ""#, r#""""#, r#""-""#, r#""a\nb""#, "12.50", "null", "[1,2]"] {
+            assert_eq!(shown(json), json);
+        }
+    }
+
+    #[test]
+    fn string_can_be_cut_anywhere() {
+        let json = br#""a\"\u001b\ud83d\ude00\\z""#;
+        for max_bytes in 1..=json.len() {
+            let prefix = unquote(&Content::excerpt(json, max_bytes)).expect("a string");
+            assert!("a\"\x1b😀\\z".starts_with(&prefix), "{max_bytes}");
+        }
     }
 
     fn any_json() -> impl Strategy<Value = Value> {
