@@ -85,7 +85,7 @@ kafka:
 	@tests/env/kafka/build.sh $(REDRIVE_CACHE)/kafka
 
 test-tools:
-	@$(fetch) prometheus promtool nginx node node_modules chromium confluent-kafka
+	@$(fetch) jq prometheus promtool nginx node node_modules chromium confluent-kafka
 
 gitops:
 	@tests/env/gitops/build.sh

@@ -2,10 +2,8 @@
 
 mod addresses;
 pub mod misses;
-pub mod search;
 
 use self::addresses::Addresses;
-use self::search::Search;
 use super::message::{Message, State};
 use super::prepare::{CONTEXT_PREFIX, REDRIVE_PREFIX};
 use crate::api::{self, Cause, KeyEncoding};
@@ -17,6 +15,7 @@ use crate::ledger::dead_letter;
 use crate::ledger::dead_letter::DeadLetter;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
+use redrive_payload::{FilterError, RawSearch, Search, SearchError};
 use std::collections::BTreeSet;
 
 #[derive(Debug, thiserror::Error)]
@@ -29,6 +28,10 @@ pub enum ParseSelectionError {
     InvalidKey { index: usize, encoding: KeyEncoding },
     #[error("spec.selection.{field} cannot be searched for: {source}; try a shorter text")]
     InvalidSearch { field: &'static str, source: regex::Error },
+    #[error("spec.selection.where[{index}]: {source}")]
+    InvalidWhere { index: usize, source: FilterError },
+    #[error("spec.selection.contains[{index}]: {source}")]
+    InvalidContains { index: usize, source: SearchError },
 }
 
 /// A part of a selection that can reject a dead letter.
@@ -62,8 +65,10 @@ pub struct Matcher {
     offsets: Addresses,
     excluded: Addresses,
     keys: BTreeSet<Vec<u8>>,
-    in_payload: Option<Search>,
-    in_error: Option<Search>,
+    in_payload: Option<RawSearch>,
+    in_error: Option<RawSearch>,
+    filters: Vec<redrive_payload::Filter>,
+    searches: Vec<Search>,
 }
 
 impl Matcher {
@@ -78,8 +83,20 @@ impl Matcher {
             keys: decode_keys(&selection)?,
             in_payload: search("payloadContains", selection.payload_contains.as_deref())?,
             in_error: search("errorContains", selection.error_contains.as_deref())?,
+            filters: parse_filters(&selection.r#where)?,
+            searches: parse_searches(&selection.contains)?,
             selection,
         })
+    }
+
+    /// The compiled `selection.where`.
+    pub fn filters(&self) -> &[redrive_payload::Filter] {
+        &self.filters
+    }
+
+    /// The compiled `selection.contains`.
+    pub fn searches(&self) -> &[Search] {
+        &self.searches
     }
 
     /// Whether messages that were already replayed are selected too.
@@ -259,8 +276,24 @@ fn first_miss<const N: usize>(parts: [(Filter, bool); N]) -> Option<Filter> {
     parts.into_iter().find(|(_, matches)| !matches).map(|(filter, _)| filter)
 }
 
-fn search(field: &'static str, text: Option<&str>) -> Result<Option<Search>, ParseSelectionError> {
-    text.map(Search::new).transpose().map_err(|source| ParseSelectionError::InvalidSearch { field, source })
+fn search(field: &'static str, text: Option<&str>) -> Result<Option<RawSearch>, ParseSelectionError> {
+    text.map(RawSearch::new).transpose().map_err(|source| ParseSelectionError::InvalidSearch { field, source })
+}
+
+/// The error goes into a status, so it is stripped of the expression's constants.
+fn parse_filters(texts: &[String]) -> Result<Vec<redrive_payload::Filter>, ParseSelectionError> {
+    let parse = |(index, text): (usize, &String)| {
+        redrive_payload::Filter::parse(text)
+            .map_err(|error| ParseSelectionError::InvalidWhere { index, source: error.redacted() })
+    };
+    texts.iter().enumerate().map(parse).collect()
+}
+
+fn parse_searches(texts: &[String]) -> Result<Vec<Search>, ParseSelectionError> {
+    let parse = |(index, text): (usize, &String)| {
+        Search::new(text).map_err(|source| ParseSelectionError::InvalidContains { index, source })
+    };
+    texts.iter().enumerate().map(parse).collect()
 }
 
 fn decode_keys(selection: &api::Selection) -> Result<BTreeSet<Vec<u8>>, ParseSelectionError> {

@@ -6,7 +6,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-/// Filters that a message must all match. A list matches if any entry does, except for headers, where every entry must match.
+/// Filters that a message must all match. A list matches if any entry does, except for where, contains and headers, in
+/// which every entry must match.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Selection {
@@ -68,8 +69,27 @@ pub struct Selection {
     #[schemars(length(min = 1, max = 8), extend("x-kubernetes-list-type" = "set"))]
     pub causes: Vec<Cause>,
 
-    /// Text to find in the value, the key or a header value. The search ignores case, and also looks inside JSON escapes and
-    /// common encodings.
+    /// Conditions on the decoded message, in a subset of jq. All must be true. Example: ['.total.currency == "CHF"'].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(min = 1, max = 16),
+        inner(length(min = 1, max = 4096)),
+        extend("x-kubernetes-list-type" = "atomic")
+    )]
+    pub r#where: Vec<String>,
+
+    /// Texts that must all occur in the value, the key or a header as Redrive displays them, ignoring case and the whitespace
+    /// around punctuation. Example: ['"iban": null'].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        with = "Vec<schema::Text>",
+        length(min = 1, max = 16),
+        extend("x-kubernetes-list-type" = "atomic")
+    )]
+    pub contains: Vec<String>,
+
+    /// Text to find in the raw bytes of the value, the key or a header value. The search ignores case, and also looks inside JSON
+    /// escapes and common encodings. Unlike contains, it decodes no Avro or Protobuf, and whitespace must match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "schema::Text", extend("minLength" = 1, "maxLength" = 256))]
     pub payload_contains: Option<String>,
@@ -148,6 +168,11 @@ pub struct Selection {
 }
 
 impl Selection {
+    /// Whether the selection has filters that read decoded payloads.
+    pub fn has_payload_filters(&self) -> bool {
+        !self.r#where.is_empty() || !self.contains.is_empty()
+    }
+
     /// Whether the selection may send messages that were sent before and have not returned.
     pub fn may_resend(&self) -> bool {
         self.include_replayed || self.unconfirmed

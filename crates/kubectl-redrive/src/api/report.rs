@@ -65,7 +65,8 @@ impl Cluster {
 fn redact(mut replay: DLQReplay) -> DLQReplay {
     if let Some(selection) = &mut replay.spec.selection {
         let headers = selection.headers.iter_mut().map(|header| &mut header.value);
-        let values = selection.keys.iter_mut().chain(headers).chain(&mut selection.payload_contains);
+        let texts = selection.contains.iter_mut().chain(&mut selection.payload_contains);
+        let values = selection.keys.iter_mut().chain(headers).chain(texts).chain(&mut selection.r#where);
         values.for_each(|value| *value = REDACTED.into());
     }
     replay

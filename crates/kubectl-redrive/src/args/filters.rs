@@ -3,10 +3,13 @@
 use super::address::{Address, dead_letter_offsets, source_offsets};
 use super::values::{distinct, variant};
 use crate::failure::Failure;
-use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, value_parser};
 use jiff::{Span, SpanRelativeTo, Timestamp, civil, tz::TimeZone};
 use redrive_api::{Cause, HeaderMatch, KeyEncoding, Period, Selection, Time};
+use redrive_payload::{Filter, FilterError, Search, SearchError};
+
+/// The limit of the API for `selection.where` and `selection.contains`.
+const MAX_REPEATS: usize = 16;
 
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Filters (all must match; default: every open message)")]
@@ -14,10 +17,13 @@ pub struct Filters {
     /// Failure cause: rejected, delivery-limit or other
     #[arg(long, alias = "causes", value_delimiter = ',', value_parser = variant::<Cause>)]
     pub cause: Vec<Cause>,
-    /// Text in the value, key or a header (case-insensitive)
-    #[arg(long, alias = "payload-contains", value_name = "TEXT", value_parser = NonEmptyStringValueParser::new())]
-    pub contains: Option<String>,
-    /// Exact key; can be repeated
+    /// Condition in jq syntax, such as '.total.currency == "CHF"'; can be repeated
+    #[arg(long, value_name = "EXPR", value_parser = expression)]
+    pub r#where: Vec<String>,
+    /// Text in the displayed value, key or a header, ignoring case and layout; can be repeated
+    #[arg(long, alias = "payload-contains", value_name = "TEXT", value_parser = search_text, allow_negative_numbers = true)]
+    pub contains: Vec<String>,
+    /// Exact key, as displayed; can be repeated
     #[arg(long, alias = "keys", allow_negative_numbers = true)]
     pub key: Vec<String>,
     /// Encoding of --key: text, hex or base64
@@ -90,7 +96,8 @@ impl Filters {
             unconfirmed: self.unconfirmed,
             skip_superseded: self.skip_superseded,
             causes: distinct(&self.cause),
-            payload_contains: self.contains.clone(),
+            r#where: repeated("--where", &self.r#where)?,
+            contains: repeated("--contains", &self.contains)?,
             error_contains: self.error_contains.clone(),
             min_deliveries: self.min_deliveries,
             max_attempts: self.max_attempts,
@@ -117,6 +124,21 @@ impl Filters {
             (from, until) => Ok(Some(Period { from, until })),
         }
     }
+}
+
+fn expression(text: &str) -> Result<String, FilterError> {
+    Filter::parse(text).map(|filter| filter.to_string())
+}
+
+fn search_text(text: &str) -> Result<String, SearchError> {
+    Search::new(text).map(|_| text.to_owned())
+}
+
+fn repeated(flag: &str, values: &[String]) -> Result<Vec<String>, Failure> {
+    if values.len() > MAX_REPEATS {
+        return Err(Failure::new(format!("{flag} can be given at most {MAX_REPEATS} times. Combine or remove some.")));
+    }
+    Ok(values.to_vec())
 }
 
 fn header(text: &str) -> Result<HeaderMatch, &'static str> {

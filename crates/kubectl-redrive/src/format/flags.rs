@@ -5,7 +5,7 @@ use redrive_api::Target;
 use serde_json::{Value, json};
 
 /// The DLQReplay fields that have a flag. Fields of a ShareGroupDLQ have none, so they stay as they are.
-const FLAGS: [(&str, &str); 38] = [
+const FLAGS: [(&str, &str); 40] = [
     ("selection.offsets", "--message"),
     ("selection.sourceOffsets", "--message"),
     ("selection.excludeOffsets", "--exclude"),
@@ -16,6 +16,8 @@ const FLAGS: [(&str, &str); 38] = [
     ("selection.skipSuperseded", "--skip-superseded"),
     ("selection.includeReplayed", "--include-replayed"),
     ("selection.causes", "--cause"),
+    ("selection.where", "--where"),
+    ("selection.contains", "--contains"),
     ("selection.payloadContains", "--contains"),
     ("selection.errorContains", "--error-contains"),
     ("selection.minDeliveries", "--min-deliveries"),

@@ -1,4 +1,4 @@
-//! Case-insensitive text search in bytes that also matches the ways in which serializers escape or encode text. Pure.
+//! Case-insensitive text search in bytes that also matches the ways in which serializers escape or encode text.
 
 use base64::Engine;
 use base64::prelude::{BASE64_STANDARD_NO_PAD, BASE64_URL_SAFE_NO_PAD};
@@ -9,13 +9,13 @@ use std::collections::BTreeSet;
 const MIN_BASE64_TEXT_BYTES: usize = 6;
 
 #[derive(Clone, Debug)]
-pub struct Search {
+pub struct RawSearch {
     in_text: Regex,
     /// Matches Latin-1 and UTF-16. Their bytes mean other characters in UTF-8, so valid UTF-8 text is not searched with it.
     in_binary: Regex,
 }
 
-impl Search {
+impl RawSearch {
     pub fn new(text: &str) -> Result<Self, regex::Error> {
         let any_of = |patterns: &[String]| RegexBuilder::new(&patterns.join("|")).unicode(false).build();
         let in_text = any_of(&[vec![pattern(text, escaped)], in_base64(text)].concat())?;
@@ -135,14 +135,14 @@ mod tests {
             ("cust-32", b"Y3VzdC0zMQ==", false),
         ];
         for (text, bytes, is_found) in rows {
-            assert_eq!(Search::new(text).expect("a search").is_match(bytes), is_found, "{text} in {bytes:?}");
+            assert_eq!(RawSearch::new(text).expect("a search").is_match(bytes), is_found, "{text} in {bytes:?}");
         }
     }
 
     #[test]
     fn longest_allowed_text_matches() {
         let text = "𐐀".repeat(256);
-        assert!(Search::new(&text).expect("a search").is_match(text.to_lowercase().as_bytes()));
+        assert!(RawSearch::new(&text).expect("a search").is_match(text.to_lowercase().as_bytes()));
     }
 
     proptest! {
@@ -150,7 +150,7 @@ mod tests {
 
         #[test]
         fn matches_inside_any_text(before in "\\PC{0,4}", text in "\\PC{6,12}", after in "\\PC{0,4}") {
-            let (search, whole) = (Search::new(&text).expect("a search"), format!("{before}{text}{after}"));
+            let (search, whole) = (RawSearch::new(&text).expect("a search"), format!("{before}{text}{after}"));
             for encoded in [serde_json::json!(whole).to_string(), BASE64_STANDARD_NO_PAD.encode(&whole), whole] {
                 prop_assert!(search.is_match(encoded.as_bytes()), "{encoded}");
             }

@@ -1,0 +1,93 @@
+//! jq's ordering and containment of values.
+
+use super::eval::{Budget, Flow};
+use crate::{Object, Value};
+use std::cmp::Ordering;
+
+/// Values of different kinds are ordered by this rank. As in jq, false and true are two kinds.
+pub(super) fn rank(value: &Value) -> u8 {
+    match value {
+        Value::Null => 0,
+        Value::Bool(false) => 1,
+        Value::Bool(true) => 2,
+        Value::Number(_) => 3,
+        Value::String(_) => 4,
+        Value::Array(_) => 5,
+        Value::Object(_) => 6,
+    }
+}
+
+pub(super) fn compare(left: &Value, right: &Value, budget: &Budget) -> Flow<Ordering> {
+    budget.spend(0)?;
+    Ok(match (left, right) {
+        (Value::Number(left), Value::Number(right)) => {
+            budget.spend(left.as_str().len() + right.as_str().len())?;
+            left.cmp(right)
+        }
+        (Value::String(left), Value::String(right)) => {
+            budget.spend(left.len().min(right.len()))?;
+            left.cmp(right)
+        }
+        (Value::Array(left), Value::Array(right)) => {
+            first_difference(left.iter().zip(right), budget)?.then(left.len().cmp(&right.len()))
+        }
+        (Value::Object(left), Value::Object(right)) => {
+            let (left_names, left_values) = sorted(left, budget)?;
+            let (right_names, right_values) = sorted(right, budget)?;
+            match left_names.cmp(&right_names) {
+                Ordering::Equal => first_difference(left_values.into_iter().zip(right_values), budget)?,
+                different => different,
+            }
+        }
+        _ => rank(left).cmp(&rank(right)),
+    })
+}
+
+fn first_difference<'a>(pairs: impl Iterator<Item = (&'a Value, &'a Value)>, budget: &Budget) -> Flow<Ordering> {
+    for (left, right) in pairs {
+        let ordering = compare(left, right, budget)?;
+        if ordering.is_ne() {
+            return Ok(ordering);
+        }
+    }
+    Ok(Ordering::Equal)
+}
+
+fn sorted<'a>(object: &'a Object, budget: &Budget) -> Flow<(Vec<&'a str>, Vec<&'a Value>)> {
+    object.iter().try_for_each(|(name, _)| budget.spend(name.len()))?;
+    let mut fields = object.distinct();
+    fields.sort_unstable_by_key(|(name, _)| *name);
+    Ok(fields.into_iter().unzip())
+}
+
+/// A string contains its substrings, an array contains parts of any of its items, and an object parts of its fields.
+pub(super) fn contains(whole: &Value, part: &Value, budget: &Budget) -> Flow<bool> {
+    budget.spend(0)?;
+    match (whole, part) {
+        (Value::String(whole), Value::String(part)) => {
+            budget.spend(whole.len()).map(|()| whole.contains(part.as_str()))
+        }
+        (Value::Array(items), Value::Array(parts)) => {
+            'parts: for part in parts {
+                for item in items {
+                    if contains(item, part, budget)? {
+                        continue 'parts;
+                    }
+                }
+                return Ok(false);
+            }
+            Ok(true)
+        }
+        (Value::Object(object), Value::Object(parts)) => {
+            for (name, part) in parts.distinct() {
+                budget.spend(object.len())?;
+                let Some(field) = object.get(name) else { return Ok(false) };
+                if !contains(field, part, budget)? {
+                    return Ok(false);
+                }
+            }
+            Ok(true)
+        }
+        _ => compare(whole, part, budget).map(Ordering::is_eq),
+    }
+}

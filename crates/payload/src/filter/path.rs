@@ -1,0 +1,135 @@
+//! A location in a message, and which locations an expression reads.
+
+use super::compile::{Expr, Function};
+use crate::quote;
+use std::fmt;
+
+/// A location in a message. It displays as a jq expression.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Path {
+    pub root: Root,
+    pub steps: Vec<Step>,
+}
+
+/// Where a path starts: at the value, or at one of the variables.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Root {
+    Value,
+    Key,
+    Headers,
+    SchemaId,
+    Size,
+    Malformed,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Step {
+    Field(String),
+    /// A negative index counts from the end.
+    Index(i64),
+    /// Every item of an array, or every value of an object.
+    Each,
+}
+
+impl Root {
+    pub(super) const VARIABLES: [Self; 5] = [Self::Key, Self::Headers, Self::SchemaId, Self::Size, Self::Malformed];
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Value => ".",
+            Self::Key => "$key",
+            Self::Headers => "$headers",
+            Self::SchemaId => "$schemaId",
+            Self::Size => "$size",
+            Self::Malformed => "$malformed",
+        }
+    }
+}
+
+impl Path {
+    pub(super) fn join(mut self, steps: impl IntoIterator<Item = Step>) -> Self {
+        self.steps.extend(steps);
+        self
+    }
+}
+
+impl From<Root> for Path {
+    fn from(root: Root) -> Self {
+        Self { root, steps: Vec::new() }
+    }
+}
+
+impl fmt::Display for Path {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let starts_with_dot = matches!(self.steps.first(), Some(Step::Field(name)) if is_identifier(name));
+        if self.root != Root::Value || !starts_with_dot {
+            formatter.write_str(self.root.name())?;
+        }
+        self.steps.iter().try_for_each(|step| match step {
+            Step::Field(name) if is_identifier(name) => write!(formatter, ".{name}"),
+            Step::Field(name) => write!(formatter, "[{}]", quote(name)),
+            Step::Index(index) => write!(formatter, "[{index}]"),
+            Step::Each => formatter.write_str("[]"),
+        })
+    }
+}
+
+/// Whether jq accepts the field name without quotes.
+pub(super) fn is_identifier(name: &str) -> bool {
+    name.starts_with(|c: char| !c.is_ascii_digit()) && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+}
+
+/// The paths whose values the expression uses, in order and without duplicates.
+pub(super) fn used_by(expr: &Expr) -> Vec<Path> {
+    let mut paths = Vec::new();
+    consume(expr, Some(&Root::Value.into()), &mut paths);
+    paths
+}
+
+fn consume(expr: &Expr, input: Option<&Path>, paths: &mut Vec<Path>) {
+    let output = follow(expr, input, paths);
+    record(output, paths);
+}
+
+fn record(path: Option<Path>, paths: &mut Vec<Path>) {
+    if let Some(path) = path
+        && !paths.contains(&path)
+    {
+        paths.push(path);
+    }
+}
+
+/// Returns the path of the expression's results, or `None` if they are computed.
+fn follow(expr: &Expr, input: Option<&Path>, paths: &mut Vec<Path>) -> Option<Path> {
+    match expr {
+        Expr::Identity => input.cloned(),
+        Expr::Literal(_) => None,
+        Expr::Variable(root) => Some((*root).into()),
+        Expr::Path(base, steps) => {
+            Some(follow(base, input, paths)?.join(steps.iter().map(|access| access.step.clone())))
+        }
+        Expr::Pipe(left, right) => {
+            let between = follow(left, input, paths);
+            let output = follow(right, between.as_ref(), paths);
+            // The left side is evaluated even if the right side ignores it.
+            let is_used = |path: &Path| between.as_ref().is_some_and(|between| between.root == path.root);
+            if !paths.iter().chain(&output).any(is_used) {
+                record(between, paths);
+            }
+            output
+        }
+        Expr::Compare(left, _, right) | Expr::And(left, right) | Expr::Or(left, right) => {
+            consume(left, input, paths);
+            consume(right, input, paths);
+            None
+        }
+        Expr::Call(Function::Has(step)) => {
+            record(input.map(|path| path.clone().join([step.clone()])), paths);
+            None
+        }
+        Expr::Call(_) => {
+            record(input.cloned(), paths);
+            None
+        }
+    }
+}
