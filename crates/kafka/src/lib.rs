@@ -5,7 +5,7 @@
 //! 1. [`reader`] and [`sender`] fetch and produce records.
 //! 2. [`admin`] reads and changes topics, configs and groups.
 //! 3. [`connection`] routes, authenticates and retries requests.
-//! 4. [`settings`] and [`oauth`] describe a cluster and its credentials.
+//! 4. [`settings`] and [`oauth`] describe a cluster and its credentials, and [`http`] calls the services next to it.
 //! 5. `transport` opens TCP and TLS streams, and [`record`] encodes records.
 
 pub mod admin;
@@ -13,6 +13,7 @@ pub mod config;
 pub mod connection;
 mod credential_hints;
 mod error_kind;
+pub mod http;
 pub mod oauth;
 pub mod offset_set;
 pub mod partitioner;

@@ -3,9 +3,9 @@
 //! Connections with the same settings share one token. It is refreshed near the end of its lifetime and used until it
 //! expires if the refresh fails. Tokens are kept only in memory and never logged.
 
-mod endpoint;
+mod form;
 
-pub use endpoint::{Endpoint, EndpointError};
+pub use crate::http::{Endpoint, EndpointError};
 
 use crate::credential_hints;
 use crate::secret::Redacted;
@@ -129,7 +129,7 @@ impl TokenProvider {
     }
 
     async fn fetch_with_either_encoding(&self, encoding: &mut usize) -> Result<Token, TokenError> {
-        let credential_encodings = endpoint::credential_encodings(&self.client_id, self.request.client_secret.reveal());
+        let credential_encodings = form::credential_encodings(&self.client_id, self.request.client_secret.reveal());
         let first = self.fetch(&credential_encodings[*encoding]).await;
         let other = (*encoding + 1) % credential_encodings.len();
         if other == *encoding || !matches!(first, Err(TokenError::ClientRejected { .. })) {
@@ -151,7 +151,7 @@ impl TokenProvider {
         let mut form = vec![("grant_type", "client_credentials")];
         form.extend(scope.as_deref().map(|scope| ("scope", scope)));
         form.extend(audience.as_deref().map(|audience| ("audience", audience)));
-        let post = endpoint.post(tls, credentials, &form);
+        let post = form::post(endpoint, tls, credentials, &form);
         let timed_out = || EndpointError::Unreachable(format!("no response within {} s", REQUEST_TIMEOUT.as_secs()));
         let response = tokio::time::timeout(REQUEST_TIMEOUT, post).await.unwrap_or_else(|_| Err(timed_out()));
         let (status, body) = response.map_err(|error| self.endpoint_failed(error))?;
@@ -167,6 +167,9 @@ impl TokenProvider {
         let endpoint = self.request.endpoint.to_string();
         match error {
             EndpointError::Unreachable(reason) => TokenError::Unreachable { endpoint, reason },
+            EndpointError::ResponseTooLarge => {
+                TokenError::Unreachable { endpoint, reason: "its response is too large".into() }
+            }
             EndpointError::Untrusted(reason) => TokenError::UntrustedEndpoint { endpoint, reason },
         }
     }

@@ -1,4 +1,4 @@
-//! Opens a byte stream to a broker or token endpoint, over plain TCP or TLS.
+//! Opens a byte stream to a broker or HTTP endpoint, over plain TCP or TLS.
 
 mod error;
 pub mod tls;

@@ -1,20 +1,19 @@
-//! Sends one HTTP request to a token endpoint, over the transport that broker connections use.
+//! A minimal HTTP client for the services next to a Kafka cluster: token endpoints and schema registries.
+//!
+//! It uses the transport of broker connections, so it trusts certificates in the same way. It follows no redirects and uses
+//! no proxy, so a request and its credentials reach only the host of its URL.
 
 use crate::transport::tls::Tls;
 use crate::transport::{Address, OpenError, open};
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST};
-use hyper::{Request, StatusCode, Uri, client::conn::http1};
+use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
+use hyper::header::HOST;
+use hyper::http::request::Builder;
+use hyper::{Method, Request, StatusCode, Uri, client::conn::http1};
 use hyper_util::rt::TokioIo;
 use std::fmt;
 
-/// Larger than any real token response.
-const MAX_RESPONSE_BYTES: usize = 256 << 10;
-
-/// A token endpoint URL: https, or http on a trusted network.
+/// A URL: https, or http on a trusted network.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Endpoint(Uri);
 
@@ -23,6 +22,7 @@ pub struct Endpoint(Uri);
 pub enum EndpointError {
     Unreachable(String),
     Untrusted(String),
+    ResponseTooLarge,
 }
 
 impl Endpoint {
@@ -38,28 +38,40 @@ impl Endpoint {
         self.0.scheme_str() == Some("https")
     }
 
+    pub fn path_and_query(&self) -> &str {
+        self.0.path_and_query().map_or("/", |path| path.as_str())
+    }
+
     fn address(&self) -> Address {
         let host = self.0.host().unwrap_or_default().trim_start_matches('[').trim_end_matches(']');
         Address::new(host, self.0.port_u16().unwrap_or(if self.is_secure() { 443 } else { 80 }))
     }
 
-    /// Posts a form with HTTP Basic authentication, which every server must support (RFC 6749, section 2.3.1).
-    pub(super) async fn post(
+    /// Starts a request for a path on this endpoint's host.
+    pub fn request(&self, method: Method, path_and_query: &str) -> Builder {
+        let host = self.0.authority().map_or("", |authority| authority.as_str());
+        Request::builder().method(method).uri(path_and_query).header(HOST, host)
+    }
+
+    /// Sends the request on a new connection. The caller sets the timeout.
+    pub async fn send(
         &self,
         tls: &Tls,
-        credentials: &str,
-        form: &[(&str, &str)],
+        request: Builder,
+        body: Bytes,
+        max_response_bytes: usize,
     ) -> Result<(StatusCode, Bytes), EndpointError> {
+        let request = request.body(Full::new(body)).map_err(|error| EndpointError::Unreachable(error.to_string()))?;
         let stream = open(&self.address(), self.is_secure().then_some(tls)).await.map_err(open_failed)?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(http_failed)?;
-        let request = self.request(credentials, form)?;
         let exchange = async {
             let response = sender.send_request(request).await.map_err(http_failed)?;
             let status = response.status();
-            let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await;
-            let body =
-                body.map_err(|error| EndpointError::Unreachable(format!("cannot read its response: {error}")))?;
-            Ok((status, body.to_bytes()))
+            match Limited::new(response.into_body(), max_response_bytes).collect().await {
+                Ok(body) => Ok((status, body.to_bytes())),
+                Err(error) if error.is::<LengthLimitError>() => Err(EndpointError::ResponseTooLarge),
+                Err(error) => Err(EndpointError::Unreachable(format!("cannot read its response: {error}"))),
+            }
         };
         tokio::pin!(exchange);
         tokio::select! {
@@ -72,36 +84,12 @@ impl Endpoint {
             },
         }
     }
-
-    fn request(&self, credentials: &str, form: &[(&str, &str)]) -> Result<Request<Full<Bytes>>, EndpointError> {
-        let credentials = BASE64_STANDARD.encode(credentials);
-        let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
-        let path = self.0.path_and_query().map_or("/", |path| path.as_str());
-        let request = Request::post(path)
-            .header(HOST, self.0.authority().map_or("", |authority| authority.as_str()))
-            .header(AUTHORIZATION, format!("Basic {credentials}"))
-            .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
-            .header(ACCEPT, "application/json");
-        request.body(Full::from(body)).map_err(|error| EndpointError::Unreachable(error.to_string()))
-    }
 }
 
 impl fmt::Display for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
-}
-
-/// Returns `id:secret` URL-encoded, as RFC 6749 requires, and then unencoded if that differs. Kafka's own client sends
-/// the unencoded form, and some servers accept nothing else.
-pub(super) fn credential_encodings(id: &str, secret: &str) -> Vec<String> {
-    let mut encodings = vec![format!("{}:{}", encoded(id), encoded(secret)), format!("{id}:{secret}")];
-    encodings.dedup();
-    encodings
-}
-
-fn encoded(text: &str) -> String {
-    form_urlencoded::byte_serialize(text.as_bytes()).collect()
 }
 
 fn open_failed(error: OpenError) -> EndpointError {
@@ -133,13 +121,5 @@ mod tests {
         {
             assert_eq!(Endpoint::parse(url), None, "{url}");
         }
-    }
-
-    #[test]
-    fn credentials_are_url_encoded() {
-        let endpoint = Endpoint::parse("https://sso.example/token").unwrap();
-        let request = endpoint.request(&credential_encodings("a:b", "ä c")[0], &[("scope", "x y")]).unwrap();
-        let header = request.headers()[AUTHORIZATION].to_str().unwrap().strip_prefix("Basic ").unwrap();
-        assert_eq!(BASE64_STANDARD.decode(header).unwrap(), b"a%3Ab:%C3%A4+c");
     }
 }
