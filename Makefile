@@ -16,7 +16,7 @@ cluster_tools := kubernetes openssl setpriv
 kafka_tools := java javac mvn setpriv
 programs := etcd kube-apiserver kubectl kube-controller-manager helm
 
-.PHONY: help demo test test-pods test-version bench test-environment cluster helm kafka test-tools gitops released build test-build \
+.PHONY: help demo test test-pods test-version bench test-environment cluster helm kafka registry test-tools gitops released build test-build \
   dist crds lint audit sbom clean rust-tools
 
 help:
@@ -71,7 +71,7 @@ bench: rust-tools test-environment
 	@$(if $(filter $(target)/image/%,$(REDRIVE_OPERATOR) $(REDRIVE_PLUGIN)),cargo build --locked --profile image --workspace --bins)
 	@for name in $(BENCH); do cargo test --release --workspace --test redrive -- bench::$$name --ignored --nocapture --test-threads=1; done
 
-test-environment: cluster kafka test-tools gitops
+test-environment: cluster kafka registry test-tools gitops
 
 cluster:
 	@$(require) $(cluster_tools)
@@ -83,6 +83,10 @@ helm:
 kafka:
 	@$(require) $(kafka_tools)
 	@tests/env/kafka/build.sh $(REDRIVE_CACHE)/kafka
+
+registry:
+	@$(require) $(kafka_tools)
+	@tests/env/registry/build.sh $(REDRIVE_CACHE)/registry
 
 test-tools:
 	@$(fetch) jq prometheus promtool nginx node node_modules chromium confluent-kafka

@@ -31,18 +31,18 @@ node_modules() {
   cp "$here/package.json" "$cache/node_modules/complete"
 }
 
-# Installs a package into its own virtual environment. The marker holds the requirement, so that a changed version is installed.
-from_pypi() { # PACKAGE VERSION
-  local folder=$cache/$1 requirement=$1==$2
-  if [ "$(cat "$folder/complete" 2>/dev/null)" = "$requirement" ]; then return; fi
-  echo "Downloading $requirement from PyPI"
+# Installs packages into their own virtual environment. The marker holds the requirements, so that a changed version is installed.
+from_pypi() { # NAME REQUIREMENT...
+  local folder=$cache/$1 requirements=("${@:2}")
+  if [ "$(cat "$folder/complete" 2>/dev/null)" = "${requirements[*]}" ]; then return; fi
+  echo "Downloading ${requirements[*]} from PyPI"
   # Some distributions ship Python without its venv module.
   if ! python3 -m venv --clear "$folder" >/dev/null 2>&1; then
     from_conda_forge python python=3.12 || return 1
     "$cache/bin/python" -m venv --clear "$folder" || return 1
   fi
-  "$folder/bin/python" -m pip install --quiet --disable-pip-version-check --only-binary :all: "$requirement" || return 1
-  echo "$requirement" >"$folder/complete"
+  "$folder/bin/python" -m pip install --quiet --disable-pip-version-check --only-binary :all: "${requirements[@]}" || return 1
+  echo "${requirements[*]}" >"$folder/complete"
 }
 
 # Unpacks Debian packages into FOLDER, along with the dependencies that this machine lacks. Apt keeps its state there too.
@@ -95,7 +95,8 @@ chromium_from_playwright() {
 provide() { # TOOL
   case $1 in
     node_modules) node_modules; return ;;
-    confluent-kafka) from_pypi "$1" 2.16.2; return ;;
+    # grpcio-tools provides protoc.
+    confluent-kafka) from_pypi "$1" 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2' grpcio-tools==1.86.0; return ;;
   esac
 
   local installed name=$1
@@ -110,7 +111,7 @@ provide() { # TOOL
     chromium) chromium_from_debian || chromium_from_playwright ;;
     node | npm) from_conda_forge "$1" 'nodejs>=20' ;;
     promtool) promtool_from_debian ;;
-    ruff) from_pypi "$1" 0.17.8 && ln -sfn "$cache/ruff/bin/ruff" "$cache/bin/ruff" ;;
+    ruff) from_pypi "$1" ruff==0.17.8 && ln -sfn "$cache/ruff/bin/ruff" "$cache/bin/ruff" ;;
     *) from_conda_forge "$1" "$1" ;;
   esac
   [ -x "$cache/bin/$1" ]

@@ -14,6 +14,7 @@ mod operator;
 mod ports;
 mod process;
 pub mod proxy;
+pub mod registry;
 mod rng;
 mod scenario;
 pub mod secured;
