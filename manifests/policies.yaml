@@ -196,9 +196,24 @@ spec:
       (has(object.spec.kafka.sasl) ? [object.spec.kafka.sasl.secret.name] : []) +
       (has(object.spec.kafka.tls) && has(object.spec.kafka.tls.clientSecret) ? [object.spec.kafka.tls.clientSecret.name] : []) +
       (has(object.spec.kafka.bindingSecret) ? [object.spec.kafka.bindingSecret.name] : [])
+  # Any change counts, because a new URL alone would send the credentials elsewhere.
+  - name: registrySecret
+    expression: >-
+      oldObject != null && object.spec.?payload.?schemaRegistry == oldObject.spec.?payload.?schemaRegistry
+      ? '' : object.spec.?payload.?schemaRegistry.?secret.?name.orValue('')
+  - name: newSchemas
+    expression: "object.spec.?payload.?schemas.orValue([]).exists(schema, oldObject == null || !(schema in oldObject.spec.?payload.?schemas.orValue([])))"
   validations:
   - expression: "!variables.changed || variables.secrets.all(name, authorizer.group('').resource('secrets').namespace(request.namespace).name(name).check('get').allowed())"
     messageExpression: "request.userInfo.username + ' may not refer to secrets/' + variables.secrets.join(' and secrets/') + ' without the verb get on each'"
+    reason: Forbidden
+  # The cost limit of an expression allows two authorization checks, so the registry's Secret needs its own.
+  - expression: "variables.registrySecret == '' || authorizer.group('').resource('secrets').namespace(request.namespace).name(variables.registrySecret).check('get').allowed()"
+    messageExpression: "request.userInfo.username + ' may not set or change spec.payload.schemaRegistry without the verb get on secrets/' + variables.registrySecret"
+    reason: Forbidden
+  # A status quotes the keys and syntax errors of a ConfigMap. Checking each of 32 by name would exceed the cost limit.
+  - expression: "!variables.newSchemas || authorizer.group('').resource('configmaps').namespace(request.namespace).check('get').allowed()"
+    messageExpression: "request.userInfo.username + ' may not add or change spec.payload.schemas without the verb get on configmaps in namespace ' + request.namespace"
     reason: Forbidden
 ---
 # Source: redrive/templates/policies.yaml

@@ -15,10 +15,14 @@ rules:
 - apiGroups: [redrive.dev]
   resources: [sharegroupdlqs]
   verbs: [get, list, watch, patch]
-# To read the Secrets that spec.kafka names, in the object's own namespace. They are never listed or watched. Remove this rule if no
+# To read the Secrets that a queue names, in its own namespace. They are never listed or watched. Remove this rule if no
 # queue uses a Secret, or replace it with a Role in each namespace that does.
 - apiGroups: [""]
   resources: [secrets]
+  verbs: [get]
+# To read the ConfigMaps that spec.payload.schemas names, in the same way.
+- apiGroups: [""]
+  resources: [configmaps]
   verbs: [get]
 # To find the address of the Strimzi cluster in spec.kafka.strimziCluster.
 - apiGroups: [kafka.strimzi.io]

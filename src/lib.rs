@@ -5,6 +5,7 @@ pub mod connect;
 pub mod controllers;
 pub mod engine;
 pub mod manager;
+pub mod payload;
 pub mod queue;
 pub mod runtime;
 pub mod scan;

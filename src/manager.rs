@@ -8,6 +8,7 @@ use crate::controllers::context::Context;
 use crate::controllers::share_group_dlq;
 use crate::controllers::{query, replay};
 use crate::engine::ownership::registry::Ownerships;
+use crate::payload::SchemaStore;
 use crate::queue::corrections::Corrections;
 use crate::runtime::health::{self, Health};
 use crate::runtime::lease::{Candidate, Term};
@@ -239,6 +240,7 @@ impl Manager {
             corrections: self.corrections.clone(),
             histories: Default::default(),
             observations: Default::default(),
+            schemas: SchemaStore::new(self.client.clone(), self.connections.clone(), self.metrics.clone()),
             backlogs: Backlogs::new(&self.config.ledger_topic),
             ownerships: self.ownerships.clone(),
         }

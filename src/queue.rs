@@ -11,6 +11,7 @@ use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
 use crate::ledger::Ledger;
+use crate::payload::Payloads;
 use crate::runtime::Millis;
 use kube::ResourceExt;
 use std::sync::Arc;
@@ -21,6 +22,7 @@ pub struct Queue {
     pub admin: Admin,
     pub settings: Settings,
     pub connector: Connector,
+    pub payloads: Payloads,
     /// Empty if the topic is missing and its name is unknown.
     pub dead_letter_topic: String,
     pub group: String,
@@ -53,6 +55,7 @@ impl Queue {
             sources_checked_at: dlq.uid().and_then(|uid| services.observations.get(&uid)),
             admin: services.clusters.admin(&settings),
             settings,
+            payloads: Payloads::new(&services.schemas, dlq),
             connector: Connector {
                 services: Arc::new(services),
                 namespace: dlq.namespace().unwrap_or_default(),
@@ -74,6 +77,7 @@ impl Queue {
             admin: self.admin.clone(),
             settings: self.settings.clone(),
             connector: self.connector.clone(),
+            payloads: self.payloads.clone(),
             ledger,
             dead_letter_topic_id: dead_letter_topic,
         }

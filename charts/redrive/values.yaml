@@ -59,6 +59,10 @@ serviceAccount:
 # object refers to a Secret, or if you grant the permission yourself.
 readSecrets: true
 
+# Lets the operator get ConfigMaps, which spec.payload.schemas requires. It reads them only in the namespace of the object that
+# refers to them.
+readConfigMaps: true
+
 # Lets the operator read and write Strimzi KafkaTopics, which spec.topic.provisioner: KafkaTopic requires. Without it, the
 # operator also cannot see that a KafkaTopic manages a dead-letter topic.
 topicOperator:

@@ -1,9 +1,9 @@
-//! Errors from resolving `spec.kafka`.
+//! Errors from resolving `spec.kafka` and `spec.payload.schemaRegistry`.
 
 use crate::kafka::connection::TlsError;
 use crate::runtime::object::GetError;
 
-/// Why `spec.kafka` could not be resolved. The messages may name a Secret's keys, but never its values.
+/// Why connection settings could not be resolved. The messages may name a Secret's keys, but never its values.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConnectError {
     #[error("{field}: there is no Secret {secret} in this namespace; create it, or name another one")]
@@ -18,8 +18,8 @@ pub enum ConnectError {
     InvalidValue { field: &'static str, secret: String, key: String, reason: &'static str },
     #[error("{what} {source}")]
     InvalidTls { what: String, source: TlsError },
-    #[error("spec.kafka.sasl.oauth.tokenEndpoint: {endpoint} is not a valid http or https URL")]
-    InvalidEndpoint { endpoint: String },
+    #[error("{field}: {endpoint} is not a valid http or https URL")]
+    InvalidEndpoint { field: &'static str, endpoint: String },
     #[error("spec.kafka.sasl.oauth: required with mechanism OAUTHBEARER, to say where tokens come from")]
     OauthMissing,
     #[error(

@@ -4,7 +4,11 @@
 //! therefore needs only `get`, and picks up changed credentials within one resync.
 
 mod binding;
+mod registry;
 mod secret;
+
+pub use self::registry::RegistrySettings;
+pub(crate) use self::secret::decode_text;
 
 use self::secret::{SecretContents, SecretValues};
 use super::error::ConnectError;
@@ -200,8 +204,10 @@ impl Secrets<'_> {
     async fn token_provider(&self, sasl: &api::Sasl, client: &SecretValues) -> Result<TokenProvider, ConnectError> {
         let oauth = sasl.oauth.as_ref().ok_or(ConnectError::OauthMissing)?;
         let url = &oauth.token_endpoint;
-        let endpoint =
-            oauth::Endpoint::parse(url).ok_or_else(|| ConnectError::InvalidEndpoint { endpoint: url.clone() })?;
+        let endpoint = oauth::Endpoint::parse(url).ok_or_else(|| ConnectError::InvalidEndpoint {
+            field: "spec.kafka.sasl.oauth.tokenEndpoint",
+            endpoint: url.clone(),
+        })?;
         let mut tls = Tls::default();
         if endpoint.is_secure() {
             tls.ca = self.ca("spec.kafka.sasl.oauth.caSecret", oauth.ca_secret.as_ref()).await?;

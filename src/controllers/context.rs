@@ -6,6 +6,7 @@ use crate::backlog::Backlogs;
 use crate::connect::{AdminPool, ConnectionResolver};
 use crate::engine::ownership::registry::Ownerships;
 use crate::ledger::HistoryCache;
+use crate::payload::SchemaStore;
 use crate::queue::corrections::Corrections;
 use crate::queue::handle::{Observations, Services};
 use crate::runtime::{Config, Events, Leadership, Metrics};
@@ -30,6 +31,7 @@ pub struct Context {
     pub corrections: Corrections,
     pub histories: HistoryCache,
     pub observations: Observations,
+    pub schemas: SchemaStore,
     pub backlogs: Backlogs,
     pub ownerships: Ownerships,
 }
@@ -42,6 +44,7 @@ impl Context {
             clusters: self.clusters.clone(),
             histories: self.histories.clone(),
             observations: self.observations.clone(),
+            schemas: self.schemas.clone(),
         }
     }
 

@@ -6,6 +6,7 @@ use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
 use crate::ledger::{History, HistoryCache, Ledger, LedgerError, Lineage};
+use crate::payload::{Payloads, SchemaStore};
 use crate::runtime::{IdleCache, Millis};
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -16,6 +17,7 @@ pub struct Services {
     pub clusters: AdminPool,
     pub histories: HistoryCache,
     pub observations: Observations,
+    pub schemas: SchemaStore,
 }
 
 /// When each queue was last reconciled against Kafka, by UID. Its status does not say, because it is written only on a change.
@@ -27,6 +29,7 @@ pub struct QueueHandle {
     pub admin: Admin,
     pub settings: Settings,
     pub connector: Connector,
+    pub payloads: Payloads,
     pub ledger: Ledger,
     pub dead_letter_topic_id: TopicId,
 }

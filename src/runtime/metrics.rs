@@ -11,6 +11,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::time::Duration;
 
 /// How a reconcile ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
@@ -21,6 +23,23 @@ pub enum Outcome {
     Changed,
     /// The reconcile ended early. `redrive_errors_total` has the cause.
     Failed,
+}
+
+/// How a request to a schema registry ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
+pub enum RegistryOutcome {
+    Ok,
+    NotFound,
+    Denied,
+    /// The registry was unreachable, slow or failing.
+    Unavailable,
+    /// The certificate or the response was not acceptable.
+    Invalid,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct RegistryLabels {
+    outcome: RegistryOutcome,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -52,6 +71,8 @@ pub struct Metrics {
     returned: Counter,
     queries: Family<QueryLabels, Counter>,
     result_bytes: Counter,
+    registry_requests: Family<RegistryLabels, Counter>,
+    registry_seconds: Counter<f64, AtomicU64>,
     objects: Objects,
     leader: Gauge,
 }
@@ -66,6 +87,8 @@ impl Default for Metrics {
         let returned = Counter::default();
         let queries = Family::default();
         let result_bytes = Counter::default();
+        let registry_requests = Family::default();
+        let registry_seconds = Counter::default();
         let objects = Objects::default();
         let leader = Gauge::default();
         registry.register("reconciles", "Reconciles, by controller and outcome", reconciles.clone());
@@ -75,10 +98,33 @@ impl Default for Metrics {
         registry.register("messages_returned", "Replayed messages that were dead-lettered again", returned.clone());
         registry.register("queries", "Finished DLQQueries, by query type and reason", queries.clone());
         registry.register("query_answer_bytes", "Bytes in the results of DLQQueries", result_bytes.clone());
+        registry.register(
+            "schema_registry_requests",
+            "Requests to schema registries, by outcome",
+            registry_requests.clone(),
+        );
+        registry.register(
+            "schema_registry_request_seconds",
+            "Time spent in requests to schema registries",
+            registry_seconds.clone(),
+        );
         registry.register_collector(Box::new(objects.clone()));
         registry.register("leader", "1 while this replica is the leader", leader.clone());
         let registry = Arc::new(registry);
-        Self { registry, reconciles, errors, sent, settled, returned, queries, result_bytes, objects, leader }
+        Self {
+            registry,
+            reconciles,
+            errors,
+            sent,
+            settled,
+            returned,
+            queries,
+            result_bytes,
+            registry_requests,
+            registry_seconds,
+            objects,
+            leader,
+        }
     }
 }
 
@@ -107,6 +153,11 @@ impl Metrics {
     pub fn query_finished(&self, question: &str, reason: &str, bytes: usize) {
         self.queries.get_or_create(&QueryLabels { question: question.into(), reason: reason.into() }).inc();
         self.result_bytes.inc_by(bytes as u64);
+    }
+
+    pub fn registry_request(&self, outcome: RegistryOutcome, duration: Duration) {
+        self.registry_requests.get_or_create(&RegistryLabels { outcome }).inc();
+        self.registry_seconds.inc_by(duration.as_secs_f64());
     }
 
     /// Exports metrics for these queues while this replica is the leader.

@@ -200,7 +200,9 @@ fn from_now(duration: Millis) -> Duration {
 fn context(identity: &str, operators: &Operators, api: &ApiServer) -> Context {
     let client = api.client();
     let metrics = Metrics::default();
+    let connections = ConnectionResolver::new(operators.refresh_interval);
     Context {
+        schemas: redrive::payload::SchemaStore::new(client.clone(), connections.clone(), metrics.clone()),
         backlogs: redrive::backlog::Backlogs::new(&operators.config.ledger_topic),
         observations: Default::default(),
         leadership: Leadership::new(identity, "simulation", 0, Duration::ZERO),
@@ -209,7 +211,7 @@ fn context(identity: &str, operators: &Operators, api: &ApiServer) -> Context {
         client,
         metrics,
         config: operators.config.clone(),
-        connections: ConnectionResolver::new(operators.refresh_interval),
+        connections,
         clusters: Default::default(),
         corrections: Default::default(),
         histories: Default::default(),

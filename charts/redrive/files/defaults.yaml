@@ -30,6 +30,7 @@ serviceAccount:
   name: ""
   annotations: {}
 readSecrets: true
+readConfigMaps: true
 topicOperator:
   enabled: true
 policies:

@@ -103,6 +103,12 @@ annotations: {{- toYaml . | nindent 2 }}
   resources: [secrets]
   verbs: [get]
 {{- end }}
+{{- if .Values.readConfigMaps }}
+# For spec.payload.schemas. ConfigMaps are read in the same way as Secrets.
+- apiGroups: [""]
+  resources: [configmaps]
+  verbs: [get]
+{{- end }}
 {{- end }}
 
 {{/* Limits an admission policy to the watched namespaces. */}}

@@ -7,6 +7,7 @@ use std::fmt;
 pub const SUPPORTED: &str = "Supported";
 pub const TOPIC_READY: &str = "TopicReady";
 pub const GROUP_CONFIGURED: &str = "GroupConfigured";
+pub const SCHEMAS_READY: &str = "SchemasReady";
 pub const READY: &str = "Ready";
 pub const DEGRADED: &str = "Degraded";
 

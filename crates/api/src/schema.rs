@@ -51,7 +51,7 @@ schemas! {
         "pattern": "^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$",
     };
 
-    /// A key of a Secret's data.
+    /// A key of a Secret's or ConfigMap's data.
     SecretKey = {"type": "string", "minLength": 1, "maxLength": 253, "pattern": "^[-._a-zA-Z0-9]+$"};
 
     /// The name of a topic that clients may write to: valid in Kafka, and not an internal topic.

@@ -30,7 +30,7 @@ impl From<Secret> for SecretContents {
 fn strimzi_user(secret: &Secret) -> Option<String> {
     let owner = secret.owner_references().iter().find(|owner| owner.kind == "KafkaUser");
     let from_jaas = || {
-        let line = decode(&secret.data.as_ref()?.get("sasl.jaas.config")?.0)?;
+        let line = decode_text(&secret.data.as_ref()?.get("sasl.jaas.config")?.0)?;
         Some(line.split_once("username=\"")?.1.split_once('"')?.0.to_owned())
     };
     let from_name = || secret.labels().contains_key("strimzi.io/cluster").then(|| secret.name_any());
@@ -38,7 +38,7 @@ fn strimzi_user(secret: &Secret) -> Option<String> {
 }
 
 /// Decodes UTF-8, or UTF-16 as written by Windows PowerShell, and strips the byte-order mark.
-fn decode(bytes: &[u8]) -> Option<String> {
+pub fn decode_text(bytes: &[u8]) -> Option<String> {
     let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| match bytes.as_chunks::<2>() {
         (pairs, []) => char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<String, _>>().ok(),
         _ => None,
@@ -68,7 +68,7 @@ impl SecretValues {
 
     fn decoded(&self, key: &str, if_binary: &'static str) -> Result<String, ConnectError> {
         let value = self.contents.data.get(key).ok_or_else(|| self.missing_key(key))?;
-        let text = decode(value).ok_or_else(|| self.invalid_value(key, if_binary))?;
+        let text = decode_text(value).ok_or_else(|| self.invalid_value(key, if_binary))?;
         match text.trim_matches(['\n', '\r']) {
             "" => Err(self.invalid_value(key, "is empty")),
             text => Ok(text.into()),
@@ -128,7 +128,7 @@ impl SecretValues {
         }
     }
 
-    fn missing_key(&self, key: &str) -> ConnectError {
+    pub fn missing_key(&self, key: &str) -> ConnectError {
         let keys: Vec<&str> = self.contents.data.keys().map(String::as_str).collect();
         // A user who names a Secret as a CA may have no permission to read it, so its keys are not listed.
         let present = if self.field.ends_with("caSecret") || self.field == super::strimzi::FIELD {

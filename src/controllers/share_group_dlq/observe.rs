@@ -34,6 +34,7 @@ use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::GroupKind;
 use crate::kafka::{TopicId, topic_id_text};
 use crate::ledger::LedgerError;
+use crate::payload::SchemaHealth;
 use crate::queue::Queue;
 use futures::future::try_join_all;
 use kube::ResourceExt;
@@ -76,7 +77,7 @@ pub async fn observe(
     recent: RecentActivity,
 ) -> Observed {
     let required_prefix = context.config.required_prefix.clone();
-    let kafka = observe_kafka(context, caches, object).await;
+    let (kafka, schemas) = tokio::join!(observe_kafka(context, caches, object), schema_health(context, object));
     let relations = match &kafka {
         KafkaObservation::Reached(kafka) => {
             let topic_id = kafka.topic_id();
@@ -88,9 +89,14 @@ pub async fn observe(
         _ => vec![],
     };
     let now = jiff::Timestamp::now().as_millisecond();
-    let mut observed = Observed { kafka, relations, recent, required_prefix, now };
+    let mut observed = Observed { kafka, relations, schemas, recent, required_prefix, now };
     kafka_topics::observe(context, &caches.kafka_topics, object, &mut observed).await;
     observed
+}
+
+async fn schema_health(context: &Context, object: &ShareGroupDLQ) -> SchemaHealth {
+    let Some(spec) = &object.spec.payload else { return SchemaHealth::default() };
+    Box::pin(context.schemas.health(&object.namespace().unwrap_or_default(), spec)).await
 }
 
 async fn observe_kafka(context: &Context, caches: &Caches, object: &ShareGroupDLQ) -> KafkaObservation {

@@ -18,6 +18,7 @@ mod losses;
 mod provisioner;
 mod replicas;
 mod reverts;
+mod schemas;
 mod source_ids;
 mod strimzi_topic;
 #[cfg(test)]
@@ -164,11 +165,13 @@ pub enum Hold {
 
 /// Makes the plan for one object.
 pub fn plan(object: &ShareGroupDLQ, observed: &Observed) -> Plan {
-    match &observed.kafka {
+    let mut plan = match &observed.kafka {
         KafkaObservation::NotConnected(error) => no_changes(object, Check::connect_error(error), Requeue::BackOff),
         KafkaObservation::Failed(error) => no_changes(object, Check::kafka_error(error), Requeue::BackOff),
         KafkaObservation::Reached(kafka) => plan_with_state(object, observed, kafka),
-    }
+    };
+    plan.checks.schemas = schemas::check(object, observed);
+    plan
 }
 
 /// Returns whether the plan is only right if no KafkaTopic manages the topic: it creates one, or changes the topic directly.
@@ -231,6 +234,7 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSta
         supported,
         topic: topic_check,
         group,
+        schemas: None,
         conflict: hold.as_ref().and_then(conflict),
         warnings: warnings::collect(object, observed, kafka, backlog::after(object, &backlog)),
         suspended: object.spec.suspend,

@@ -73,6 +73,9 @@ fn build_at(object: &ShareGroupDLQ, plan: &Plan, applied: &Applied, now: &Time) 
             now,
         );
     }
+    if checks.schemas.is_none() {
+        status.conditions.retain(|condition| condition.type_ != conditions::SCHEMAS_READY);
+    }
     if let Some(broker) = &plan.broker {
         // Include a ledger that this pass created, so that recording it does not take another status write.
         let ledger_topic_id = broker.ledger_topic_id.clone().or(applied.ledger.map(topic_id_text));

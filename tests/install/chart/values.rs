@@ -33,6 +33,7 @@ const EFFECTS: &[(&str, &str, bool)] = &[
     ("serviceAccount.name=other", "serviceAccountName: other", true),
     ("serviceAccount.annotations.team=shop", "team: shop", true),
     ("readSecrets=false", "[secrets]", false),
+    ("readConfigMaps=false", "[configmaps]", false),
     ("policies.enabled=false", "kind: ValidatingAdmissionPolicy", false),
     ("policies.anyName=true", "system:serviceaccount:default:dead-redrive", false),
     ("resources.limits.memory=1Gi", "memory: 1Gi", true),

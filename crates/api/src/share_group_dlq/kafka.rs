@@ -199,10 +199,10 @@ fn user_key() -> String {
     "user.key".into()
 }
 
-fn username() -> String {
+pub(super) fn username() -> String {
     "username".into()
 }
 
-fn password() -> String {
+pub(super) fn password() -> String {
     "password".into()
 }

@@ -2,10 +2,12 @@
 
 mod configs;
 mod kafka;
+mod payload;
 mod reason;
 mod status;
 
 pub use kafka::*;
+pub use payload::*;
 pub use reason::DlqReason;
 pub use status::*;
 
@@ -79,6 +81,11 @@ pub struct ShareGroupDLQSpec {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty", deserialize_with = "configs::read")]
     #[schemars(schema_with = "configs::group_schema")]
     pub group_config: BTreeMap<String, String>,
+
+    /// Where to find the schemas of Avro and Protobuf messages, in order to display and filter them. JSON and text need no
+    /// settings. A replay without filters sends the original bytes and needs no schemas.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub payload: Option<PayloadSpec>,
 
     /// What happens in Kafka when this object is deleted. Retain keeps the topic and the group configs. Delete resets the
     /// group configs and deletes the topic with all its dead letters, provided that Redrive created or adopted it and nothing

@@ -46,6 +46,12 @@ pub enum DlqReason {
     InvalidConfig,
     WaitingForTopic,
     NotAShareGroup,
+    // SchemasReady. The last two are also reasons of Degraded.
+    SchemasAvailable,
+    /// The schema registry is unreachable, slow or failing.
+    SchemaRegistryUnavailable,
+    /// A user has to correct `spec.payload`, or a Secret or ConfigMap that it names.
+    PayloadConfigInvalid,
     // Ready
     Ready,
     ResourceConflict,

@@ -9,6 +9,7 @@ use crate::controllers::share_group_dlq::strimzi::client::{KafkaTopicError, Kafk
 use crate::controllers::share_group_dlq::strimzi::kafka_topic::KafkaTopic;
 use crate::kafka::admin::{AdminError, BrokerError, Configs, TopicLookup};
 use crate::kafka::{Span, TopicId};
+use crate::payload::SchemaHealth;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -18,6 +19,7 @@ pub struct Observed {
     pub kafka: KafkaObservation,
     /// Other objects on the same cluster that use the same group or topic.
     pub relations: Vec<Relation>,
+    pub schemas: SchemaHealth,
     pub recent: RecentActivity,
     pub required_prefix: String,
     /// In milliseconds since the epoch.

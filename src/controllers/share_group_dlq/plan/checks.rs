@@ -139,6 +139,8 @@ pub struct Checks {
     pub supported: Check,
     pub topic: Check,
     pub group: Check,
+    /// Only with `spec.payload`. It does not contribute to Ready.
+    pub schemas: Option<Check>,
     pub conflict: Option<Check>,
     pub warnings: Vec<Warning>,
     pub suspended: bool,
@@ -160,7 +162,16 @@ impl Checks {
     pub fn without_kafka(cause: Check, suspended: bool) -> Self {
         let topic = Check::unknown(&cause);
         let group = Check::unknown(&cause);
-        Self { supported: cause, topic, group, conflict: None, warnings: vec![], suspended, summary: String::new() }
+        Self {
+            supported: cause,
+            topic,
+            group,
+            schemas: None,
+            conflict: None,
+            warnings: vec![],
+            suspended,
+            summary: String::new(),
+        }
     }
 
     /// Updates the checks after `action` failed.
@@ -218,7 +229,7 @@ impl Checks {
 
     fn disconnected(self, error: &AdminError) -> Self {
         let unknown = Self::without_kafka(Check::kafka_error(error), self.suspended);
-        Self { conflict: self.conflict, warnings: self.warnings, ..unknown }
+        Self { schemas: self.schemas, conflict: self.conflict, warnings: self.warnings, ..unknown }
     }
 
     /// Returns the Ready condition, which reports the first failed check.
@@ -251,7 +262,7 @@ impl Checks {
             reason: check.reason,
             message: check.message.clone(),
         };
-        vec![
+        let mut all = vec![
             planned(conditions::READY, &ready),
             planned(conditions::SUPPORTED, &self.supported),
             planned(conditions::TOPIC_READY, &self.topic),
@@ -260,7 +271,9 @@ impl Checks {
             self.suspension(),
             PlannedCondition::reconciling(&ready),
             PlannedCondition::stalled(&ready),
-        ]
+        ];
+        all.extend(self.schemas.as_ref().map(|schemas| planned(conditions::SCHEMAS_READY, schemas)));
+        all
     }
 
     /// Degraded is unknown if Kafka could not be checked for warnings.

@@ -100,7 +100,14 @@ pub fn kafka() -> KafkaState {
 
 pub fn observed(kafka: KafkaState) -> Observed {
     let kafka = KafkaObservation::Reached(Box::new(kafka));
-    Observed { kafka, relations: vec![], recent: RecentActivity::default(), required_prefix: "dlq.".into(), now: 3_000 }
+    Observed {
+        kafka,
+        relations: vec![],
+        schemas: Default::default(),
+        recent: RecentActivity::default(),
+        required_prefix: "dlq.".into(),
+        now: 3_000,
+    }
 }
 
 pub fn in_sync() -> Observed {

@@ -1,6 +1,6 @@
 //! Collects warnings: problems that leave the object Ready but may lose dead letters or surprise a user.
 
-use super::{Reason, Warning, cycle, expiry, limits, losses, replicas, unlisted_group};
+use super::{Reason, Warning, cycle, expiry, limits, losses, replicas, schemas, unlisted_group};
 use crate::api::{ACCEPT_LEDGER, Backlog, FIELD_MANAGER_FLAG, ShareGroupDLQ};
 use crate::controllers::share_group_dlq::observe::related_objects::Relation;
 use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed};
@@ -37,9 +37,11 @@ pub fn collect(
         dead_letter_cycle(object, kafka),
         backlog.and_then(|backlog| expiry::expires_soon(object, kafka, backlog, observed.now)),
         cleartext_credentials(kafka),
+        schemas::cleartext_credentials(object),
         limits::size_below_source(object, kafka),
         backlog.and_then(|backlog| expiry::messages_lost(object, backlog)),
         expiry::source_expires_first(object, kafka),
+        schemas::unavailable(object, observed),
         limits::retention_below_source(kafka),
         shared_topic(object, observed, kafka),
     ];

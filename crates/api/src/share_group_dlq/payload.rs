@@ -1,0 +1,133 @@
+//! Where a ShareGroupDLQ finds the schemas of its messages.
+
+use super::{CaSecret, schema};
+use kube::KubeSchema;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Where to find the schemas of Avro and Protobuf messages.
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct PayloadSpec {
+    /// The registry that resolves the schema IDs in records.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub schema_registry: Option<SchemaRegistry>,
+
+    /// Schemas for records that carry no schema ID, at most 32: one for a topic's values and one for its keys.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(max = 32),
+        extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["topic", "part"])
+    )]
+    pub schemas: Vec<TopicSchema>,
+}
+
+/// A Confluent-compatible or Apicurio schema registry.
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = Rule::new("!has(self.caSecret) || self.url.startsWith('https://')")
+    .message("caSecret applies only to an https url; use https, or remove caSecret")
+    .field_path(".caSecret"))]
+#[x_kube(validation = Rule::new("self.idType != 'GlobalId' || self.url.matches('/apis/registry/v[23]/*$')")
+    .message("only Apicurio's own API resolves global IDs; end url with /apis/registry/v2 or /apis/registry/v3")
+    .field_path(".idType"))]
+pub struct SchemaRegistry {
+    /// Base URL of the registry's API, such as https://registry.example:8081. For Apicurio, end it with /apis/registry/v2 or
+    /// /apis/registry/v3.
+    #[schemars(length(min = 1, max = 2048))]
+    #[x_kube(validation = Rule::new(r"self.matches('^https?://[^/@?#,\\s]+(/[^?#,\\s]*)?$')")
+        .message("url must be one http or https URL without a username or a query, such as https://registry.example:8081; credentials belong in secret"))]
+    pub url: String,
+
+    /// Secret with a username and password, or with a bearer token. If omitted, requests are anonymous.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub secret: Option<RegistrySecret>,
+
+    /// CA certificates to trust for an https url. Defaults to the system's root CAs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ca_secret: Option<CaSecret>,
+
+    /// What the ID at the start of a key or value means to Apicurio, which numbers schemas in two ways. Auto reads 4 bytes as
+    /// a content ID and 8 bytes as a global ID, as the serializers do by default. ContentId and GlobalId apply to both widths.
+    #[serde(default)]
+    pub id_type: IdType,
+}
+
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum IdType {
+    #[default]
+    Auto,
+    ContentId,
+    GlobalId,
+}
+
+/// A Secret with the credentials for a schema registry.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct RegistrySecret {
+    /// Name of the Secret.
+    #[schemars(with = "schema::ResourceName")]
+    pub name: String,
+
+    /// Secret key that holds the username or API key.
+    #[serde(default = "super::kafka::username")]
+    #[schemars(with = "schema::SecretKey")]
+    pub username_key: String,
+
+    /// Secret key that holds the password or API secret.
+    #[serde(default = "super::kafka::password")]
+    #[schemars(with = "schema::SecretKey")]
+    pub password_key: String,
+
+    /// Secret key that holds a bearer token. It is used if the Secret has no password.
+    #[serde(default = "token")]
+    #[schemars(with = "schema::SecretKey")]
+    pub token_key: String,
+}
+
+/// The schema of a topic's keys or values.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq, Hash)]
+#[serde(rename_all = "camelCase")]
+pub struct TopicSchema {
+    /// The source topic.
+    #[schemars(with = "schema::TopicName")]
+    pub topic: String,
+
+    /// Whether the schema describes the Value or the Key.
+    #[serde(default)]
+    pub part: RecordPart,
+
+    /// ConfigMap in this namespace that holds .avsc files, .proto files or a Protobuf descriptor set.
+    pub config_map: SchemaConfigMap,
+
+    /// Full name of the Protobuf message or Avro record, such as shop.Order. Can be omitted if there is only one candidate.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 512))]
+    pub message_type: Option<String>,
+}
+
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum RecordPart {
+    #[default]
+    Value,
+    Key,
+}
+
+/// A ConfigMap with schema files.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq, Hash)]
+#[serde(rename_all = "camelCase")]
+pub struct SchemaConfigMap {
+    /// Name of the ConfigMap.
+    #[schemars(with = "schema::ResourceName")]
+    pub name: String,
+
+    /// The key of the schema file, if the ConfigMap holds several. The other files of the same format provide its imports and
+    /// named types.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::SecretKey>")]
+    pub key: Option<String>,
+}
+
+fn token() -> String {
+    "token".into()
+}

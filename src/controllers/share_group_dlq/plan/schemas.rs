@@ -1,0 +1,75 @@
+//! Reports on `spec.payload`. Its problems never affect Ready, because dead-lettering and plain replays need no schemas.
+
+use super::{Check, Reason, Warning};
+use crate::api::conditions::ConditionStatus;
+use crate::api::{PayloadSpec, ShareGroupDLQ};
+use crate::controllers::share_group_dlq::observe::snapshot::Observed;
+
+const IMPACT: &str = "Until then, affected messages are shown as bytes and filters on them fail. Replays without such filters \
+    still work";
+
+/// Returns the SchemasReady condition, or `None` if the queue has no `spec.payload`.
+pub fn check(object: &ShareGroupDLQ, observed: &Observed) -> Option<Check> {
+    let spec = object.spec.payload.as_ref()?;
+    let health = &observed.schemas;
+    // A mistake in the configuration provides the reason, because it will not go away by itself.
+    if let Some(first) = health.errors.iter().min_by_key(|error| error.is_transient()) {
+        let causes: Vec<_> = health.errors.iter().map(ToString::to_string).collect();
+        return Some(Check::progressing(first.reason(), format!("{}. {IMPACT}", causes.join(". "))));
+    }
+    if health.is_pending {
+        let pending = Check::progressing(Reason::Progressing, "waiting for the schema registry to respond");
+        return Some(Check { status: ConditionStatus::Unknown, ..pending });
+    }
+    Some(Check::passed(Reason::SchemasAvailable, summary(spec)))
+}
+
+pub fn unavailable(object: &ShareGroupDLQ, observed: &Observed) -> Option<Warning> {
+    let check = check(object, observed).filter(|check| check.status == ConditionStatus::False)?;
+    Some(Warning { reason: check.reason, message: check.message })
+}
+
+pub fn cleartext_credentials(object: &ShareGroupDLQ) -> Option<Warning> {
+    let registry = object.spec.payload.as_ref()?.schema_registry.as_ref()?;
+    (registry.secret.is_some() && registry.url.starts_with("http://")).then(|| Warning {
+        reason: Reason::CredentialsInClearText,
+        message: "the schema registry's credentials are sent unencrypted. Use an https URL in spec.payload.schemaRegistry.url"
+            .into(),
+    })
+}
+
+fn summary(spec: &PayloadSpec) -> String {
+    let registry = spec.schema_registry.as_ref().map(|registry| format!("the registry at {} responds", registry.url));
+    let local = (!spec.schemas.is_empty()).then(|| "the schemas in ConfigMaps are valid".to_owned());
+    let parts: Vec<_> = registry.into_iter().chain(local).collect();
+    if parts.is_empty() { "no schemas are configured".into() } else { parts.join(", and ") }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::conditions;
+    use crate::controllers::share_group_dlq::plan::{fixtures, plan};
+    use crate::payload::{PayloadError, RegistryError, SchemaHealth};
+
+    #[test]
+    fn schema_problems_warn_but_leave_the_queue_ready() {
+        let down = PayloadError::Registry { url: "http://registry".into(), error: RegistryError::TimedOut };
+        let broken = PayloadError::ConfigMap { topic: "t".into(), config_map: "c".into(), problem: "is broken".into() };
+        let mut object = fixtures::object();
+        assert_eq!(plan(&object, &fixtures::in_sync()).checks.schemas, None);
+        object.spec.payload = Some(PayloadSpec::default());
+        for (errors, is_pending, reason, warning) in [
+            (vec![], false, Reason::SchemasAvailable, Reason::NoWarnings),
+            (vec![], true, Reason::Progressing, Reason::NoWarnings),
+            (vec![down.clone()], false, Reason::SchemaRegistryUnavailable, Reason::SchemaRegistryUnavailable),
+            (vec![down, broken], false, Reason::PayloadConfigInvalid, Reason::PayloadConfigInvalid),
+        ] {
+            let observed = Observed { schemas: SchemaHealth { errors, is_pending }, ..fixtures::in_sync() };
+            let planned = plan(&object, &observed).checks.conditions();
+            let reason_of = |type_| planned.iter().find(|planned| planned.type_ == type_).map(|planned| planned.reason);
+            let reasons = [conditions::READY, conditions::SCHEMAS_READY, conditions::DEGRADED].map(reason_of);
+            assert_eq!(reasons, [Reason::Ready, reason, warning].map(Some));
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! The registry clients and compiled schemas that all queues share.
+
+use super::cache::{Key, Lookup, SchemaCache};
+use super::config_map::{Files, Source};
+use super::error::PayloadError;
+use super::registry::RegistryClient;
+use crate::api::{SchemaRegistry, TopicSchema};
+use crate::connect::{ConnectError, ConnectionResolver, RegistrySettings};
+use crate::runtime::cache::Cache;
+use crate::runtime::object;
+use crate::runtime::{IdleCache, Metrics};
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::{Api, Client};
+use parking_lot::Mutex;
+use redrive_payload::{Schema, SchemaId};
+use std::sync::Arc;
+use std::time::Instant;
+
+/// Clones share the clients and the cache.
+#[derive(Clone)]
+pub struct SchemaStore(Arc<Shared>);
+
+struct Shared {
+    client: Client,
+    connections: ConnectionResolver,
+    metrics: Metrics,
+    registries: IdleCache<RegistrySettings, Arc<RegistryClient>>,
+    schemas: Mutex<SchemaCache>,
+    /// Merges the checks of queues that are reconciled together, by namespace and entry of `spec.payload.schemas`.
+    local_checks: Cache<(String, TopicSchema), Result<(), PayloadError>>,
+}
+
+impl SchemaStore {
+    pub fn new(client: Client, connections: ConnectionResolver, metrics: Metrics) -> Self {
+        Self(Arc::new(Shared {
+            client,
+            connections,
+            metrics,
+            registries: IdleCache::default(),
+            schemas: Mutex::default(),
+            local_checks: Cache::default(),
+        }))
+    }
+
+    /// Returns the client for the registry's URL and its current credentials.
+    pub(super) async fn registry(
+        &self,
+        namespace: &str,
+        spec: &SchemaRegistry,
+    ) -> Result<Arc<RegistryClient>, PayloadError> {
+        let Shared { client, connections, metrics, registries, .. } = &*self.0;
+        let settings = connections.resolve_registry(client, namespace, spec).await?;
+        Ok(registries.get_or_insert_with(settings.clone(), || Arc::new(RegistryClient::new(settings, metrics.clone()))))
+    }
+
+    pub(super) async fn registered_schema(
+        &self,
+        registry: &RegistryClient,
+        id: SchemaId,
+        deadline: tokio::time::Instant,
+    ) -> Result<Lookup, PayloadError> {
+        let key = Key::Registered { client: registry.id(), id };
+        if let Some(lookup) = self.cached(key) {
+            return Ok(lookup);
+        }
+        let lookup = registry.look_up(id, deadline).await?;
+        self.0.schemas.lock().insert(key, lookup.clone(), Instant::now());
+        Ok(lookup)
+    }
+
+    /// Reads the ConfigMap, and compiles its files unless they are unchanged.
+    pub(super) async fn local_schema(&self, namespace: &str, spec: &TopicSchema) -> Result<Schema, PayloadError> {
+        let name = &spec.config_map.name;
+        let invalid =
+            |problem| PayloadError::ConfigMap { topic: spec.topic.clone(), config_map: name.clone(), problem };
+        let api = Api::<ConfigMap>::namespaced(self.0.client.clone(), namespace);
+        let config_map = object::get(&api, name)
+            .await
+            .map_err(|error| ConnectError::from_get_error("spec.payload.schemas", format!("ConfigMap {name}"), error))?
+            .ok_or_else(|| invalid("does not exist in this namespace; create it, or name another one".into()))?;
+        let source = Source::choose(Files::from(config_map), spec).map_err(invalid)?;
+        let key = Key::Local(source.digest());
+        let lookup = match self.cached(key) {
+            Some(lookup) => lookup,
+            None => {
+                let lookup = Lookup::compile(source.size(), move || source.compile()).await;
+                self.0.schemas.lock().insert(key, lookup.clone(), Instant::now());
+                lookup
+            }
+        };
+        match lookup {
+            Lookup::Found { schema, .. } => Ok(schema),
+            Lookup::Invalid(error) => Err(invalid(format!("has no usable schema: {error}"))),
+            Lookup::Missing => Err(invalid("has no usable schema".into())),
+        }
+    }
+
+    pub(super) async fn check_local_schema(&self, namespace: &str, spec: &TopicSchema) -> Result<(), PayloadError> {
+        let check = async { self.local_schema(namespace, spec).await.map(drop) };
+        self.0.local_checks.get_or_fetch((namespace.into(), spec.clone()), check).await
+    }
+
+    fn cached(&self, key: Key) -> Option<Lookup> {
+        self.0.schemas.lock().get(key, Instant::now())
+    }
+}
