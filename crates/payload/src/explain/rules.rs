@@ -1,0 +1,212 @@
+//! Searches for the rule, one condition or a few joined by `and`, that best separates failed messages from the others.
+
+use super::conditions::{Condition, Conditions, Kind};
+use super::rows::Rows;
+use super::runs::Runs;
+use super::statistics::Counts;
+use super::{MIN_RATIO, MIN_SUPPORT, share};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+/// The accepted probability that chance alone produces a finding, among all the conditions that were tried.
+const SIGNIFICANCE: f64 = 0.005;
+const MAX_CONDITIONS: usize = 3;
+/// This many of the best single conditions are tested, and this many are narrowed down by further ones.
+const MAX_SINGLES: usize = 20;
+const MAX_BASES: usize = 8;
+/// A condition that chance explains this easily is not worth narrowing down.
+const MAX_BASE_P_VALUE: f64 = 0.01;
+/// The share of its score that a rule keeps for each further condition. It only decides between near ties.
+const FURTHER_CONDITION_WEIGHT: f64 = 0.99;
+/// A rule that rests on few runs must hold for this share of their messages.
+const MIN_RUN_COVERAGE: f64 = 0.9;
+/// With fewer others than this, it means little that none of them matches.
+const MIN_OTHERS: usize = 10;
+const MAX_HINTS: usize = 2;
+
+pub struct RuleSearch<'a> {
+    pub conditions: &'a Conditions,
+    pub runs: &'a Runs,
+}
+
+/// The messages that are left to compare.
+struct Contrast {
+    failed: Rows,
+    others: Rows,
+    all_failed: usize,
+    all_others: usize,
+}
+
+impl Contrast {
+    fn new(failed: Rows, others: Rows) -> Self {
+        Self { all_failed: failed.count(), all_others: others.count(), failed, others }
+    }
+
+    fn within(&self, rows: &Rows) -> Self {
+        Self::new(self.failed.and(rows), self.others.and(rows))
+    }
+
+    fn counts(&self, rows: &Rows) -> Counts {
+        self.with_matches(rows.count_in(&self.failed), rows.count_in(&self.others))
+    }
+
+    fn with_matches(&self, failed: usize, others: usize) -> Counts {
+        Counts { failed, all_failed: self.all_failed, others, all_others: self.all_others }
+    }
+}
+
+#[derive(Clone)]
+struct Rule<'a>(Vec<Cow<'a, Condition>>);
+
+impl Rule<'_> {
+    fn rows(&self) -> Rows {
+        self.0[1..].iter().fold(self.0[0].rows.clone(), |rows, condition| rows.and(&condition.rows))
+    }
+
+    fn without(&self, index: usize) -> Self {
+        let mut rest = self.clone();
+        rest.0.remove(index);
+        rest
+    }
+
+    fn rating(&self, contrast: &Contrast) -> f64 {
+        let kinds: f64 = self.0.iter().map(|condition| condition.kind.weight()).product();
+        contrast.counts(&self.rows()).score() * kinds * FURTHER_CONDITION_WEIGHT.powi(self.0.len() as i32 - 1)
+    }
+
+    /// A value comes before what is missing or extreme in messages with that value, as in a sentence.
+    fn expression(mut self) -> String {
+        self.0.sort_by_key(|condition| (!matches!(condition.kind, Kind::Schema | Kind::Equals), condition.field));
+        self.0.iter().map(|condition| condition.expression.as_str()).collect::<Vec<_>>().join(" and ")
+    }
+}
+
+impl<'a> RuleSearch<'a> {
+    /// Returns the best expression that chance does not explain.
+    pub fn best_rule(&self, failed: &Rows, others: &Rows) -> Option<String> {
+        let contrast = Contrast::new(failed.clone(), others.clone());
+        if contrast.all_failed < MIN_SUPPORT || contrast.all_others == 0 {
+            return None;
+        }
+        let singles = self.ranked(&contrast, &contrast, Counts::score).into_iter().take(MAX_SINGLES);
+        let mut rules: Vec<_> = singles.map(|condition| Rule(vec![condition])).collect();
+        for base in self.bases(&contrast) {
+            let mut rule = Rule(vec![base]);
+            while rule.0.len() < MAX_CONDITIONS
+                && let Some(narrower) = self.narrow(&rule, &contrast)
+            {
+                rules.push(narrower.clone());
+                rule = narrower;
+            }
+        }
+        let mut rated: Vec<_> = rules.into_iter().map(|rule| (rule.rating(&contrast), rule)).collect();
+        rated.sort_by(|a, b| b.0.total_cmp(&a.0));
+        rated.into_iter().find(|(_, rule)| self.is_convincing(rule, &contrast)).map(|(_, rule)| rule.expression())
+    }
+
+    /// Returns conditions that nearly all messages of an outage meet, and none of the others.
+    pub fn hints(&self, members: &Rows, others: &Rows) -> Vec<String> {
+        if others.count() < MIN_OTHERS {
+            return Vec::new();
+        }
+        let contrast = Contrast::new(members.clone(), others.clone());
+        let mut hints = self.ranked(&contrast, &contrast, Counts::score);
+        // Every clock and counter has a range of its own during an outage.
+        hints.retain(|hint| {
+            let counts = contrast.counts(&hint.rows);
+            !matches!(hint.kind, Kind::Threshold | Kind::Length)
+                && counts.others == 0
+                && counts.failed_share() >= MIN_RUN_COVERAGE
+        });
+        best_of_each_field(hints, 1).into_iter().take(MAX_HINTS).map(|hint| hint.expression.clone()).collect()
+    }
+
+    /// Ranks the conditions by the messages of `scope` that meet them, as a share of those in `whole`.
+    fn ranked(&self, scope: &Contrast, whole: &Contrast, rate: fn(Counts) -> f64) -> Vec<Cow<'a, Condition>> {
+        let rate = |failed, others| rate(whole.with_matches(failed, others));
+        let thresholds =
+            self.conditions.scales.iter().filter_map(|scale| scale.best(&scope.failed, &scope.others, rate));
+        let mut ranked = Vec::new();
+        for condition in self.conditions.fixed.iter().map(Cow::Borrowed).chain(thresholds.map(Cow::Owned)) {
+            let counts = scope.counts(&condition.rows);
+            let rating = rate(counts.failed, counts.others);
+            if counts.failed >= MIN_SUPPORT && rating > 0.0 {
+                ranked.push((rating * condition.kind.weight(), condition));
+            }
+        }
+        ranked.sort_by(|a, b| b.0.total_cmp(&a.0));
+        ranked.into_iter().map(|(_, condition)| condition).collect()
+    }
+
+    /// Returns the conditions that hold for many failed messages, but for some others too.
+    fn bases(&self, contrast: &Contrast) -> Vec<Cow<'a, Condition>> {
+        let mut bases = best_of_each_field(self.ranked(contrast, contrast, Counts::difference), 2);
+        bases.truncate(MAX_BASES);
+        bases.retain(|base| contrast.counts(&base.rows).p_value() < MAX_BASE_P_VALUE);
+        bases
+    }
+
+    /// Adds the condition that best excludes the others that match the rule, unless one of the conditions is then needless.
+    fn narrow(&self, rule: &Rule<'a>, contrast: &Contrast) -> Option<Rule<'a>> {
+        let best_addition =
+            |rule: &Rule<'a>| self.ranked(&contrast.within(&rule.rows()), contrast, Counts::score).into_iter().next();
+        if contrast.counts(&rule.rows()).others == 0 {
+            return None;
+        }
+        let mut narrower = rule.clone();
+        narrower.0.push(best_addition(rule)?);
+        // The earlier thresholds were chosen without knowing the new condition.
+        for index in 0..rule.0.len() {
+            if matches!(rule.0[index].kind, Kind::Threshold | Kind::Length) {
+                narrower.0[index] = best_addition(&narrower.without(index))?;
+            }
+        }
+        let is_needed = |index: usize| {
+            let among_the_rest = contrast.within(&narrower.without(index).rows());
+            self.is_significant(among_the_rest.counts(&narrower.0[index].rows), 1)
+        };
+        (0..narrower.0.len()).all(is_needed).then_some(narrower)
+    }
+
+    fn is_convincing(&self, rule: &Rule<'_>, contrast: &Contrast) -> bool {
+        let rows = rule.rows();
+        let counts = contrast.counts(&rows);
+        if counts.failed < MIN_SUPPORT || counts.failed_share() < MIN_RATIO * counts.others_share() {
+            return false;
+        }
+        // What the very next messages have too describes a time or a partition, and not the failures.
+        let nearest = self.runs.nearest_to(&rows.and(&contrast.failed)).and(&contrast.others);
+        if rows.count_in(&nearest) * 2 >= nearest.count() {
+            return false;
+        }
+        let tally = self.runs.tally(&contrast.failed, &rows);
+        let matching_runs: f64 = tally.iter().map(|(matching, all)| share(*matching, *all)).sum();
+        let by_run = Counts { failed: matching_runs as usize, all_failed: tally.len(), ..counts };
+        if by_run.failed >= MIN_SUPPORT && self.is_significant(by_run, rule.0.len()) {
+            return true;
+        }
+        // One batch is enough if its structure differs from everything around it.
+        let in_same_runs = tally.iter().filter(|(matching, _)| *matching > 0).map(|(_, all)| all).sum();
+        matches!(&rule.0[..], [condition] if condition.kind.is_structural())
+            && counts.others == 0
+            && counts.all_others >= MIN_OTHERS
+            && share(counts.failed, in_same_runs) >= MIN_RUN_COVERAGE
+            && self.is_significant(counts, 1)
+    }
+
+    /// Applies the Bonferroni correction. A rule of several conditions was chosen from more candidates.
+    fn is_significant(&self, counts: Counts, conditions: usize) -> bool {
+        let candidates = self.conditions.tests * MAX_BASES.pow(conditions as u32 - 1);
+        counts.p_value() * (candidates as f64) < SIGNIFICANCE
+    }
+}
+
+fn best_of_each_field(ranked: Vec<Cow<'_, Condition>>, max_per_field: usize) -> Vec<Cow<'_, Condition>> {
+    let mut counts = BTreeMap::<usize, usize>::new();
+    let is_among_best = |condition: &Cow<'_, Condition>| {
+        let count = counts.entry(condition.field).or_default();
+        *count += 1;
+        *count <= max_per_field
+    };
+    ranked.into_iter().filter(is_among_best).collect()
+}
