@@ -1,11 +1,17 @@
 //! Decides, record by record, which format a key or value has, and decodes it.
 
+mod avro;
+mod cursor;
 mod decoded;
 mod error;
 mod framing;
 mod json;
 mod limits;
+mod logical;
 mod message;
+mod protobuf;
+#[cfg(test)]
+mod tests;
 mod text;
 
 use std::sync::Arc;
@@ -19,7 +25,8 @@ pub use message::{DecodedMessage, to_hex};
 pub use text::Encoding;
 use text::JsonPolicy;
 
-use crate::{SchemaId, Schemas};
+use crate::schema::Compiled;
+use crate::{Schema, SchemaId, Schemas};
 
 /// A record header's name and value.
 pub type Header<'a> = (&'a [u8], Option<&'a [u8]>);
@@ -60,28 +67,108 @@ impl Decoder {
     /// Returns the registry schema that [`Self::decode`] uses for this payload, whether or not it has been loaded.
     pub fn needed_schema(&self, topic: &str, part: Part, bytes: &[u8], headers: &[Header<'_>]) -> Option<SchemaId> {
         self.settings.registry?;
-        let _ = self.schemas.local(topic, part);
-        Some(self.frame(part, bytes, headers)?.id)
+        let frame = self.frame(part, bytes, headers)?;
+        if bytes.len() > MAX_BYTES || self.decode_local(topic, part, bytes, Some(&frame)).is_some() {
+            return None;
+        }
+        Some(frame.id)
     }
 
-    pub fn decode(&self, _topic: &str, part: Part, bytes: &[u8], headers: &[Header<'_>]) -> Decoded {
+    pub fn decode(&self, topic: &str, part: Part, bytes: &[u8], headers: &[Header<'_>]) -> Decoded {
+        let frame = self.frame(part, bytes, headers);
         if bytes.len() > MAX_BYTES {
-            return Decoded::binary(DecodeError::Limit(Limit::Bytes));
+            let schema_id = frame.map(|frame| frame.id);
+            return Decoded { schema_id, ..Decoded::binary(DecodeError::Limit(Limit::Bytes)) };
         }
-        match self.frame(part, bytes, headers) {
-            Some(frame) => {
-                let decoded = decode_json_body(bytes, frame.body_start);
-                let decoded = decoded.unwrap_or_else(|| Decoded::binary(DecodeError::NoRegistry(frame.id)));
-                Decoded { schema_id: Some(frame.id), ..decoded }
-            }
-            None => decode_unframed(part, bytes, headers),
+        if let Some(decoded) = self.decode_local(topic, part, bytes, frame.as_ref()) {
+            return decoded;
         }
+        let Some(frame) = frame else { return decode_unframed(part, bytes, headers) };
+        let decoded = match self.registry_schema(frame.id) {
+            Ok(_) if framing::is_avro_json(part, headers) => decode_json(bytes, frame.body_start),
+            Ok(schema) => decode_framed(schema, bytes, &frame),
+            Err(error) => decode_json_body(bytes, frame.body_start).unwrap_or_else(|| Decoded::binary(error)),
+        };
+        // A key that is a plain 64-bit integer starts with a zero byte too.
+        let may_be_integer = part == Part::Key && bytes.len() == size_of::<u64>() && frame.body_start > 0;
+        if may_be_integer && !is_exact(&decoded) {
+            return Decoded::binary(DecodeError::Binary);
+        }
+        Decoded { schema_id: Some(frame.id), ..decoded }
     }
 
     fn frame<'a>(&self, part: Part, bytes: &[u8], headers: &[Header<'a>]) -> Option<Frame<'a>> {
         let id_type = self.settings.registry.unwrap_or_default();
         framing::from_headers(part, headers, id_type).or_else(|| framing::from_prefix(bytes, id_type))
     }
+
+    fn registry_schema(&self, id: SchemaId) -> Result<&Schema, DecodeError> {
+        match self.schemas.by_id.get(&id) {
+            Some(Some(Ok(schema))) => Ok(schema),
+            Some(Some(Err(error))) => Err(DecodeError::SchemaInvalid(id, error.clone())),
+            Some(None) => Err(DecodeError::SchemaMissing(id)),
+            None if self.settings.registry.is_some() => Err(DecodeError::SchemaNotLoaded(id)),
+            None => Err(DecodeError::NoRegistry(id)),
+        }
+    }
+
+    /// Decodes with the topic's local schema. Returns `None` if there is none, or if the record names a schema that
+    /// the registry should provide.
+    fn decode_local(&self, topic: &str, part: Part, bytes: &[u8], frame: Option<&Frame<'_>>) -> Option<Decoded> {
+        let schema = self.schemas.local(topic, part)?;
+        let Some(frame) = frame else { return Some(decode_bare_or_json(schema, bytes)) };
+        // Bare Avro can start with a zero byte, so what looks like a prefix may be data.
+        if frame.body_start > 0 {
+            let bare = decode_bare(schema, bytes, 0);
+            if bare.value.is_ok() {
+                return Some(bare);
+            }
+        }
+        if self.settings.registry.is_some() {
+            return None;
+        }
+        let decoded = decode_framed(schema, bytes, frame);
+        // The record may have been written with another version of the schema, so a mismatch does not make it malformed.
+        is_exact(&decoded).then_some(Decoded { schema_id: Some(frame.id), ..decoded })
+    }
+}
+
+/// Whether the payload decoded and nothing was left over.
+fn is_exact(decoded: &Decoded) -> bool {
+    decoded.value.is_ok() && !decoded.notes.iter().any(|note| matches!(note, Note::TrailingBytes(_)))
+}
+
+fn decode_framed(schema: &Schema, bytes: &[u8], frame: &Frame<'_>) -> Decoded {
+    match &schema.0 {
+        Compiled::Avro(schema) => avro::decode_framed(schema, bytes, frame.body_start),
+        Compiled::Protobuf(schema) => protobuf::decode_framed(schema, bytes, frame),
+        Compiled::Json => decode_json(bytes, frame.body_start),
+    }
+}
+
+/// Decodes a payload that does not name its schema.
+fn decode_bare(schema: &Schema, bytes: &[u8], start: usize) -> Decoded {
+    match &schema.0 {
+        Compiled::Avro(schema) => avro::decode_bare(schema, bytes, start),
+        Compiled::Protobuf(schema) => protobuf::decode(schema, schema.default_message, bytes, start),
+        Compiled::Json => decode_json(bytes, start),
+    }
+}
+
+/// Falls back to JSON, which is what a misconfigured producer usually writes to a topic that has a schema.
+fn decode_bare_or_json(schema: &Schema, bytes: &[u8]) -> Decoded {
+    let decoded = decode_bare(schema, bytes, 0);
+    if decoded.value.is_ok() || decoded.format == Format::Json {
+        return decoded;
+    }
+    if let Some(start) = framing::single_object_body_start(bytes).or_else(|| framing::glue_body_start(bytes))
+        && decoded.format == Format::Avro
+    {
+        return decode_bare(schema, bytes, start);
+    }
+    let Some(mut json) = decode_json_body(bytes, 0) else { return decoded };
+    json.notes.push(Note::JsonInsteadOf(decoded.format));
+    json
 }
 
 fn decode_unframed(part: Part, bytes: &[u8], headers: &[Header<'_>]) -> Decoded {
@@ -103,19 +190,20 @@ fn decode_unframed(part: Part, bytes: &[u8], headers: &[Header<'_>]) -> Decoded 
     decoded
 }
 
+fn decode_json(bytes: &[u8], start: usize) -> Decoded {
+    text::decode(&bytes[start..], JsonPolicy::Always).offset_by(start)
+}
+
 /// Decodes the body behind a prefix if it is JSON, which needs no schema. Avro can start with a brace or a bracket by
 /// chance, so a body that does not parse counts as JSON only if it starts with a quoted field name.
 fn decode_json_body(bytes: &[u8], start: usize) -> Option<Decoded> {
     let body = &bytes[start..];
-    let mut decoded = text::decode(body, JsonPolicy::IfStructured);
-    if decoded.format != Format::Json {
-        let fields = body.trim_ascii_start().strip_prefix(b"{")?;
-        if !fields.trim_ascii_start().starts_with(b"\"") {
-            return None;
-        }
-        decoded = text::decode(body, JsonPolicy::Always);
+    let decoded = text::decode(body, JsonPolicy::IfStructured);
+    if decoded.format == Format::Json {
+        return Some(decoded);
     }
-    Some(decoded.offset_by(start))
+    let fields = body.trim_ascii_start().strip_prefix(b"{")?;
+    fields.trim_ascii_start().starts_with(b"\"").then(|| decode_json(bytes, start))
 }
 
 /// Recognizes `application/json` and types such as `application/cloudevents+json; charset=utf-8`.

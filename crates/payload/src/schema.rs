@@ -1,11 +1,22 @@
 //! Compiled schemas, and the set of them that a decoder knows.
 
+pub(crate) mod avro;
+pub(crate) mod protobuf;
+
 use std::collections::HashMap;
 use std::fmt;
+use std::sync::Arc;
 
 use uuid::Uuid;
 
 use crate::{Part, Value};
+use avro::AvroSchema;
+use protobuf::ProtobufSchema;
+
+/// The most that a schema and everything it refers to may have.
+const MAX_SCHEMA_BYTES: usize = 4 << 20;
+const MAX_SCHEMA_FILES: usize = 500;
+const MAX_ERROR_CHARS: usize = 300;
 
 /// How a record names its schema. Each variant is a separate range of IDs with its own registry endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -50,8 +61,23 @@ pub enum SchemaKind {
 
 impl SchemaKind {
     /// Infers the kind from a schema's text, for Apicurio's API, which returns only the text.
-    pub fn detect(_text: &str) -> Self {
-        Self::Json
+    pub fn detect(text: &str) -> Self {
+        let Ok(json) = avro::parse_json(text) else {
+            let is_broken_json = text.trim_start().starts_with(['{', '[', '"']);
+            return if is_broken_json { Self::Avro } else { Self::Protobuf };
+        };
+        let has = |keyword| json.get(keyword).is_some();
+        let is_avro = match (&json, json.get("type").and_then(Value::as_str)) {
+            (Value::String(_) | Value::Array(_), _) => true,
+            _ if has("$schema") || has("$id") => false,
+            (_, None | Some("object" | "integer" | "number")) => false,
+            // Both languages have arrays, but only Avro names the item type with a string.
+            (_, Some("array")) => {
+                json.get("items").and_then(Value::as_str).is_some() || AvroSchema::compile(text, &[]).is_ok()
+            }
+            _ => true,
+        };
+        if is_avro { Self::Avro } else { Self::Json }
     }
 }
 
@@ -71,34 +97,111 @@ pub struct SchemaError(String);
 
 impl SchemaError {
     pub fn new(reason: impl fmt::Display) -> Self {
-        Self(reason.to_string())
+        let reason = reason.to_string();
+        Self(reason.chars().map(|c| if c.is_control() { ' ' } else { c }).take(MAX_ERROR_CHARS).collect())
     }
 }
 
 /// A compiled schema. It is cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Schema(pub(crate) SchemaKind);
+pub struct Schema(pub(crate) Compiled);
+
+#[derive(Clone, Debug)]
+pub(crate) enum Compiled {
+    Avro(Arc<AvroSchema>),
+    Protobuf(Arc<ProtobufSchema>),
+    /// JSON can be read without its schema, and Redrive does not validate it.
+    Json,
+}
 
 impl Schema {
     /// Compiles a registry's schema or an `.avsc` file. `references` holds all that it refers to, directly or not, in
     /// any order.
-    pub fn compile(kind: SchemaKind, _text: &str, _references: &[SchemaFile]) -> Result<Self, SchemaError> {
-        Ok(Self(kind))
+    pub fn compile(kind: SchemaKind, text: &str, references: &[SchemaFile]) -> Result<Self, SchemaError> {
+        check_size(text.len(), references)?;
+        match kind {
+            SchemaKind::Avro => AvroSchema::compile(text, references).map(Self::avro),
+            SchemaKind::Protobuf => ProtobufSchema::compile(text, references).map(Self::protobuf),
+            SchemaKind::Json => Ok(Self(Compiled::Json)),
+        }
+    }
+
+    /// Compiles `.avsc` files that may refer to each other. `message_type` may be left out if there is only one.
+    pub fn from_avro_files(files: &[SchemaFile], message_type: Option<&str>) -> Result<Self, SchemaError> {
+        check_size(0, files)?;
+        AvroSchema::from_files(files, message_type).map(Self::avro)
     }
 
     /// Compiles `.proto` files. `message_type` may be left out if they define only one top-level message.
-    pub fn from_proto_files(_files: &[SchemaFile], _message_type: Option<&str>) -> Result<Self, SchemaError> {
-        Ok(Self(SchemaKind::Protobuf))
+    pub fn from_proto_files(files: &[SchemaFile], message_type: Option<&str>) -> Result<Self, SchemaError> {
+        check_size(0, files)?;
+        ProtobufSchema::from_files(files, message_type).map(Self::protobuf)
     }
 
     /// Loads a binary `FileDescriptorSet`, as written by `protoc --descriptor_set_out` or `buf build`.
-    pub fn from_descriptor_set(_bytes: &[u8], _message_type: Option<&str>) -> Result<Self, SchemaError> {
-        Ok(Self(SchemaKind::Protobuf))
+    pub fn from_descriptor_set(bytes: &[u8], message_type: Option<&str>) -> Result<Self, SchemaError> {
+        check_size(bytes.len(), &[])?;
+        ProtobufSchema::from_descriptor_set(bytes, message_type).map(Self::protobuf)
     }
 
     pub fn kind(&self) -> SchemaKind {
-        self.0
+        match self.0 {
+            Compiled::Avro(_) => SchemaKind::Avro,
+            Compiled::Protobuf(_) => SchemaKind::Protobuf,
+            Compiled::Json => SchemaKind::Json,
+        }
     }
+
+    fn avro(schema: AvroSchema) -> Self {
+        Self(Compiled::Avro(schema.into()))
+    }
+
+    fn protobuf(schema: ProtobufSchema) -> Self {
+        Self(Compiled::Protobuf(schema.into()))
+    }
+}
+
+fn check_size(bytes: usize, files: &[SchemaFile]) -> Result<(), SchemaError> {
+    if bytes + files.iter().map(|file| file.text.len()).sum::<usize>() > MAX_SCHEMA_BYTES {
+        return Err(SchemaError::new(format!("the schema is larger than {} MiB", MAX_SCHEMA_BYTES >> 20)));
+    }
+    check_file_count(files.len())
+}
+
+fn check_file_count(count: usize) -> Result<(), SchemaError> {
+    if count > MAX_SCHEMA_FILES {
+        return Err(SchemaError::new(format!("the schema has more than {MAX_SCHEMA_FILES} files")));
+    }
+    Ok(())
+}
+
+/// Picks the type with this full name, or else the only one whose name ends with it.
+fn find_type<T: Copy>(name: &str, types: &[(&str, T)]) -> Result<T, SchemaError> {
+    let name = name.trim().trim_start_matches('.');
+    if let Some((_, found)) = types.iter().find(|(full_name, _)| *full_name == name) {
+        return Ok(*found);
+    }
+    let matches: Vec<_> = types.iter().copied().filter(|(full_name, _)| has_name_suffix(full_name, name)).collect();
+    match matches[..] {
+        [(_, found)] => Ok(found),
+        [] => Err(SchemaError::new(format!("message type {name} is not defined; choose from {}", list_types(types)))),
+        _ => Err(SchemaError::new(format!("message type {name} is ambiguous; choose from {}", list_types(&matches)))),
+    }
+}
+
+/// Whether `suffix` is the whole dotted name or its last components.
+fn has_name_suffix(name: &str, suffix: &str) -> bool {
+    name.strip_suffix(suffix).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+}
+
+fn message_type_required<T>(types: &[(&str, T)]) -> SchemaError {
+    SchemaError::new(format!("the message type is required; choose from {}", list_types(types)))
+}
+
+fn list_types<T>(types: &[(&str, T)]) -> String {
+    let mut names: Vec<_> = types.iter().map(|(name, _)| *name).collect();
+    names.sort_unstable();
+    if names.is_empty() { "(none)".into() } else { names.join(", ") }
 }
 
 /// The schemas that have been loaded, and the IDs that are known to be missing or invalid.

@@ -158,6 +158,15 @@ impl From<Vec<(Text, Value)>> for Object {
     }
 }
 
+impl IntoIterator for Object {
+    type Item = (Text, Value);
+    type IntoIter = std::vec::IntoIter<Self::Item>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.0.into_iter()
+    }
+}
+
 impl<K: Into<Text>> FromIterator<(K, Value)> for Object {
     fn from_iter<I: IntoIterator<Item = (K, Value)>>(fields: I) -> Self {
         Self(fields.into_iter().map(|(key, value)| (key.into(), value)).collect())

@@ -28,6 +28,19 @@ impl Decoded {
         Self::new(Format::Binary, Err(error))
     }
 
+    /// Points out whitespace around a payload that is a single string, such as a key.
+    pub(super) fn with_whitespace_notes(mut self) -> Self {
+        if let Ok(Value::String(text)) = &self.value {
+            if text.trim_start_matches('\u{feff}').starts_with(char::is_whitespace) {
+                self.notes.push(Note::LeadingWhitespace);
+            }
+            if text.ends_with(char::is_whitespace) {
+                self.notes.push(Note::TrailingWhitespace);
+            }
+        }
+        self
+    }
+
     /// Makes an error's position count the `prefix_bytes` in front of the body that was decoded.
     pub(super) fn offset_by(self, prefix_bytes: usize) -> Self {
         Self { value: self.value.map_err(|error| error.map_position(|position| position + prefix_bytes)), ..self }
@@ -78,6 +91,8 @@ pub enum Note {
     ByteOrderMark,
     LeadingWhitespace,
     TrailingWhitespace,
+    /// A string holds invalid UTF-8, which is shown as U+FFFD.
+    InvalidUtf8,
     /// This many bytes follow the Avro value.
     TrailingBytes(usize),
     /// This many Protobuf fields are not in the schema.
@@ -93,6 +108,7 @@ impl fmt::Display for Note {
             Self::ByteOrderMark => f.write_str("starts with a byte-order mark"),
             Self::LeadingWhitespace => f.write_str("starts with whitespace"),
             Self::TrailingWhitespace => f.write_str("ends with whitespace"),
+            Self::InvalidUtf8 => f.write_str("a string holds invalid UTF-8"),
             Self::TrailingBytes(1) => f.write_str("1 extra byte follows the value"),
             Self::TrailingBytes(count) => write!(f, "{count} extra bytes follow the value"),
             Self::UnknownFields(1) => f.write_str("1 field is not in the schema"),

@@ -9,6 +9,7 @@ const MAGIC_ID: u8 = 0;
 const MAGIC_GUID: u8 = 1;
 /// AWS Glue writes a version byte, a compression byte and a UUID.
 const GLUE_PREFIX_BYTES: usize = 18;
+const SINGLE_OBJECT_PREFIX_BYTES: usize = 10;
 
 pub struct Frame<'a> {
     pub id: SchemaId,
@@ -24,8 +25,8 @@ pub enum MessageType<'a> {
     InBody,
     /// Confluent's indexes, from a header.
     Indexes(&'a [u8]),
-    /// Apicurio's type name, from a header.
-    Name(&'a [u8]),
+    /// Apicurio's headers with the Java class and the Protobuf type. The class may be a generic one.
+    Names([Option<&'a [u8]>; 2]),
     /// The record does not say, so it holds the first message.
     First,
 }
@@ -35,6 +36,7 @@ struct HeaderNames {
     global_id: &'static str,
     content_id: &'static str,
     message_type: &'static str,
+    encoding: &'static str,
     without_id: [&'static str; 2],
 }
 
@@ -43,6 +45,7 @@ const KEY_HEADERS: HeaderNames = HeaderNames {
     global_id: "apicurio.key.globalId",
     content_id: "apicurio.key.contentId",
     message_type: "apicurio.key.msgType",
+    encoding: "apicurio.key.encoding",
     without_id: ["apicurio.key.contentHash", "apicurio.key.artifactId"],
 };
 
@@ -51,6 +54,7 @@ const VALUE_HEADERS: HeaderNames = HeaderNames {
     global_id: "apicurio.value.globalId",
     content_id: "apicurio.value.contentId",
     message_type: "apicurio.value.msgType",
+    encoding: "apicurio.value.encoding",
     without_id: ["apicurio.value.contentHash", "apicurio.value.artifactId"],
 };
 
@@ -62,7 +66,7 @@ fn header_names(part: Part) -> &'static HeaderNames {
 }
 
 /// Returns the value of the last header with this name, which is the one that deserializers read.
-pub fn last_header<'a>(headers: &[Header<'a>], name: &str) -> Option<&'a [u8]> {
+fn last_header<'a>(headers: &[Header<'a>], name: &str) -> Option<&'a [u8]> {
     headers.iter().rev().find(|(key, _)| *key == name.as_bytes())?.1
 }
 
@@ -77,7 +81,10 @@ pub fn from_headers<'a>(part: Part, headers: &[Header<'a>], id_type: IdType) -> 
     let number = |name| Some(u64::from_be_bytes(last_header(headers, name)?.try_into().ok()?));
     let global_id = number(names.global_id).map(SchemaId::GlobalId);
     let id = global_id.or_else(|| number(names.content_id).map(SchemaId::ContentId))?;
-    let message_type = last_header(headers, names.message_type).map_or(MessageType::First, MessageType::Name);
+    let message_type = match [names.message_type, "apicurio.protobuf.type"].map(|name| last_header(headers, name)) {
+        [None, None] => MessageType::First,
+        type_names => MessageType::Names(type_names),
+    };
     Some(Frame { id, body_start: 0, message_type })
 }
 
@@ -117,6 +124,16 @@ fn split_number(bytes: &[u8], id_type: IdType) -> Option<(SchemaId, &[u8])> {
         IdType::Confluent => SchemaId::Id(number),
     };
     Some((id, body))
+}
+
+/// Whether Apicurio's serializer wrote Avro's JSON encoding instead of the binary one.
+pub fn is_avro_json(part: Part, headers: &[Header<'_>]) -> bool {
+    last_header(headers, header_names(part).encoding) == Some(b"JSON")
+}
+
+/// Returns where the body starts in Avro's single-object encoding, behind a marker and a schema fingerprint.
+pub fn single_object_body_start(bytes: &[u8]) -> Option<usize> {
+    (bytes.starts_with(&[0xc3, 1]) && bytes.len() >= SINGLE_OBJECT_PREFIX_BYTES).then_some(SINGLE_OBJECT_PREFIX_BYTES)
 }
 
 /// Returns where the body starts in an uncompressed record of AWS Glue's serializer.

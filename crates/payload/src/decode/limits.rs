@@ -1,6 +1,7 @@
 //! Bounds the time and memory that one key or value can take, whatever it claims about itself.
 
 use super::{DecodeError, Limit};
+use crate::Value;
 
 pub const MAX_BYTES: usize = 16 << 20;
 pub const MAX_DEPTH: usize = 128;
@@ -27,6 +28,19 @@ impl Budget {
 
     pub fn add_items(&mut self, count: usize) -> Result<(), DecodeError> {
         charge(&mut self.items, count, MAX_ITEMS, Limit::Items)
+    }
+
+    /// Fails if `count` more items would exceed the limit, without using them up.
+    pub fn check_items(&self, count: usize) -> Result<(), DecodeError> {
+        if count > MAX_ITEMS.saturating_sub(self.items) { Err(DecodeError::Limit(Limit::Items)) } else { Ok(()) }
+    }
+
+    pub fn add_scalar(&mut self, value: &Value) -> Result<(), DecodeError> {
+        match value {
+            Value::String(text) => self.add_text(text.len()),
+            Value::Number(number) => self.add_text(number.as_str().len()),
+            _ => Ok(()),
+        }
     }
 
     pub fn add_text(&mut self, bytes: usize) -> Result<(), DecodeError> {

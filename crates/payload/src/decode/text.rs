@@ -70,7 +70,7 @@ pub fn detect_utf16(bytes: &[u8]) -> Option<Encoding> {
 }
 
 /// Control characters mark data as binary, except for whitespace and the escape that colors a log line.
-fn is_binary(c: char) -> bool {
+pub fn is_binary(c: char) -> bool {
     c < ' ' && !matches!(c, '\t' | '\n' | '\r' | '\u{c}' | '\u{1b}')
 }
 
@@ -158,14 +158,7 @@ impl<'a> Source<'a> {
         let content = self.text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&self.text);
         // A UTF-16 decoder consumes the mark, while a UTF-8 decoder hands it to the application as part of the text.
         let text = if self.encoding == Encoding::Utf8 { &self.text } else { content };
-        let mut decoded = Decoded::new(Format::Text, Ok(text.into()));
-        if content.starts_with(char::is_whitespace) {
-            decoded.notes.push(Note::LeadingWhitespace);
-        }
-        if content.ends_with(char::is_whitespace) {
-            decoded.notes.push(Note::TrailingWhitespace);
-        }
-        decoded
+        Decoded::new(Format::Text, Ok(text.into())).with_whitespace_notes()
     }
 
     /// Translates an index into `text` to a position in the payload.

@@ -1,0 +1,139 @@
+//! Parses Protobuf files and resolves their imports, in memory.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use prost_reflect::DescriptorPool;
+use prost_reflect::prost::Message as _;
+use prost_reflect::prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorProto};
+use protox::file::{File, FileResolver};
+
+use super::builtin;
+use crate::SchemaError;
+
+/// Parses `.proto` text, or a `FileDescriptorProto` in base64, which is what Confluent's Python client registers.
+pub fn parse(name: &str, text: &str) -> Result<FileDescriptorProto, SchemaError> {
+    let text = text.trim_start_matches('\u{feff}');
+    let file = match decode_base64(text) {
+        Some(bytes) => FileDescriptorProto::decode(&bytes[..])
+            .map_err(|_| SchemaError::new(format!("{name} is neither .proto text nor a descriptor")))?,
+        None => File::from_source(name, text).map_err(|error| syntax_error(name, text, &error))?.into(),
+    };
+    Ok(FileDescriptorProto { name: Some(name.into()), ..file })
+}
+
+pub fn decode_base64(text: &str) -> Option<Vec<u8>> {
+    BASE64_STANDARD.decode(text.split_ascii_whitespace().collect::<String>()).ok()
+}
+
+/// Reports only the position. The parser's message quotes the text, which may be any response of a server.
+fn syntax_error(name: &str, text: &str, error: &protox::Error) -> SchemaError {
+    let is_edition =
+        |line: &str| line.trim_start().strip_prefix("edition").is_some_and(|rest| rest.trim_start().starts_with('='));
+    if text.lines().any(is_edition) {
+        return editions_unsupported(name);
+    }
+    let located = format!("{error:?}");
+    let position = located.strip_prefix(name).and_then(|rest| rest.split(':').nth(1)?.parse::<usize>().ok());
+    match position {
+        Some(line) => SchemaError::new(format!("{name} has a syntax error in line {line}")),
+        None => SchemaError::new(format!("{name} has a syntax error")),
+    }
+}
+
+fn editions_unsupported(name: &str) -> SchemaError {
+    SchemaError::new(format!("{name} uses Protobuf editions; only proto2 and proto3 are supported"))
+}
+
+/// Resolves the types of all files. A missing import is an error only if a field needs one of its types, because most
+/// third-party imports only define options, such as validation rules.
+pub fn link(files: Vec<FileDescriptorProto>) -> Result<DescriptorPool, SchemaError> {
+    let mut files: BTreeMap<_, _> = files.into_iter().map(|file| (file.name().to_owned(), file)).collect();
+    let names: BTreeSet<_> = files.keys().cloned().collect();
+    let mut missing = BTreeSet::new();
+    for (name, file) in &mut files {
+        if !matches!(file.syntax(), "" | "proto2" | "proto3") {
+            return Err(editions_unsupported(name));
+        }
+        simplify_file(file);
+        let imports = std::mem::take(&mut file.dependency);
+        let mut resolved = BTreeSet::new();
+        for import in imports {
+            match resolve_import(&import, name, &names) {
+                Some(found) => resolved.insert(found.to_owned()),
+                None => missing.insert(import),
+            };
+        }
+        // Indexes into the imports have changed. Making all of them public only widens what a file can see.
+        file.public_dependency = (0..).take(resolved.len()).collect();
+        file.weak_dependency.clear();
+        file.dependency = resolved.into_iter().collect();
+    }
+    let mut compiler = protox::Compiler::with_file_resolver(Resolver(files));
+    for name in &names {
+        if let Err(error) = compiler.open_file(name) {
+            let file = error.file().unwrap_or(name);
+            let missing = Vec::from_iter(missing).join(", ");
+            let hint = if missing.is_empty() { missing } else { format!("; missing imports: {missing}") };
+            return Err(SchemaError::new(format!("{file}: {error}{hint}")));
+        }
+    }
+    Ok(compiler.descriptor_pool())
+}
+
+/// A ConfigMap's keys cannot contain slashes, so `shop/money.proto` also finds `shop_money.proto` and `money.proto`.
+fn resolve_import<'a>(import: &'a str, importer: &str, names: &'a BTreeSet<String>) -> Option<&'a str> {
+    if names.contains(import) || builtin::has(import) {
+        return Some(import);
+    }
+    let base_name = import.rsplit('/').next().unwrap_or(import);
+    let candidates = [import.replace('/', "_"), import.replace('/', "."), import.replace('/', "-"), base_name.into()];
+    candidates.iter().filter(|name| *name != importer).find_map(|name| names.get(name)).map(String::as_str)
+}
+
+struct Resolver(BTreeMap<String, FileDescriptorProto>);
+
+impl FileResolver for Resolver {
+    fn resolve_path(&self, path: &std::path::Path) -> Option<String> {
+        path.to_str().map(str::to_owned)
+    }
+
+    fn open_file(&self, name: &str) -> Result<File, protox::Error> {
+        self.0.get(name).map_or_else(|| builtin::open(name), |file| Ok(file.clone().into()))
+    }
+}
+
+/// Removes what does not affect the encoding but can fail to link: services and nearly all options.
+fn simplify_file(file: &mut FileDescriptorProto) {
+    file.options = None;
+    file.source_code_info = None;
+    file.service.clear();
+    file.extension.retain(|extension| !is_option_definition(extension.extendee()));
+    file.extension.iter_mut().for_each(|extension| extension.options = None);
+    file.message_type.iter_mut().for_each(simplify_message);
+    file.enum_type.iter_mut().for_each(simplify_enum);
+}
+
+fn simplify_message(message: &mut DescriptorProto) {
+    if let Some(options) = &mut message.options {
+        options.uninterpreted_option.retain(|option| option.name.iter().all(|part| part.name_part == "map_entry"));
+    }
+    message.extension.retain(|extension| !is_option_definition(extension.extendee()));
+    message.field.iter_mut().chain(&mut message.extension).for_each(|field| field.options = None);
+    message.oneof_decl.iter_mut().for_each(|oneof| oneof.options = None);
+    message.extension_range.iter_mut().for_each(|range| range.options = None);
+    message.nested_type.iter_mut().for_each(simplify_message);
+    message.enum_type.iter_mut().for_each(simplify_enum);
+}
+
+fn simplify_enum(enum_type: &mut EnumDescriptorProto) {
+    if let Some(options) = &mut enum_type.options {
+        options.uninterpreted_option.retain(|option| option.name.iter().all(|part| part.name_part == "allow_alias"));
+    }
+    enum_type.value.iter_mut().for_each(|value| value.options = None);
+}
+
+fn is_option_definition(extendee: &str) -> bool {
+    extendee.trim_start_matches('.').starts_with("google.protobuf.")
+}
