@@ -120,7 +120,7 @@ impl Decoder {
         // Bare Avro can start with a zero byte, so what looks like a prefix may be data.
         if frame.body_start > 0 {
             let bare = decode_bare(schema, bytes, 0);
-            if bare.value.is_ok() {
+            if bare.value.is_ok() || !frame.has_plausible_id() {
                 return Some(bare);
             }
         }

@@ -126,12 +126,6 @@ impl Schema {
         }
     }
 
-    /// Compiles `.avsc` files that may refer to each other. `message_type` may be left out if there is only one.
-    pub fn from_avro_files(files: &[SchemaFile], message_type: Option<&str>) -> Result<Self, SchemaError> {
-        check_size(0, files)?;
-        AvroSchema::from_files(files, message_type).map(Self::avro)
-    }
-
     /// Compiles `.proto` files. `message_type` may be left out if they define only one top-level message.
     pub fn from_proto_files(files: &[SchemaFile], message_type: Option<&str>) -> Result<Self, SchemaError> {
         check_size(0, files)?;
@@ -173,35 +167,6 @@ fn check_file_count(count: usize) -> Result<(), SchemaError> {
         return Err(SchemaError::new(format!("the schema has more than {MAX_SCHEMA_FILES} files")));
     }
     Ok(())
-}
-
-/// Picks the type with this full name, or else the only one whose name ends with it.
-fn find_type<T: Copy>(name: &str, types: &[(&str, T)]) -> Result<T, SchemaError> {
-    let name = name.trim().trim_start_matches('.');
-    if let Some((_, found)) = types.iter().find(|(full_name, _)| *full_name == name) {
-        return Ok(*found);
-    }
-    let matches: Vec<_> = types.iter().copied().filter(|(full_name, _)| has_name_suffix(full_name, name)).collect();
-    match matches[..] {
-        [(_, found)] => Ok(found),
-        [] => Err(SchemaError::new(format!("message type {name} is not defined; choose from {}", list_types(types)))),
-        _ => Err(SchemaError::new(format!("message type {name} is ambiguous; choose from {}", list_types(&matches)))),
-    }
-}
-
-/// Whether `suffix` is the whole dotted name or its last components.
-fn has_name_suffix(name: &str, suffix: &str) -> bool {
-    name.strip_suffix(suffix).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
-}
-
-fn message_type_required<T>(types: &[(&str, T)]) -> SchemaError {
-    SchemaError::new(format!("the message type is required; choose from {}", list_types(types)))
-}
-
-fn list_types<T>(types: &[(&str, T)]) -> String {
-    let mut names: Vec<_> = types.iter().map(|(name, _)| *name).collect();
-    names.sort_unstable();
-    if names.is_empty() { "(none)".into() } else { names.join(", ") }
 }
 
 /// The schemas that have been loaded, and the IDs that are known to be missing or invalid.

@@ -2,6 +2,8 @@
 
 mod number;
 mod render;
+#[cfg(test)]
+mod tests;
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;

@@ -7,6 +7,7 @@ use crate::SchemaId;
 
 const MAGIC_ID: u8 = 0;
 const MAGIC_GUID: u8 = 1;
+const MAX_PLAUSIBLE_ID: u64 = (1 << 24) - 1;
 /// AWS Glue writes a version byte, a compression byte and a UUID.
 const GLUE_PREFIX_BYTES: usize = 18;
 const SINGLE_OBJECT_PREFIX_BYTES: usize = 10;
@@ -16,6 +17,17 @@ pub struct Frame<'a> {
     /// The length of the prefix, which is 0 if the ID is in a header.
     pub body_start: usize,
     pub message_type: MessageType<'a>,
+}
+
+impl Frame<'_> {
+    /// Registries count up from 1 or 100001, so a huge ID suggests that the prefix is really data.
+    pub fn has_plausible_id(&self) -> bool {
+        match self.id {
+            SchemaId::Id(id) => u64::from(id) <= MAX_PLAUSIBLE_ID,
+            SchemaId::GlobalId(id) | SchemaId::ContentId(id) => id <= MAX_PLAUSIBLE_ID,
+            SchemaId::Guid(_) => true,
+        }
+    }
 }
 
 /// Where a Protobuf record says which message of its schema it holds.

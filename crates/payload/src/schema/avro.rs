@@ -7,8 +7,11 @@ use std::collections::HashMap;
 
 use jiff::SignedDuration;
 
-use super::{SchemaError, SchemaFile, find_type, message_type_required};
+use super::{SchemaError, SchemaFile};
 use crate::{DecodeError, Text, Value};
+
+/// Bounds the memory of full names, each of which repeats its namespace.
+const MAX_NAME_BYTES: usize = 1000;
 
 /// An index into [`AvroSchema::types`].
 pub type TypeId = usize;
@@ -82,20 +85,10 @@ impl AvroSchema {
         let mut compiler = Compiler::default();
         let root = compiler.add_text(text)?;
         for reference in references {
-            compiler.add_file(reference)?;
+            compiler
+                .add_text(&reference.text)
+                .map_err(|error| SchemaError::new(format!("{}: {error}", reference.name)))?;
         }
-        compiler.finish(root)
-    }
-
-    pub fn from_files(files: &[SchemaFile], message_type: Option<&str>) -> Result<Self, SchemaError> {
-        let mut compiler = Compiler::default();
-        let roots = files.iter().map(|file| compiler.add_file(file)).collect::<Result<Vec<_>, _>>()?;
-        let named: Vec<_> = compiler.names.iter().map(|(name, id)| (name.as_str(), *id)).collect();
-        let root = match (message_type, &roots[..]) {
-            (Some(name), _) => find_type(name, &named)?,
-            (None, [root]) => *root,
-            (None, _) => return Err(message_type_required(&named)),
-        };
         compiler.finish(root)
     }
 }
@@ -131,9 +124,6 @@ fn blank_comments(text: &str) -> String {
     out
 }
 
-/// Bounds the memory of full names, each of which repeats its namespace.
-const MAX_NAME_BYTES: usize = 1000;
-
 #[derive(Default)]
 struct Compiler {
     types: Vec<Type>,
@@ -149,10 +139,6 @@ struct Unresolved {
 }
 
 impl Compiler {
-    fn add_file(&mut self, file: &SchemaFile) -> Result<TypeId, SchemaError> {
-        self.add_text(&file.text).map_err(|error| SchemaError::new(format!("{}: {error}", file.name)))
-    }
-
     fn add_text(&mut self, text: &str) -> Result<TypeId, SchemaError> {
         self.add(&parse_json(text).map_err(SchemaError::new)?, &Text::default())
     }

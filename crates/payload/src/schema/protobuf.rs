@@ -9,7 +9,7 @@ use prost_reflect::prost::Message as _;
 use prost_reflect::prost_types::{FileDescriptorProto, FileDescriptorSet};
 use prost_reflect::{Cardinality, DescriptorPool, Kind, MessageDescriptor, Syntax};
 
-use super::{SchemaError, SchemaFile, check_file_count, find_type, has_name_suffix, message_type_required};
+use super::{SchemaError, SchemaFile, check_file_count};
 use crate::Text;
 
 /// The name given to a registry's schema, which has none. No import can collide with it by accident.
@@ -195,6 +195,35 @@ impl ProtobufSchema {
             (!self.messages[id].is_map_entry).then_some(id)
         })
     }
+}
+
+/// Picks the type with this full name, or else the only one whose name ends with it.
+fn find_type(name: &str, types: &[(&str, MessageId)]) -> Result<MessageId, SchemaError> {
+    let name = name.trim().trim_start_matches('.');
+    if let Some((_, found)) = types.iter().find(|(full_name, _)| *full_name == name) {
+        return Ok(*found);
+    }
+    let matches: Vec<_> = types.iter().copied().filter(|(full_name, _)| has_name_suffix(full_name, name)).collect();
+    match matches[..] {
+        [(_, found)] => Ok(found),
+        [] => Err(SchemaError::new(format!("message type {name} is not defined; choose from {}", list_types(types)))),
+        _ => Err(SchemaError::new(format!("message type {name} is ambiguous; choose from {}", list_types(&matches)))),
+    }
+}
+
+/// Whether `suffix` is the whole dotted name or its last components.
+fn has_name_suffix(name: &str, suffix: &str) -> bool {
+    name.strip_suffix(suffix).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+}
+
+fn message_type_required(types: &[(&str, MessageId)]) -> SchemaError {
+    SchemaError::new(format!("the message type is required; choose from {}", list_types(types)))
+}
+
+fn list_types(types: &[(&str, MessageId)]) -> String {
+    let mut names: Vec<_> = types.iter().map(|(name, _)| *name).collect();
+    names.sort_unstable();
+    if names.is_empty() { "(none)".into() } else { names.join(", ") }
 }
 
 struct TypeIds {

@@ -50,46 +50,49 @@ fn editions_unsupported(name: &str) -> SchemaError {
 /// third-party imports only define options, such as validation rules.
 pub fn link(files: Vec<FileDescriptorProto>) -> Result<DescriptorPool, SchemaError> {
     let mut files: BTreeMap<_, _> = files.into_iter().map(|file| (file.name().to_owned(), file)).collect();
-    let names: BTreeSet<_> = files.keys().cloned().collect();
-    let mut missing = BTreeSet::new();
+    let is_missing = |import: &&String| !files.contains_key(*import) && !builtin::has(import);
+    let missing: BTreeSet<_> = files.values().flat_map(|file| &file.dependency).filter(is_missing).cloned().collect();
     for (name, file) in &mut files {
         if !matches!(file.syntax(), "" | "proto2" | "proto3") {
             return Err(editions_unsupported(name));
         }
+        file.dependency.retain(|import| !missing.contains(import));
         simplify_file(file);
-        let imports = std::mem::take(&mut file.dependency);
-        let mut resolved = BTreeSet::new();
-        for import in imports {
-            match resolve_import(&import, name, &names) {
-                Some(found) => resolved.insert(found.to_owned()),
-                None => missing.insert(import),
-            };
-        }
-        // Indexes into the imports have changed. Making all of them public only widens what a file can see.
-        file.public_dependency = (0..).take(resolved.len()).collect();
-        file.weak_dependency.clear();
-        file.dependency = resolved.into_iter().collect();
     }
+    let order = flatten_imports(&mut files)?;
     let mut compiler = protox::Compiler::with_file_resolver(Resolver(files));
-    for name in &names {
-        if let Err(error) = compiler.open_file(name) {
-            let file = error.file().unwrap_or(name);
+    for name in order {
+        if let Err(error) = compiler.open_file(&name) {
             let missing = Vec::from_iter(missing).join(", ");
             let hint = if missing.is_empty() { missing } else { format!("; missing imports: {missing}") };
-            return Err(SchemaError::new(format!("{file}: {error}{hint}")));
+            return Err(SchemaError::new(format!("{name}: {error}{hint}")));
         }
     }
     Ok(compiler.descriptor_pool())
 }
 
-/// A ConfigMap's keys cannot contain slashes, so `shop/money.proto` also finds `shop_money.proto` and `money.proto`.
-fn resolve_import<'a>(import: &'a str, importer: &str, names: &'a BTreeSet<String>) -> Option<&'a str> {
-    if names.contains(import) || builtin::has(import) {
-        return Some(import);
+/// Makes each file import directly what it imports indirectly, and returns the names with imported files first. The
+/// libraries follow imports recursively, so a long chain would overflow the stack.
+fn flatten_imports(files: &mut BTreeMap<String, FileDescriptorProto>) -> Result<Vec<String>, SchemaError> {
+    let mut pending: BTreeSet<_> = files.keys().cloned().collect();
+    let mut order = Vec::new();
+    while let Some(first) = pending.first() {
+        let is_ready = |name: &&String| files[*name].dependency.iter().all(|import| !pending.contains(import));
+        let Some(name) = pending.iter().find(is_ready).cloned() else {
+            return Err(SchemaError::new(format!("the imports of {first} form a cycle")));
+        };
+        let direct: BTreeSet<_> = files[&name].dependency.iter().collect();
+        let indirect = direct.iter().filter_map(|import| files.get(*import)).flat_map(|file| &file.dependency);
+        let all: BTreeSet<_> = indirect.chain(direct.iter().copied()).collect();
+        let imports = all.into_iter().cloned().collect();
+        let file = files.get_mut(&name).expect("a pending file exists");
+        file.dependency = imports;
+        file.public_dependency.clear();
+        file.weak_dependency.clear();
+        pending.remove(&name);
+        order.push(name);
     }
-    let base_name = import.rsplit('/').next().unwrap_or(import);
-    let candidates = [import.replace('/', "_"), import.replace('/', "."), import.replace('/', "-"), base_name.into()];
-    candidates.iter().filter(|name| *name != importer).find_map(|name| names.get(name)).map(String::as_str)
+    Ok(order)
 }
 
 struct Resolver(BTreeMap<String, FileDescriptorProto>);
