@@ -86,7 +86,8 @@ impl Payloads {
         self.load(records).map(|(decoder, _)| decoder).boxed()
     }
 
-    fn load<'a>(
+    /// Returns a decoder with the schemas that could be loaded, and the first failure.
+    pub fn load<'a>(
         &self,
         records: impl IntoIterator<Item = RecordRef<'a>>,
     ) -> BoxFuture<'a, (Decoder, Option<PayloadError>)> {

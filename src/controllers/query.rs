@@ -1,14 +1,16 @@
-//! The DLQQuery controller. It only reads from Kafka, and keeps no state between pages.
+//! The DLQQuery controller. It only reads from Kafka, and a page needs no state but its cursor.
 //!
 //! - `controller` reconciles an object, `limits` decides when it may run, and `status` builds its status.
-//! - `messages`, `message`, `groups`, `activity` and `sent` each answer one type of query.
+//! - `messages`, `message`, `export`, `groups`, `activity` and `sent` each answer one type of query.
 //! - Every query starts from a `snapshot` of the queue and returns a `page`.
 //! - `ordered_scan` yields the selected dead letters in time order, starting at a `cursor`.
+//! - `rows` reads and decodes the records of a page, and `view` turns each into a row.
 
 mod activity;
 pub mod controller;
 mod cursor;
 mod error;
+mod export;
 mod groups;
 mod limits;
 mod message;
@@ -16,9 +18,12 @@ mod messages;
 mod ordered_scan;
 mod page;
 mod returned;
+mod rows;
 mod sent;
 mod snapshot;
 mod status;
+mod superseded;
+mod view;
 
 use crate::api::Time;
 use jiff::Timestamp;

@@ -37,7 +37,7 @@ impl PayloadError {
     }
 
     /// A shorter message, to show next to each affected record.
-    pub(super) fn cause(&self) -> String {
+    pub fn cause(&self) -> String {
         match self {
             Self::Registry { error, .. } => format!("the schema registry {error}"),
             other => other.to_string(),

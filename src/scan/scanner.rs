@@ -6,6 +6,7 @@ mod examine;
 pub mod incremental;
 mod limit;
 mod remainder;
+mod superseded;
 #[cfg(test)]
 mod tests;
 

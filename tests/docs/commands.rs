@@ -16,10 +16,11 @@ const EXEMPT: [(&str, &str); 7] = [
 ];
 
 /// Patterns for the commands that a test runs without a pattern list of its own, each with that test's module.
-const RUN_ELSEWHERE: [(&str, &str); 8] = [
+const RUN_ELSEWHERE: &[(&str, &str)] = &[
     ("README.md: kubectl ", "plugin::manual"),
     ("docs/tutorial/first-replay.md: kubectl ", "docs::tutorial"),
     ("docs/reference/kubectl-redrive.md: ", "plugin::replaying"),
+    ("docs/how-to/read-and-export.md: ", "plugin::exporting"),
     ("kubectl redrive dashboard$", "dashboard"),
     ("kubectl .*ACCEPT_CLUSTER", "queue::states"),
     ("kubectl .*ACCEPT_LEDGER", "replay::fencing"),
@@ -32,7 +33,7 @@ fn every_documented_command_is_tested_or_exempt() {
     let manual_pages = format!("({}): kubectl ", PAGES.join("|"));
     let mut patterns = [install::COMMANDS, kafka::COMMANDS, on_call::DURING_REPLAY, on_call::AFTER_REPLAY].concat();
     patterns.extend([kafka::ACLS_FUNCTION, manual_pages.as_str()]);
-    patterns.extend(EXEMPT.iter().chain(&RUN_ELSEWHERE).chain(&pem::CONVERSIONS).map(|(pattern, _)| *pattern));
+    patterns.extend(EXEMPT.iter().chain(RUN_ELSEWHERE).chain(&pem::CONVERSIONS).map(|(pattern, _)| *pattern));
 
     let mut untested = DOCUMENTED_COMMANDS.clone();
     for pattern in patterns {

@@ -20,6 +20,7 @@ async fn api_server_rejects_invalid_queries() {
         ("two questions", json!({"groups": {}, "activity": {}}), "exactly one"),
         ("unencrypted list", json!({"messages": {}}), "set answerTo"),
         ("unencrypted message", json!({"message": {"partition": 0, "offset": 0}}), "set answerTo"),
+        ("unencrypted export", json!({"export": {}}), "set answerTo"),
         ("invalid key", json!({"groups": {}, "answerTo": "abc"}), "X25519"),
         ("limit in the selection", json!({"messages": {"selection": {"limit": 1}}, "answerTo": key}), "messages.limit"),
     ];
@@ -45,6 +46,8 @@ async fn failed_query_reports_the_cause() {
         (json!({"message": {"partition": 0, "offset": 0}}), "MessageNotFound", "deleted everything before offset 1"),
         (json!({"message": {"partition": 0, "offset": 2}}), "MessageNotFound", "ends before offset 2"),
         (json!({"message": {"partition": 77, "offset": 0}}), "MessageNotFound", "the last partition is"),
+        (json!({"export": {"cursor": "0@1"}}), "InvalidQuery", "cursor"),
+        (json!({"messages": {"columns": [".a +"]}}), "InvalidQuery", "columns[0]"),
         (json!({"sent": {"replay": "never"}}), "ReplayNotFound", "no replay never"),
     ] {
         let mut query = new_query(&scenario.name, spec);

@@ -1,6 +1,7 @@
 //! Command-line arguments. Doc comments on commands and flags are the `--help` text.
 
 mod address;
+mod columns;
 mod connection;
 mod dashboard;
 mod filters;
@@ -8,6 +9,7 @@ mod replay;
 mod values;
 
 pub use address::{Address, OffsetRange, by_partition, resolve_dead_letter_topic};
+pub use columns::ColumnsFlag;
 pub use connection::{ConnectionFlags, invalid_kubeconfig};
 pub use dashboard::{DashboardOptions, host_name};
 pub use filters::Filters;
@@ -27,6 +29,11 @@ Examples:
 Exit codes: 0 success, 1 usage or access error, 2 messages returned to the queue,
 3 replay still running, 4 waiting for a user, 5 ended without success.";
 
+const EXPORT_HELP: &str = "\
+Examples:
+  kubectl redrive export payments > payments.jsonl
+  kubectl redrive export payments --since 2h -o csv --columns .orderId,.total.currency";
+
 /// Inspect and replay the dead-letter queues of Kafka share groups
 #[derive(Parser)]
 #[command(name = "kubectl-redrive", bin_name = "kubectl redrive", version, after_help = AFTER_HELP)]
@@ -36,7 +43,7 @@ pub struct Cli {
     /// Use all namespaces (queues, log and report only)
     #[arg(short = 'A', long, global = true)]
     pub all_namespaces: bool,
-    /// Output format: json, yaml, wide or name
+    /// Output format: json, yaml, wide or name; for export, jsonl or csv
     #[arg(short, long, global = true, value_name = "FORMAT", hide_possible_values = true)]
     pub output: Option<Output>,
     #[command(subcommand)]
@@ -49,6 +56,8 @@ pub enum Output {
     Yaml,
     Wide,
     Name,
+    Jsonl,
+    Csv,
 }
 
 #[derive(Subcommand)]
@@ -62,6 +71,9 @@ pub enum Command {
     Messages(MessagesArgs),
     /// Show a message's headers, payload and earlier replays
     Message(MessageArgs),
+    /// Write whole messages to stdout as JSON Lines or CSV, oldest first
+    #[command(after_help = EXPORT_HELP)]
+    Export(ExportArgs),
     /// Show what a replay would do, without sending anything
     Preview(ReplayArgs),
     /// Preview a replay, confirm it and watch its progress
@@ -149,6 +161,21 @@ pub struct MessagesArgs {
     #[arg(long, value_name = "P@OFFSET")]
     pub before: Option<String>,
     #[command(flatten)]
+    pub columns: ColumnsFlag,
+    #[command(flatten)]
+    pub filters: Filters,
+}
+
+#[derive(Args)]
+pub struct ExportArgs {
+    #[command(flatten)]
+    pub queue: QueueArg,
+    /// Add the exact bytes of each key, value and header, in base64
+    #[arg(long)]
+    pub raw: bool,
+    #[command(flatten)]
+    pub columns: ColumnsFlag,
+    #[command(flatten)]
     pub filters: Filters,
 }
 
@@ -159,10 +186,10 @@ pub struct MessageArgs {
     /// The message as in the MESSAGE column (0@4711), or as in a consumer's log (orders-1@81)
     #[arg(value_name = "P@OFFSET")]
     pub address: Address,
-    /// Print only the raw value, for a file or a pipe
+    /// Print only the value's exact bytes, for a file or a pipe
     #[arg(long, conflicts_with = "hex")]
     pub raw: bool,
-    /// Print the value as a hex dump
+    /// Print the value's bytes as a hex dump instead of decoding them
     #[arg(long)]
     pub hex: bool,
 }

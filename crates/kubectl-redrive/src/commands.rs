@@ -5,6 +5,7 @@ mod check;
 pub mod complete;
 mod control;
 mod ending;
+mod export;
 mod follow;
 mod hints;
 mod log;
@@ -86,6 +87,7 @@ pub async fn run(cli: Cli) -> Result<Exit, Failure> {
         Command::Show(queue) => show::show(&session.await?, &queue.name).await,
         Command::Messages(args) => messages::list(&session.await?, &args).await,
         Command::Message(args) => message::show(&session.await?, &args).await,
+        Command::Export(args) => export::export(&session.await?, &args).await,
         Command::Preview(args) => replay::preview(&session.await?, &args).await,
         Command::Replay { args, script } => replay::replay(&session.await?, &args, script).await,
         Command::Start(args) => replay::start(&session.await?, &args).await,
@@ -119,7 +121,16 @@ fn validate_global_flags(command: &Command, all_namespaces: bool, output: Option
     if output == Some(Output::Name) && matches!(command, Check { .. } | Version { .. }) {
         return Err(Failure::new("This command does not support -o name. Use -o json or -o yaml."));
     }
-    Ok(())
+    match (command, output) {
+        (Export(_), Some(Output::Yaml | Output::Wide | Output::Name)) => {
+            Err(Failure::new("An export is JSON Lines or CSV. Use -o jsonl or -o csv."))
+        }
+        (Export(_), _) => Ok(()),
+        (_, Some(Output::Jsonl | Output::Csv)) => {
+            Err(Failure::new("Only the export command supports -o jsonl and -o csv. Use it, or -o json."))
+        }
+        _ => Ok(()),
+    }
 }
 
 impl Session {

@@ -36,6 +36,12 @@ impl Failure {
         Self::new("The installed Redrive is too old for one of these options. Upgrade its CRDs.")
     }
 
+    /// Whether the installed Redrive is too old for a type of query. An older CRD drops the type and then rejects the query for
+    /// having none.
+    pub fn is_unknown_query(&self) -> bool {
+        ["set exactly one of messages", "unknown query type"].iter().any(|text| self.message.contains(text))
+    }
+
     /// `operation` completes the sentence "Could not ...", as in "replay payments".
     pub fn from_kube(operation: &str, error: &kube::Error) -> Self {
         match error {

@@ -4,11 +4,12 @@ use super::error::QueryError;
 use super::limits::{Limits, QueueLimits};
 use super::page::Page;
 use super::snapshot::{Snapshot, resolve_queue};
-use super::{activity, groups, message, messages, sent, status};
+use super::superseded::SupersededCache;
+use super::{activity, export, groups, message, messages, sent, status};
 use crate::api::dlq_query::{DLQQuerySpec, DLQQueryStatus, QueryReason, Recipient};
 use crate::api::{DLQQuery, ShareGroupDLQ};
 use crate::controllers::context::Context;
-use crate::runtime::{Shutdown, apply_status, spawn_reconcile, unpaged_watch_config};
+use crate::runtime::{IdleCache, Shutdown, apply_status, spawn_reconcile, unpaged_watch_config};
 use futures::future::{BoxFuture, join_all, ready};
 use futures::{FutureExt, StreamExt};
 use kube::api::{ApiResource, DeleteParams, ListParams, Object, Preconditions};
@@ -24,7 +25,7 @@ use tokio::time::{Duration, sleep, timeout};
 
 /// The controller's name in metrics.
 const CONTROLLER: &str = "dlqquery";
-const QUERY_TYPES: [&str; 5] = ["messages", "message", "groups", "activity", "sent"];
+const QUERY_TYPES: [&str; 6] = ["messages", "message", "export", "groups", "activity", "sent"];
 /// A shorter wait is not worth a status write.
 const SHORT_WAIT: Duration = Duration::from_millis(500);
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -39,12 +40,14 @@ type UntypedQuery = Object<Value, DLQQueryStatus>;
 struct Controller {
     context: Arc<Context>,
     limits: Limits,
+    /// Keyed by the ShareGroupDLQ's UID.
+    superseded: IdleCache<String, Arc<SupersededCache>>,
 }
 
 /// Runs until `shutdown`. The next leader answers the queries that are still pending.
 pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
     let apis = context.watched::<Query>();
-    let controller = Arc::new(Controller { context, limits: Limits::default() });
+    let controller = Arc::new(Controller { context, limits: Limits::default(), superseded: IdleCache::default() });
     tokio::select! {
         _ = join_all(apis.into_iter().map(|api| watch(api, controller.clone()))) => {}
         () = shutdown.requested() => {}
@@ -142,7 +145,8 @@ impl Controller {
         let Some(_permits) = self.acquire(query, &limits).await? else {
             return Ok(Err(QueryError::WaitTimeout(WAIT_TIMEOUT.as_secs())));
         };
-        let page = timeout(READ_TIMEOUT, read(&self.context, &dlq, spec).boxed()).await;
+        let superseded = self.superseded.get_or_insert_with(dlq.uid().unwrap_or_default(), Arc::default);
+        let page = timeout(READ_TIMEOUT, read(&self.context, &superseded, &dlq, spec).boxed()).await;
         let page = page.unwrap_or(Err(QueryError::ReadTimeout(READ_TIMEOUT.as_secs())));
         Ok(page.inspect(|page| limits.consume(page.answer.len())))
     }
@@ -177,16 +181,24 @@ impl Controller {
     }
 }
 
-async fn read(context: &Context, dlq: &ShareGroupDLQ, spec: &DLQQuerySpec) -> Result<Page, QueryError> {
+async fn read(
+    context: &Context,
+    superseded: &SupersededCache,
+    dlq: &ShareGroupDLQ,
+    spec: &DLQQuerySpec,
+) -> Result<Page, QueryError> {
     let recipient = spec.answer_to.as_deref().map(Recipient::new).transpose()?;
     let queue = resolve_queue(context, dlq).await?;
-    let snapshot = &Snapshot::read(&queue, context).await?;
+    let snapshot = &Snapshot::read(&queue, context, superseded).await?;
     match (spec, recipient.as_ref()) {
         (DLQQuerySpec { messages: Some(request), .. }, Some(recipient)) => {
             messages::answer(snapshot, request, recipient).await
         }
         (DLQQuerySpec { message: Some(request), .. }, Some(recipient)) => {
             message::answer(snapshot, request, recipient).await
+        }
+        (DLQQuerySpec { export: Some(request), .. }, Some(recipient)) => {
+            export::answer(snapshot, request, recipient).await
         }
         (DLQQuerySpec { groups: Some(request), .. }, recipient) => groups::answer(snapshot, request, recipient).await,
         (DLQQuerySpec { activity: Some(request), .. }, recipient) => activity::answer(snapshot, request, recipient),

@@ -36,6 +36,20 @@ impl Cursor {
         (!positions.is_empty()).then(|| positions.join(","))
     }
 
+    /// The end offset of each partition that has offsets left, in the text form of a cursor.
+    pub fn ends(&self) -> String {
+        Self { order: Order::Newest, spans: self.spans.clone() }.text().unwrap_or_default()
+    }
+
+    /// Leaves out the offsets that were appended since `ends`.
+    pub fn end_at(&mut self, ends: &str) -> Result<(), QueryError> {
+        let ends: BTreeMap<i32, i64> = ends.split(',').map(parse_position).collect::<Result<_, _>>()?;
+        for span in &mut self.spans {
+            span.until = *ends.get(&span.partition).ok_or(QueryError::InvalidCursor)?.clamp(&span.from, &span.until);
+        }
+        Ok(())
+    }
+
     pub fn remaining(&self) -> i64 {
         self.spans.iter().map(|span| span.until - span.from).sum()
     }
@@ -72,6 +86,15 @@ mod tests {
 
     fn all_spans() -> Vec<Span> {
         [(0, 5, 9), (1, 0, 3), (2, 7, 7)].map(|(partition, from, until)| Span { partition, from, until }).into()
+    }
+
+    #[test]
+    fn ends_exclude_later_offsets() {
+        let first = Cursor::new(Order::Oldest, all_spans(), None).unwrap();
+        let grown = all_spans().into_iter().map(|span| Span { until: span.until + 10, ..span }).collect();
+        let mut next = Cursor::new(Order::Oldest, grown, first.text().as_deref()).unwrap();
+        next.end_at(&first.ends()).unwrap();
+        assert_eq!(next.remaining(), first.remaining());
     }
 
     proptest! {

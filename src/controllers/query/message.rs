@@ -1,20 +1,17 @@
 //! Answers `spec.message`: one complete message, in parts if it is large, and its replay history.
 
 use super::error::QueryError;
-use super::messages::{excerpts, record_location, row};
 use super::page::{Page, fit};
 use super::returned::{dead_letter_sent_to, moves};
 use super::snapshot::Snapshot;
 use super::time;
-use crate::api::dlq_query::{
-    Attempt, Content, MessageAnswer, MessageHeader, MessageQuestion, Recipient, RecordLocation,
-};
+use super::view::{View, record_location};
+use crate::api::dlq_query::{Attempt, MessageAnswer, MessageQuestion, Recipient, RecordLocation};
 use crate::kafka::Coordinates;
 use crate::kafka::offset_set::by_partition;
-use crate::kafka::record::{Header, Record};
+use crate::kafka::record::Record;
 use crate::ledger::{Move, ReplayHistory, Start};
 use crate::scan::message::Message;
-use crate::scan::resolve::PayloadSource;
 use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
 use crate::scan::select::Matcher;
 
@@ -28,6 +25,7 @@ pub async fn answer(
     request: &MessageQuestion,
     recipient: &Recipient,
 ) -> Result<Page, QueryError> {
+    let view = View::whole(&request.columns)?;
     let at = snapshot.coordinates(request.partition, request.offset);
     let not_found = |cause| QueryError::MessageNotFound { group: snapshot.scope.group.into(), at: at.clone(), cause };
     check_in_log(snapshot, &at).map_err(not_found)?;
@@ -35,7 +33,7 @@ pub async fn answer(
     let resolved = scanner.resolve(std::slice::from_ref(&at), Record::clone).await?.pop().flatten();
     let resolved =
         resolved.ok_or_else(|| not_found("the record belongs to another group or is not a dead letter".into()))?;
-    let mut full_message = full_message(&resolved);
+    let mut full_message = view.message(&resolved, &snapshot.decoding([&resolved]).await)?;
     if request.cursor.is_none() {
         full_message.attempts = attempts(snapshot, &mut scanner, &resolved).await?;
     }
@@ -56,22 +54,7 @@ fn check_in_log(snapshot: &Snapshot<'_>, at: &Coordinates) -> Result<(), String>
     }
 }
 
-fn full_message(resolved: &ResolvedMessage<Record>) -> MessageAnswer {
-    let record = resolved.record.as_ref();
-    let original = if resolved.message.resolution.payload == PayloadSource::Original { record } else { None };
-    let header = |header: Header<'_>| MessageHeader {
-        name: String::from_utf8_lossy(header.key).into(),
-        value: header.value.map(|value| Content::excerpt(value, usize::MAX)),
-    };
-    MessageAnswer {
-        message: row(resolved, record.map(|record| excerpts(record, usize::MAX, usize::MAX))),
-        produced_at: original.filter(|record| record.timestamp >= 0).map(|record| time(record.timestamp)),
-        headers: original.iter().flat_map(|record| record.headers.iter()).map(header).collect(),
-        attempts: Vec::new(),
-    }
-}
-
-/// Parses `from/size`. A different size means that the original record is gone, so the parts would not fit together.
+/// Parses `from/size`. A different size means that the payload or its decoding changed, so the parts would not fit together.
 fn parse_cursor(cursor: &str, size: usize) -> Result<usize, QueryError> {
     match cursor.split_once('/').map(|(from, total)| (from.parse::<usize>(), total.parse::<usize>())) {
         Some((Ok(_), Ok(total))) if total != size => Err(QueryError::MessageChanged),

@@ -7,6 +7,7 @@ use super::cursor::Cursor;
 use super::error::QueryError;
 use super::page::Page;
 use super::snapshot::Snapshot;
+use super::superseded;
 use crate::api::dlq_query::Order;
 use crate::api::{PartitionRanges, Selection};
 use crate::kafka::admin::OffsetSpec;
@@ -50,6 +51,7 @@ struct Round {
 }
 
 /// The progress of a scan.
+#[derive(Clone)]
 pub struct Position {
     cursor: Option<String>,
     scanned: i64,
@@ -71,6 +73,9 @@ impl<'a> OrderedScan<'a> {
         cursor: Option<&str>,
     ) -> Result<Self, QueryError> {
         let mut scanner = snapshot.scanner(Matcher::new(Some(selection))?)?;
+        if selection.skip_superseded {
+            scanner.exclude(&superseded::find(snapshot, selection, cursor.is_none()).await?.messages);
+        }
         let cursor = Cursor::new(order, spans(snapshot, selection).await?, cursor)?;
         scanner.load_exclusions(&snapshot.spans).await?;
         let buffers = cursor.spans.iter().map(|_| VecDeque::new()).collect();
@@ -87,6 +92,18 @@ impl<'a> OrderedScan<'a> {
             scanned: 0,
             deadline,
         })
+    }
+
+    /// The offsets at which a scan from the oldest message stops.
+    pub fn ends(&self) -> String {
+        self.cursor.ends()
+    }
+
+    /// Stops at the [`Self::ends`] of an earlier page. Call it before reading.
+    pub fn end_at(&mut self, ends: &str) -> Result<(), QueryError> {
+        self.cursor.end_at(ends)?;
+        self.unread = self.cursor.clone();
+        Ok(())
     }
 
     /// Returns `None` at the end of the topic or when the page's time is up.

@@ -2,16 +2,20 @@
 
 use super::error::QueryError;
 use super::page::first_ranges;
+use super::superseded::SupersededCache;
 use super::time;
+use super::view::Decoding;
 use crate::api::dlq_query::{OpenCount, Uncertain};
 use crate::api::{ShareGroupDLQ, Time, conditions};
 use crate::backlog::Backlogs;
 use crate::controllers::context::Context;
+use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
 use crate::ledger::{Ledger, ReplayHistory, Start};
+use crate::payload::RecordRef;
 use crate::queue::Queue;
 use crate::scan::past::Past;
-use crate::scan::scanner::incremental::IncrementalScanner;
+use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
 use crate::scan::scope::{ScanError, Scope};
 use crate::scan::select::Matcher;
 use crate::scan::topics::{find_dead_letter_topic, full_spans, log_ranges};
@@ -28,6 +32,7 @@ pub struct Snapshot<'a> {
     /// The offset range of each partition, from log start to log end.
     pub spans: Vec<Span>,
     pub past: Past,
+    pub superseded: &'a SupersededCache,
     queue: &'a Queue,
     backlogs: &'a Backlogs,
     /// The topics that the group reads or has read.
@@ -59,7 +64,11 @@ async fn source_topics(queue: &Queue) -> Result<BTreeSet<String>, ScanError> {
 }
 
 impl<'a> Snapshot<'a> {
-    pub async fn read(queue: &'a Queue, context: &'a Context) -> Result<Self, ScanError> {
+    pub async fn read(
+        queue: &'a Queue,
+        context: &'a Context,
+        superseded: &'a SupersededCache,
+    ) -> Result<Self, ScanError> {
         let admin = &queue.admin;
         let scope = Scope::new(queue);
         let topic = find_dead_letter_topic(&scope).await?;
@@ -68,17 +77,22 @@ impl<'a> Snapshot<'a> {
             Past::read(&scope, topic.id, ledger.as_ref(), &context.histories).await
         };
         let (log, sources, past) = tokio::try_join!(log_ranges(admin, &topic), source_topics(queue), past)?;
-        Ok(Self { scope, spans: full_spans(&log), past, queue, backlogs: &context.backlogs, sources })
+        Ok(Self { scope, spans: full_spans(&log), past, superseded, queue, backlogs: &context.backlogs, sources })
     }
 
     pub fn scanner(&self, matcher: Matcher) -> Result<IncrementalScanner<'_>, QueryError> {
-        if matcher.skips_superseded() {
-            return Err(QueryError::SkipSupersededUnsupported);
+        Ok(IncrementalScanner::new(&self.scope, matcher, &self.past, &self.sources)?)
+    }
+
+    /// Loads the schemas of these messages. If that fails, they decode to an error that gives the reason.
+    pub async fn decoding(&self, messages: impl IntoIterator<Item = &ResolvedMessage<Record>>) -> Decoding {
+        let mut records = Vec::new();
+        for resolved in messages {
+            let topic = &resolved.message.dead_letter.source.topic;
+            records.extend(resolved.record.as_ref().map(|record| RecordRef::new(topic, record)));
         }
-        IncrementalScanner::new(&self.scope, matcher, &self.past, &self.sources).map_err(|error| match error {
-            ScanError::ReplayNotFound(name) => QueryError::ReplayNotFound(name),
-            error => error.into(),
-        })
+        let (decoder, failure) = self.queue.payloads.load(records).await;
+        Decoding { decoder, failure }
     }
 
     /// The coordinates of an offset in the dead-letter topic.

@@ -10,6 +10,7 @@ use crate::ledger::PositionSet;
 use crate::ledger::dead_letter::DeadLetter;
 use crate::scan::classifier::{Fetch, Originals, Rules};
 use crate::scan::format;
+use crate::scan::identity::MessageSet;
 use crate::scan::message::Message;
 use crate::scan::past::Past;
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
@@ -79,6 +80,10 @@ impl<'a> IncrementalScanner<'a> {
     /// Determines which messages are excluded. Call it before anything else.
     pub async fn load_exclusions(&mut self, spans: &[Span]) -> Result<(), ScanError> {
         self.scanner.scan_excluded(spans).await
+    }
+
+    pub fn exclude(&mut self, messages: &MessageSet) {
+        self.scanner.excluded.add(messages);
     }
 
     /// Returns one slot for each offset, or `None` if the embedded payloads exceed `max_bytes`.

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Maximum number of messages in one page of an export.
-pub const MAX_EXPORT_LIMIT: i32 = 5000;
+pub const MAX_EXPORT_LIMIT: i32 = 2000;
 
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
@@ -25,7 +25,7 @@ pub struct ExportQuestion {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub raw: bool,
 
-    /// Maximum number of messages in this page. Defaults to 5000.
+    /// Maximum number of messages in this page. Defaults to 2000.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = MAX_EXPORT_LIMIT))]
     pub limit: Option<i32>,

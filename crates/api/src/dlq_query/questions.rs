@@ -9,7 +9,7 @@ pub const DEFAULT_LIMIT: i32 = 50;
 /// Maximum number of rows in one page of `messages` or `activity`.
 pub const MAX_LIMIT: i32 = 1000;
 /// Maximum number of `columns` in a query.
-pub const MAX_COLUMNS: usize = 100;
+pub const MAX_COLUMNS: usize = 64;
 
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]

@@ -77,7 +77,7 @@ pub struct Filters {
     /// Include replayed and dismissed messages; a replay sends them AGAIN
     #[arg(long)]
     pub include_replayed: bool,
-    /// Maximum number of messages. A replay takes the oldest; a list shows the newest (default 20)
+    /// Maximum number of messages. A replay or export takes the oldest; a list shows the newest (default 20)
     #[arg(long, value_name = "N", value_parser = value_parser!(i32).range(1..=1_000_000_000))]
     pub limit: Option<i32>,
 }

@@ -97,6 +97,7 @@ impl<'a> CommandLine<'a> {
                 self.command.get_arguments().filter_map(Arg::get_long).map(|long| format!("--{long}")).collect()
             }
             None => self.command.get_subcommands().map(|command| command.get_name().into()).collect(),
+            Some("FORMAT") if self.command.get_name() == "export" => ["jsonl", "csv"].map(String::from).into(),
             Some("FORMAT") => ["json", "yaml", "wide", "name"].map(String::from).into(),
             Some("CAUSE") => ["rejected", "delivery-limit", "other"].map(String::from).into(),
             Some("QUEUE") => {

@@ -2,6 +2,7 @@
 
 use crate::api::Cluster;
 use crate::format::terminal::{Page, Tone};
+use crate::format::text::plural;
 use crate::format::{flags, uncertain};
 use redrive_api::Target;
 
@@ -33,5 +34,15 @@ pub fn add_unconfirmed(page: &mut Page, cluster: &Cluster, queue: &str, count: i
     if count > 0 {
         page.blank_line().colored(Tone::Warning, uncertain::describe(count)).text(CHECK_UNCONFIRMED);
         add(page, cluster, &for_unconfirmed(queue, "", None));
+    }
+}
+
+pub fn add_unsearchable(page: &mut Page, count: u64) {
+    if count > 0 {
+        let messages = plural(count.cast_signed(), "message");
+        page.colored(
+            Tone::Warning,
+            format!("{messages} could not be searched: the original records are no longer readable."),
+        );
     }
 }

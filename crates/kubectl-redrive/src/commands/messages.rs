@@ -3,28 +3,36 @@
 use super::{Exit, Session, hints};
 use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
-use crate::format::payload::Part;
+use crate::format::payload::{self, Part};
 use crate::format::terminal::{Column::*, Page, Table, Tone};
-use crate::format::text::{self, age, number, plural, shell_quote};
+use crate::format::text::{self, age, number, shell_quote};
 use jiff::Timestamp;
 use redrive_api::Selection;
-use redrive_api::dlq_query::{GroupsQuestion, Message, MessageState, MessagesQuestion, QueryPager};
+use redrive_api::dlq_query::{GroupsQuestion, Message, MessageState, MessagesAnswer, MessagesQuestion, QueryPager};
 use serde_json::json;
 
 const DEFAULT_LIMIT: i32 = 20;
+/// Limits the lines about decoding below a list.
+const MAX_PROBLEMS: usize = 5;
 
 pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failure> {
     let queue = &args.queue.name;
     let now = Timestamp::now();
+    let columns = args.columns.expressions()?;
+    let has_columns = !columns.is_empty();
     let selection = Filters { limit: None, ..args.filters.clone() }.selection(now)?;
     let selection = session.cluster.queue(queue).await?.resolve(selection)?;
     let question = MessagesQuestion {
         selection: selection.clone(),
         limit: args.filters.limit.or(Some(DEFAULT_LIMIT)),
+        columns,
         cursor: args.before.clone(),
         ..MessagesQuestion::default()
     };
     let (answer, before) = session.query(queue, question).await?;
+    if has_columns && answer.columns.is_empty() {
+        return Err(Failure::new("The installed Redrive is too old for --columns. Upgrade the operator and its CRDs."));
+    }
     let shown = answer.messages.len() as u64;
     let is_complete = before.is_none() && args.before.is_none();
     let matching = if is_complete { Some(shown) } else { count(session, queue, selection).await? };
@@ -34,7 +42,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         0 if args.filters.include_replayed || args.filters.unconfirmed => page.text("No messages match."),
         0 if answer.uncertain.is_some() => page.text("No messages match, except any listed below."),
         0 => page.text("No open messages match. Add --include-replayed to show replayed and dismissed messages."),
-        _ => page.table(table(&answer.messages, now, session.printer.is_wide())),
+        _ => page.table(table(&answer, has_columns, now, session.printer.is_wide())),
     };
     if let Some(before) = &before {
         let total = matching.map_or("shown".into(), |all| format!("of {} matching", number(all.cast_signed())));
@@ -44,13 +52,8 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
             shell_quote(before)
         ));
     }
-    if answer.unsearchable > 0 {
-        let unsearchable = plural(answer.unsearchable.cast_signed(), "message");
-        page.colored(
-            Tone::Warning,
-            format!("{unsearchable} could not be searched: the original records are no longer readable."),
-        );
-    }
+    add_decoding_problems(&mut page, &answer.messages);
+    hints::add_unsearchable(&mut page, answer.unsearchable);
     if !args.filters.include_replayed
         && !args.filters.unconfirmed
         && let Some(uncertain) = &answer.uncertain
@@ -59,6 +62,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     }
     let data = json!({
         "items": answer.messages,
+        "columns": answer.columns,
         "matching": matching,
         "before": before,
         "unsearchable": answer.unsearchable,
@@ -78,11 +82,12 @@ async fn count(session: &Session, queue: &str, selection: Option<Selection>) -> 
     Ok(pager.answer.map(|answer| answer.messages))
 }
 
-fn table(messages: &[Message], now: Timestamp, is_wide: bool) -> Table {
+fn table(answer: &MessagesAnswer, has_own_columns: bool, now: Timestamp, is_wide: bool) -> Table {
+    let messages = &answer.messages;
     let state = Name("STATE").only_if(messages.iter().any(|message| message.state != MessageState::Open));
     // The user needs the first source to recognize a message that has a new dead letter.
     let from = if messages.iter().any(|message| message.first_source.is_some()) { Name("FROM") } else { Wide("FROM") };
-    let columns = [Name("MESSAGE"), Optional("AGE"), Optional("CAUSE"), state, from, Text("KEY"), Text("VALUE")];
+    let columns = [Name("MESSAGE"), Optional("AGE"), Optional("CAUSE"), state, from, Text("KEY")];
     let row = |message: &Message| {
         [
             name(message),
@@ -91,10 +96,50 @@ fn table(messages: &[Message], now: Timestamp, is_wide: bool) -> Table {
             state_label(message).into(),
             message.first_source.as_ref().unwrap_or(&message.source).to_string(),
             Part::key(message).line(),
-            Part::value(message).line(),
         ]
     };
-    Table::new(columns, messages.iter().map(row), is_wide)
+    let mut table = Table::new(columns, messages.iter().map(row), is_wide);
+    add_payload_columns(&mut table, answer, has_own_columns);
+    table
+}
+
+/// Adds the requested or filtered fields and what a search found. Unless the user chose the columns, the value follows if there
+/// is room, because the fields that were filtered on often look the same in every row.
+fn add_payload_columns(table: &mut Table, answer: &MessagesAnswer, has_own_columns: bool) {
+    let messages = &answer.messages;
+    for (index, title) in answer.columns.iter().enumerate() {
+        let cell = |message: &Message| payload::cell(message.columns.get(index).and_then(Option::as_ref));
+        table.add_column(Text(""), title, messages.iter().map(cell));
+    }
+    let has_matches = messages.iter().any(|message| !message.matches.is_empty());
+    if has_matches {
+        table.add_column(Text(""), "MATCH", messages.iter().map(payload::matches));
+    }
+    if !has_own_columns {
+        let layout = if has_matches || !answer.columns.is_empty() { Optional("") } else { Text("") };
+        table.add_column(layout, "VALUE", messages.iter().map(|message| Part::value(message).line()));
+    }
+}
+
+/// Says why keys or values are shown as bytes, and what is invisible in the others.
+fn add_decoding_problems(page: &mut Page, messages: &[Message]) {
+    let mut problems: Vec<(&str, String, Vec<String>)> = Vec::new();
+    for message in messages {
+        for (label, part) in [("Key", Part::key(message)), ("Value", Part::value(message))] {
+            for warning in part.warnings() {
+                match problems.iter().position(|(known_label, known, _)| (*known_label, known) == (label, &warning)) {
+                    Some(index) => problems[index].2.push(name(message)),
+                    None if problems.len() < MAX_PROBLEMS => problems.push((label, warning, vec![name(message)])),
+                    None => {}
+                }
+            }
+        }
+    }
+    for (label, warning, names) in problems {
+        let others =
+            if names.len() > 1 { format!(" and {} more", number(names.len() as i64 - 1)) } else { String::new() };
+        page.colored(Tone::Warning, format!("{label} of {}{others}: {warning}", names[0]));
+    }
 }
 
 fn state_label(message: &Message) -> &'static str {

@@ -29,7 +29,7 @@ impl Printer {
         let text = match self.0 {
             None | Some(Output::Wide) => return Stream::Out.show(page),
             Some(Output::Name) => return Stream::Out.show(Page::new().verbatim(Vec::from_iter(names).join("\n"))),
-            Some(Output::Json) => format!("{data:#}\n"),
+            Some(Output::Json | Output::Jsonl | Output::Csv) => format!("{data:#}\n"),
             Some(Output::Yaml) => yaml(data)?,
         };
         Stream::Out.write(escaped(&text).as_bytes())
@@ -51,7 +51,7 @@ fn needs_escape(c: char) -> bool {
 }
 
 /// Escapes the remaining unsafe characters, because JSON itself escapes only the first 32 control characters.
-fn escaped(json: &str) -> String {
+pub fn escaped(json: &str) -> String {
     let mut text = String::with_capacity(json.len());
     for c in json.chars() {
         if needs_escape(c) {

@@ -16,7 +16,7 @@ fn listed(preview: &Preview) -> &[SampleMessage] {
     if preview.messages <= MAX_LISTED { &preview.sample } else { &[] }
 }
 
-/// Reads the listed messages for their keys, which a status never contains. Returns none if they cannot be read.
+/// Reads the listed messages for their keys and values, which a status never contains. Returns none if they cannot be read.
 pub async fn read(cluster: &Cluster, replay: &DLQReplay) -> Result<Vec<Message>, Failure> {
     let samples = status::preview(replay).map(listed).unwrap_or_default();
     if samples.is_empty() || status::is_finished(replay) {
@@ -27,14 +27,13 @@ pub async fn read(cluster: &Cluster, replay: &DLQReplay) -> Result<Vec<Message>,
     let offsets = by_partition(samples.iter().map(|sample| range(sample).ranges()));
     let question = MessagesQuestion {
         selection: Some(Selection { offsets, include_replayed: true, ..Selection::default() }),
-        max_value_bytes: Some(0),
         ..MessagesQuestion::default()
     };
     match unless_forbidden(cluster.query(&replay.spec.dlq_ref.name, question).await) {
         Ok(answer) => Ok(answer.map(|answer| answer.messages).unwrap_or_default()),
-        Err(failure) => {
-            Stream::Err.show(Page::new().text(format!("Could not read the keys. {failure}"))).map(|()| Vec::new())
-        }
+        Err(failure) => Stream::Err
+            .show(Page::new().text(format!("Could not read the keys and values. {failure}")))
+            .map(|()| Vec::new()),
     }
 }
 
@@ -51,8 +50,10 @@ pub fn add(page: &mut Page, preview: &Preview, messages: &[Message]) {
             or_dash(sample.origin.as_ref().or(sample.source.as_ref())),
             text::cause(sample.cause).into(),
             or_dash(message.map(|message| Part::key(message).line())),
+            or_dash(message.map(|message| Part::value(message).line())),
         ]
     };
-    let columns = [Name("MESSAGE"), Name("FROM"), Optional("CAUSE"), Text("KEY").only_if(!messages.is_empty())];
+    let [key, value] = [Text("KEY"), Optional("VALUE")].map(|column| column.only_if(!messages.is_empty()));
+    let columns = [Name("MESSAGE"), Name("FROM"), Optional("CAUSE"), key, value];
     page.table(Table::new(columns, samples.iter().map(row), false));
 }

@@ -2,6 +2,7 @@
 
 use super::text::{sanitize, sentence};
 use redrive_api::dlq_query::{Content, Decoded, Message, Origin};
+use redrive_payload::visible;
 
 const BYTES_PER_LINE: usize = 16;
 /// Indentation is capped so that deep nesting cannot make the output much larger than the payload.
@@ -39,7 +40,11 @@ impl<'a> Part<'a> {
     /// Formats it on one line, decoded if possible.
     pub fn line(self) -> String {
         match (self.json(), self.string()) {
-            (Some(json), Some(string)) if !string.is_empty() => with_ellipsis(sanitize(&string), json),
+            (Some(json), Some(string)) if !string.is_empty() => {
+                // A space at the cut is not a trailing space.
+                let string = if json.is_truncated() { string.trim_end() } else { &string };
+                with_ellipsis(sanitize(&visible(string)), json)
+            }
             (Some(json), None) => line(&json.bytes, json.is_truncated()),
             _ => content_line(self.raw, self.origin),
         }
@@ -84,14 +89,10 @@ pub fn content_line(content: Option<&Content>, origin: Origin) -> String {
 /// Formats one of a message's `columns`. A string keeps its quotes only where they matter, as in `"12"` or `"CHF "`.
 pub fn cell(json: Option<&Content>) -> String {
     let Some(json) = json else { return "-".into() };
-    let is_plain = |string: &String| {
-        !["", "-"].contains(&string.as_str())
-            && string.trim() == string
-            && *string == sanitize(string)
-            && !is_json(string)
-    };
+    let is_plain =
+        |string: &String| !["", "-"].contains(&string.as_str()) && visible(string) == *string && !is_json(string);
     match unquote(json).filter(is_plain) {
-        Some(string) => with_ellipsis(string, json),
+        Some(string) => with_ellipsis(sanitize(&string), json),
         None => line(&json.bytes, json.is_truncated()),
     }
 }

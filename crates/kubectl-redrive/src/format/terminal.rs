@@ -9,6 +9,7 @@ pub use table::{Column, Table};
 use crate::failure::Failure;
 use std::env;
 use std::io::{self, ErrorKind, IsTerminal, Write, stderr, stdin, stdout};
+use std::ops::ControlFlow;
 use unicode_width::UnicodeWidthStr;
 
 /// Output is wrapped at this many columns even in a wider terminal.
@@ -63,15 +64,19 @@ impl Stream {
 
     /// Writes the bytes without sanitizing them. A closed pipe, as with `head`, is not an error.
     pub fn write(self, bytes: &[u8]) -> Result<(), Failure> {
+        self.write_until_closed(bytes).map(drop)
+    }
+
+    /// Like [`Self::write`], but breaks if the pipe is closed.
+    pub fn write_until_closed(self, bytes: &[u8]) -> Result<ControlFlow<()>, Failure> {
         let written = match self {
             Self::Out => stdout().write_all(bytes).and_then(|()| stdout().flush()),
             Self::Err => stderr().write_all(bytes),
         };
         match written {
-            Err(error) if error.kind() != ErrorKind::BrokenPipe => {
-                Err(Failure::new(format!("Could not write output: {error}")))
-            }
-            _ => Ok(()),
+            Ok(()) => Ok(ControlFlow::Continue(())),
+            Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(ControlFlow::Break(())),
+            Err(error) => Err(Failure::new(format!("Could not write output: {error}"))),
         }
     }
 }

@@ -124,8 +124,11 @@ pub async fn observe(request: Request<'_>, context: &Context, queue: &Queue) -> 
     let bounds = bounds.unwrap_or_else(|| full_spans(&log));
     let spans = clip(&bounds, &log);
     let scans_all = matcher.selects_all() && scope.target().is_none() && spans == clip(&full_spans(&log), &log);
-    let skipped =
-        if matcher.skips_superseded() { Some(find_superseded(&scope, &matcher, &past, &spans).await?) } else { None };
+    let skipped = if matcher.skips_superseded() {
+        Some(Scanner::new(&scope, matcher.clone(), &past)?.find_superseded(&spans).await?)
+    } else {
+        None
+    };
     let mut scanner = Scanner::new(&scope, matcher, &past)?;
     if let Some(skipped) = &skipped {
         scanner.exclude(&skipped.dead_letters).await?;
@@ -170,18 +173,6 @@ pub async fn observe(request: Request<'_>, context: &Context, queue: &Queue) -> 
         topics,
         readers,
     })
-}
-
-/// Ignores the limit, because every skipped message makes room for another one that has to be checked too.
-async fn find_superseded(
-    scope: &Scope<'_>,
-    matcher: &Matcher,
-    past: &Past,
-    spans: &[Span],
-) -> Result<Superseded, ScanError> {
-    let mut scanner = Scanner::new(scope, matcher.without_limit(), past)?;
-    scanner.scan(spans.to_vec()).await?;
-    scanner.result.keys.superseded(scope.settings, &scanner.classifier.topics, &past.lineage, Search::Full).await
 }
 
 fn other_messages(open: &OpenMessages, scan: &ScanResult) -> OtherMessages {

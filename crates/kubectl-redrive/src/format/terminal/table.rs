@@ -59,6 +59,12 @@ impl Table {
         Self { columns: columns.into_iter().enumerate().filter_map(with_cells).collect(), is_wide }
     }
 
+    /// Appends a column whose title is only known at run time. `layout` gives the rule, and its title is ignored.
+    pub fn add_column(&mut self, layout: Column, title: &str, cells: impl Iterator<Item = String>) {
+        let cells = [title.to_owned()].into_iter().chain(cells);
+        self.columns.push((layout, cells.map(|cell| sanitize(&cell)).collect()));
+    }
+
     pub(super) fn lines(&self, width: usize) -> Vec<String> {
         let columns = self.fit(if self.is_wide { usize::MAX } else { width });
         let line =

@@ -1,0 +1,222 @@
+//! The `export` command, which streams whole messages to stdout. It holds one page, or one large message, at a time.
+
+mod csv;
+mod json_lines;
+mod progress;
+
+use super::messages::name;
+use super::{Exit, Session, hints};
+use crate::args::{ExportArgs, Filters, Output};
+use crate::failure::{Failure, FailureKind};
+use crate::format::flags;
+use crate::format::payload::Part;
+use crate::format::terminal::{Page, Stream, Tone};
+use crate::format::text::{number, plural};
+use jiff::Timestamp;
+use progress::Progress;
+use redrive_api::Selection;
+use redrive_api::dlq_query::{
+    ExportQuestion, ExportedMessage, MessageAnswer, MessageQuestion, Origin, QueryPager, Question,
+};
+use std::ops::ControlFlow;
+use std::time::Duration;
+
+/// An export can take long, so it retries a page when the cluster is briefly unavailable.
+const RETRY_DELAYS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(5)];
+
+struct Export<'a> {
+    session: &'a Session,
+    args: &'a ExportArgs,
+    columns: Vec<String>,
+    is_csv: bool,
+    progress: Progress,
+    counts: Counts,
+}
+
+/// What the user should know besides the number of messages.
+#[derive(Default)]
+struct Counts {
+    undecodable: i64,
+    without_payload: i64,
+    unsearchable: u64,
+    unconfirmed: u64,
+}
+
+pub async fn export(session: &Session, args: &ExportArgs) -> Result<Exit, Failure> {
+    let is_csv = session.printer.0 == Some(Output::Csv);
+    if is_csv && args.raw {
+        return Err(Failure::new("CSV cannot hold the exact bytes. Remove --raw, or remove -o csv to get JSON Lines."));
+    }
+    let columns = args.columns.expressions()?;
+    let selection = Filters { limit: None, ..args.filters.clone() }.selection(Timestamp::now())?;
+    let selection = session.cluster.queue(&args.queue.name).await?.resolve(selection)?;
+    let progress = Progress::start(args.filters.limit.map(i64::from));
+    let mut export = Export { session, args, columns, is_csv, progress, counts: Counts::default() };
+    let result = export.run(selection).await;
+    export.progress.clear();
+    match result {
+        Ok(ControlFlow::Continue(())) => Stream::Err.show(&export.summary()).map(|()| Exit::Success),
+        Ok(ControlFlow::Break(())) => Ok(Exit::Success),
+        Err(failure) if failure.is_unknown_query() => {
+            Err(Failure::new("The installed Redrive is too old to export. Upgrade the operator and its CRDs."))
+        }
+        Err(failure) => Err(incomplete(export.progress.messages(), &failure)),
+    }
+}
+
+fn incomplete(exported: i64, failure: &Failure) -> Failure {
+    let cause = flags::instead_of_fields(&failure.message);
+    failure.kind.with_message(match exported {
+        0 => cause,
+        _ => format!("The export is incomplete: it stopped after {}.\n{cause}", plural(exported, "message")),
+    })
+}
+
+impl Export<'_> {
+    /// Breaks if the reader has closed the pipe.
+    async fn run(&mut self, selection: Option<Selection>) -> Result<ControlFlow<()>, Failure> {
+        let question = ExportQuestion {
+            selection,
+            columns: self.columns.clone(),
+            raw: self.args.raw,
+            limit: self.args.filters.limit,
+            cursor: None,
+        };
+        let mut pager = QueryPager::new(&self.args.queue.name, question);
+        let mut header = if self.is_csv { Some(csv::header(&self.columns)?) } else { None };
+        loop {
+            let has_more = self.next_page(&mut pager).await?;
+            let page = pager.answer.as_mut().map(std::mem::take).unwrap_or_default();
+            self.counts.unsearchable += page.unsearchable;
+            self.counts.unconfirmed = self.counts.unconfirmed.max(page.unconfirmed);
+            self.progress.begin_page(page.messages.len(), pager.scanned, pager.remaining);
+            if let Some(header) = header.take()
+                && self.write(&header)?.is_break()
+            {
+                return Ok(ControlFlow::Break(()));
+            }
+            for message in page.messages {
+                if self.progress.is_at_limit() {
+                    break;
+                }
+                if self.write_message(message).await?.is_break() {
+                    return Ok(ControlFlow::Break(()));
+                }
+            }
+            if !has_more || self.progress.is_at_limit() {
+                return Ok(ControlFlow::Continue(()));
+            }
+            self.progress.show();
+        }
+    }
+
+    async fn write_message(&mut self, message: ExportedMessage) -> Result<ControlFlow<()>, Failure> {
+        let answer = match message {
+            ExportedMessage::Whole(answer) => *answer,
+            ExportedMessage::TooLarge { partition, offset } => self.read_in_parts(partition, offset).await?,
+        };
+        self.count(&answer)?;
+        let line = if self.is_csv {
+            csv::row(&answer.message, &self.columns)?
+        } else {
+            json_lines::line(&answer, &self.columns, self.args.raw)
+        };
+        let flow = self.write(&line)?;
+        self.progress.add_message();
+        Ok(flow)
+    }
+
+    async fn read_in_parts(&mut self, partition: i32, offset: i64) -> Result<MessageAnswer, Failure> {
+        let question = MessageQuestion { partition, offset, columns: self.columns.clone(), cursor: None };
+        let mut pager = QueryPager::new(&self.args.queue.name, question);
+        self.progress.show();
+        while self.next_page(&mut pager).await? {}
+        pager.answer.ok_or_else(|| self.session.cluster.operator_timeout())
+    }
+
+    /// Returns whether more pages follow.
+    async fn next_page<Q: Question>(&mut self, pager: &mut QueryPager<Q>) -> Result<bool, Failure> {
+        let bytes_before = pager.answer_bytes;
+        let mut delays = RETRY_DELAYS.into_iter();
+        let has_more = loop {
+            let result = self.session.cluster.query_page(pager, |_| ()).await;
+            let is_retriable = self.progress.messages() > 0
+                && result.as_ref().is_err_and(|failure| failure.kind == FailureKind::Unavailable);
+            match delays.next() {
+                Some(delay) if is_retriable => tokio::time::sleep(delay).await,
+                _ => break result?,
+            }
+        };
+        self.progress.add_bytes(pager.answer_bytes - bytes_before);
+        Ok(has_more)
+    }
+
+    /// Fails if a schema could not be loaded, because a registry outage must not pass for malformed messages.
+    fn count(&mut self, answer: &MessageAnswer) -> Result<(), Failure> {
+        let message = &answer.message;
+        let decoded = [Part::key(message), Part::value(message)].map(|part| part.decoded);
+        if let Some(decoded) = decoded.iter().flatten().find(|decoded| decoded.schema_unavailable)
+            && !self.args.raw
+        {
+            return Err(FailureKind::Unavailable.with_message(format!(
+                "Could not decode {}: {}.\nRetry later, or export the bytes as JSON Lines with --raw.",
+                name(message),
+                decoded.error.as_deref().unwrap_or_default().trim_end_matches('.')
+            )));
+        }
+        self.counts.undecodable += i64::from(decoded[1].is_some_and(|value| value.error.is_some()));
+        self.counts.without_payload += i64::from(matches!(message.origin, Origin::Gone | Origin::Forbidden));
+        Ok(())
+    }
+
+    fn write(&mut self, line: &str) -> Result<ControlFlow<()>, Failure> {
+        // CSV has no escapes, so only a terminal is protected from control characters.
+        if self.is_csv && Stream::Out.is_terminal() {
+            return Stream::Out.show(Page::new().verbatim(line)).map(ControlFlow::Continue);
+        }
+        Stream::Out.write_until_closed(line.as_bytes())
+    }
+
+    fn summary(&self) -> Page {
+        let Counts { undecodable, without_payload, unsearchable, unconfirmed } = self.counts;
+        let filters = &self.args.filters;
+        let is_default_state = !filters.include_replayed && !filters.unconfirmed;
+        let mut page = Page::new();
+        match self.progress.messages() {
+            0 if is_default_state && unconfirmed == 0 => {
+                page.text("No open messages match. Add --include-replayed to export replayed and dismissed messages.")
+            }
+            exported => page.text(format!("Exported {}.", plural(exported, "message"))),
+        };
+        if undecodable > 0 {
+            let remedy =
+                if self.is_csv { "Export without -o csv for the reasons" } else { "See valueError and valueBase64" };
+            page.colored(Tone::Warning, format!("{} could not be decoded. {remedy}.", plural(undecodable, "value")));
+        }
+        if without_payload > 0 {
+            let count = number(without_payload);
+            page.colored(
+                Tone::Warning,
+                format!("{count} without a payload: the original records are no longer readable."),
+            );
+        }
+        hints::add_unsearchable(&mut page, unsearchable);
+        if is_default_state && unconfirmed > 0 {
+            hints::add_unconfirmed(&mut page, &self.session.cluster, &self.args.queue.name, unconfirmed.cast_signed());
+        }
+        page
+    }
+}
+
+#[cfg(test)]
+fn sample(fields: serde_json::Value) -> MessageAnswer {
+    let mut answer = serde_json::json!({"headers": [], "attempts": [], "message": {
+        "partition": 0, "offset": 7, "deadLetteredAt": "2026-12-24T12:00:00Z", "cause": "Rejected", "error": "", "returns": 0,
+        "source": {"topic": "orders", "partition": 1, "offset": 81}, "state": "Open", "origin": "Source",
+    }});
+    for (name, value) in fields.as_object().expect("an object") {
+        let parent = if name == "headers" { &mut answer } else { &mut answer["message"] };
+        parent[name] = value.clone();
+    }
+    serde_json::from_value(answer).expect("a message")
+}
