@@ -31,4 +31,6 @@ pub struct Decoded {
 impl Decoded {
     /// The `format` of a payload that is itself JSON.
     pub const JSON: &str = "JSON";
+    /// The `format` of a payload that was not recognized.
+    pub const BINARY: &str = "binary";
 }

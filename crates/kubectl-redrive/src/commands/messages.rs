@@ -8,7 +8,9 @@ use crate::format::terminal::{Column::*, Page, Table, Tone};
 use crate::format::text::{self, age, number, shell_quote};
 use jiff::Timestamp;
 use redrive_api::Selection;
-use redrive_api::dlq_query::{GroupsQuestion, Message, MessageState, MessagesAnswer, MessagesQuestion, QueryPager};
+use redrive_api::dlq_query::{
+    Decoded, GroupsQuestion, Message, MessageState, MessagesAnswer, MessagesQuestion, QueryPager,
+};
 use serde_json::json;
 
 const DEFAULT_LIMIT: i32 = 20;
@@ -126,6 +128,10 @@ fn add_decoding_problems(page: &mut Page, messages: &[Message]) {
     let mut problems: Vec<(&str, String, Vec<String>)> = Vec::new();
     for message in messages {
         for (label, part) in [("Key", Part::key(message)), ("Value", Part::value(message))] {
+            // Binary keys and values are common, and their hex digits speak for themselves.
+            if part.decoded.is_some_and(is_plain_binary) {
+                continue;
+            }
             for warning in part.warnings() {
                 match problems.iter().position(|(known_label, known, _)| (*known_label, known) == (label, &warning)) {
                     Some(index) => problems[index].2.push(name(message)),
@@ -140,6 +146,10 @@ fn add_decoding_problems(page: &mut Page, messages: &[Message]) {
             if names.len() > 1 { format!(" and {} more", number(names.len() as i64 - 1)) } else { String::new() };
         page.colored(Tone::Warning, format!("{label} of {}{others}: {warning}", names[0]));
     }
+}
+
+fn is_plain_binary(decoded: &Decoded) -> bool {
+    decoded.format == Decoded::BINARY && decoded.schema_id.is_none() && !decoded.schema_unavailable
 }
 
 fn state_label(message: &Message) -> &'static str {
