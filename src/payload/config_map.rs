@@ -190,8 +190,9 @@ fn with_import_paths(mut files: Vec<SchemaFile>) -> Vec<SchemaFile> {
     for path in imports {
         let Some((folder, file_name)) = path.rsplit_once('/') else { continue };
         let mut index = unclaimed.remove(&path.replace('/', "_"));
-        // A user's own `empty.proto` or `type.proto` must not replace the built-in one.
-        if index.is_none() && folder != "google/protobuf" {
+        // A user's own `money.proto` must not replace the built-in `google/type/money.proto`.
+        let is_vendored = |index: &usize| files[*index].text.contains("package google.");
+        if index.is_none() && (!folder.starts_with("google/") || unclaimed.get(file_name).is_some_and(is_vendored)) {
             index = unclaimed.remove(file_name);
         }
         if let Some(index) = index {

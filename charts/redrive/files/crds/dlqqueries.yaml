@@ -36,8 +36,8 @@ spec:
         properties:
           spec:
             description: >-
-              The query. Set exactly one of messages, message, groups, activity and sent.
-              Immutable.
+              The query. Set exactly one of messages, message, export, groups, why, activity
+              and sent. Immutable.
             properties:
               activity:
                 description: "List replays and dismissals: who requested each one, when and why, and how it ended."
@@ -57,7 +57,7 @@ spec:
               answerTo:
                 description: >-
                   A one-time X25519 public key (32 bytes in base64) to encrypt the answer to.
-                  Required for messages and message. If omitted, the answer is plain JSON.
+                  Required for messages, message, export and why. If omitted, the answer is plain JSON.
                 maxLength: 256
                 type: string
                 x-kubernetes-validations:
@@ -75,22 +75,34 @@ spec:
                 required:
                 - name
                 type: object
-              groups:
-                description: Count messages by cause, broker error, source topic and time.
+              export:
+                description: >-
+                  Get complete messages, oldest first, up to the dead letters that existed when
+                  the first page was read.
                 properties:
-                  bucketSeconds:
-                    description: Width of each time bucket in seconds. Defaults to 3600.
-                    format: int32
-                    maximum: 86400
-                    minimum: 60
-                    type: integer
+                  columns:
+                    description: "Fields to return instead of the value and the headers. Example: [.orderId, .total.currency]."
+                    items:
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    maxItems: 100
+                    minItems: 1
+                    type: array
                   cursor:
-                    description: >-
-                      The status.cursor of the previous page. Add up the counts of all pages to get
-                      the totals.
+                    description: The status.cursor of the previous page.
                     maxLength: 65536
                     minLength: 1
                     type: string
+                  limit:
+                    description: Maximum number of messages in this page. Defaults to 5000.
+                    format: int32
+                    maximum: 5000
+                    minimum: 1
+                    type: integer
+                  raw:
+                    description: Also return the exact bytes of keys and values that could be decoded.
+                    type: boolean
                   selection:
                     description: >-
                       Filters as in a DLQReplay, except for limit. If omitted, selects all messages
@@ -108,6 +120,20 @@ spec:
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: set
+                      contains:
+                        description: "Texts that must all occur in the value, the key or a header as Redrive displays them, ignoring case and the whitespace around punctuation. Example: ['\"iban\": null']."
+                        items:
+                          maxLength: 1024
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: >-
+                              must be a string; put it in quotes, or YAML reads it as a number and 007
+                              becomes 7
+                            rule: type(self) in [string]
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
                       deadLettered:
                         description: When the messages were dead-lettered.
                         minProperties: 1
@@ -318,8 +344,9 @@ spec:
                         x-kubernetes-list-type: map
                       payloadContains:
                         description: >-
-                          Text to find in the value, the key or a header value. The search ignores case,
-                          and also looks inside JSON escapes and common encodings.
+                          Text to find in the raw bytes of the value, the key or a header value. The
+                          search ignores case, and also looks inside JSON escapes and common encodings. Unlike
+                          contains, it decodes no Avro or Protobuf, and whitespace must match.
                         maxLength: 256
                         minLength: 1
                         x-kubernetes-int-or-string: true
@@ -404,6 +431,375 @@ spec:
                       unconfirmed:
                         description: "Select only unconfirmed messages: they were sent, but may never have been processed. They count as open, and a default selection leaves them out, because consumers may receive them a second time."
                         type: boolean
+                      where:
+                        description: "Conditions on the decoded message, in a subset of jq. All must be true. Example: ['.total.currency == \"CHF\"']."
+                        items:
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                    type: object
+                    x-kubernetes-validations:
+                    - message: use export.limit instead of selection.limit
+                      rule: "!has(self.limit)"
+                type: object
+              groups:
+                description: Count messages by cause, broker error, source topic and time.
+                properties:
+                  bucketSeconds:
+                    description: Width of each time bucket in seconds. Defaults to 3600.
+                    format: int32
+                    maximum: 86400
+                    minimum: 60
+                    type: integer
+                  cursor:
+                    description: >-
+                      The status.cursor of the previous page. Add up the counts of all pages to get
+                      the totals.
+                    maxLength: 65536
+                    minLength: 1
+                    type: string
+                  selection:
+                    description: >-
+                      Filters as in a DLQReplay, except for limit. If omitted, selects all messages
+                      not yet replayed or dismissed.
+                    properties:
+                      causes:
+                        description: Why the messages were dead-lettered.
+                        items:
+                          enum:
+                          - Rejected
+                          - DeliveryLimit
+                          - Other
+                          type: string
+                        maxItems: 8
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: set
+                      contains:
+                        description: "Texts that must all occur in the value, the key or a header as Redrive displays them, ignoring case and the whitespace around punctuation. Example: ['\"iban\": null']."
+                        items:
+                          maxLength: 1024
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: >-
+                              must be a string; put it in quotes, or YAML reads it as a number and 007
+                              becomes 7
+                            rule: type(self) in [string]
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      deadLettered:
+                        description: When the messages were dead-lettered.
+                        minProperties: 1
+                        properties:
+                          from:
+                            description: "Start of the range, inclusive, with a time zone. Example: 2026-12-24T19:00:00Z. If omitted, there is no lower bound."
+                            format: date-time
+                            pattern: >-
+                              ^(write a time with its zone like
+                              2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
+                            type: string
+                          until:
+                            description: "End of the range, exclusive, with a time zone. Example: 2026-12-24T21:00:00+01:00. If omitted, there is no upper bound."
+                            format: date-time
+                            pattern: >-
+                              ^(write a time with its zone like
+                              2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
+                            type: string
+                        type: object
+                        x-kubernetes-validations:
+                        - fieldPath: .until
+                          message: until must be after from
+                          rule: "!has(self.from) || !has(self.until) || self.from < self.until"
+                        - message: from and until must be before the year 9999; omit until for an open-ended range
+                          rule: "[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))"
+                      errorContains:
+                        description: >-
+                          Text to find in the broker's error message (the __dlq.errors.message header),
+                          ignoring case.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                      excludeOffsets:
+                        description: Offsets in the dead-letter topic to exclude.
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the dead-letter topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                          required:
+                          - partition
+                          - ranges
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - partition
+                        x-kubernetes-list-type: map
+                      excludeSourceOffsets:
+                        description: Offsets in the source topics to exclude.
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the source topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                            topic:
+                              description: Name of the source topic.
+                              maxLength: 249
+                              minLength: 1
+                              type: string
+                          required:
+                          - partition
+                          - ranges
+                          - topic
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - topic
+                        - partition
+                        x-kubernetes-list-type: map
+                      headers:
+                        description: "Headers that the original record must all have. Example: [{name: tenant, value: acme}]."
+                        items:
+                          properties:
+                            name:
+                              description: Name of the header.
+                              maxLength: 249
+                              minLength: 1
+                              type: string
+                            value:
+                              description: Value of the header, as UTF-8 text.
+                              maxLength: 1024
+                              x-kubernetes-int-or-string: true
+                              x-kubernetes-validations:
+                              - message: >-
+                                  must be a string; put it in quotes, or YAML reads it as a number and 007
+                                  becomes 7
+                                rule: type(self) in [string]
+                          required:
+                          - name
+                          - value
+                          type: object
+                        maxItems: 64
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                      includeReplayed:
+                        default: false
+                        description: "Also select messages that were already replayed to this target or dismissed. Consumers then receive them a second time. Default: false."
+                        type: boolean
+                      keyEncoding:
+                        description: "Encoding of keys: Text (UTF-8), Hex (00000000000003e8) or Base64. Defaults to Text."
+                        enum:
+                        - Text
+                        - Hex
+                        - Base64
+                        type: string
+                      keys:
+                        description: "Record keys, in the encoding given by keyEncoding. Example: [\"cust-3\", \"4711\"]."
+                        items:
+                          maxLength: 1024
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: >-
+                              must be a string; put it in quotes, or YAML reads it as a number and 007
+                              becomes 7
+                            rule: type(self) in [string]
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: set
+                      limit:
+                        description: >-
+                          Maximum number of messages to select. Within a source partition, the lowest
+                          offsets come first.
+                        format: int32
+                        maximum: 1000000000
+                        minimum: 1
+                        type: integer
+                      maxAttempts:
+                        description: >-
+                          Exclude messages that were already replayed and dead-lettered again at least
+                          this many times.
+                        format: int32
+                        maximum: 32767
+                        minimum: 1
+                        type: integer
+                      messageContains:
+                        description: >-
+                          Like errorContains, but case-sensitive. To search the payload, use
+                          payloadContains.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                      minDeliveries:
+                        description: Minimum delivery count.
+                        format: int32
+                        maximum: 32767
+                        minimum: 1
+                        type: integer
+                      offsets:
+                        description: "Offsets in the dead-letter topic. Example: [{partition: 0, ranges: \"0-99,120\"}]. If sourceOffsets is set too, a message must match one of the two."
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the dead-letter topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                          required:
+                          - partition
+                          - ranges
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - partition
+                        x-kubernetes-list-type: map
+                      payloadContains:
+                        description: >-
+                          Text to find in the raw bytes of the value, the key or a header value. The
+                          search ignores case, and also looks inside JSON escapes and common encodings. Unlike
+                          contains, it decodes no Avro or Protobuf, and whitespace must match.
+                        maxLength: 256
+                        minLength: 1
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: >-
+                            must be a string; put it in quotes, or YAML reads it as a number and 007
+                            becomes 7
+                          rule: type(self) in [string]
+                      remainderOf:
+                        description: "Select only what an earlier DLQReplay left: the messages that it did not send, and those that returned from it. Give its name or UID; it may already be deleted. Nothing else is inherited, so repeat its target if it had one."
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                      returned:
+                        description: >-
+                          If true, select only messages that returned from a replay. If false, leave
+                          those out.
+                        type: boolean
+                      skipSuperseded:
+                        description: >-
+                          Leave out messages whose key has a newer record in the source partition. This
+                          reads the source to its end.
+                        type: boolean
+                      sourceOffsets:
+                        description: "Offsets in the source topics, as a consumer's log shows them. Example: [{topic: orders, partition: 1, ranges: \"81\"}]. A message matches by the record that a producer first wrote, or by the replayed record that failed."
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the source topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                            topic:
+                              description: Name of the source topic.
+                              maxLength: 249
+                              minLength: 1
+                              type: string
+                          required:
+                          - partition
+                          - ranges
+                          - topic
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - topic
+                        - partition
+                        x-kubernetes-list-type: map
+                      sourcePartitions:
+                        description: Partitions the messages came from.
+                        items:
+                          format: int32
+                          maximum: 1000000
+                          minimum: 0
+                          type: integer
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: set
+                      sourceTopics:
+                        description: Topics the messages came from.
+                        items:
+                          maxLength: 249
+                          minLength: 1
+                          type: string
+                        maxItems: 256
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: set
+                      unconfirmed:
+                        description: "Select only unconfirmed messages: they were sent, but may never have been processed. They count as open, and a default selection leaves them out, because consumers may receive them a second time."
+                        type: boolean
+                      where:
+                        description: "Conditions on the decoded message, in a subset of jq. All must be true. Example: ['.total.currency == \"CHF\"']."
+                        items:
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
                     type: object
                     x-kubernetes-validations:
                     - message: groups counts all matching messages; remove selection.limit
@@ -412,6 +808,15 @@ spec:
               message:
                 description: Get one complete message and its replay history.
                 properties:
+                  columns:
+                    description: "Fields to return in addition to the whole message. Example: [.orderId, .total.currency]."
+                    items:
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    maxItems: 100
+                    minItems: 1
+                    type: array
                   cursor:
                     description: The status.cursor of the previous page, for a message that spans several pages.
                     maxLength: 256
@@ -436,6 +841,15 @@ spec:
               messages:
                 description: List messages, each with the start of its key and value.
                 properties:
+                  columns:
+                    description: "Fields to return for each message. Example: [.orderId, .total.currency]. Defaults to the fields in selection.where."
+                    items:
+                      maxLength: 1024
+                      minLength: 1
+                      type: string
+                    maxItems: 100
+                    minItems: 1
+                    type: array
                   contains:
                     description: >-
                       Text to find in the value, the key or a header, ignoring case. Shorthand for
@@ -490,6 +904,20 @@ spec:
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: set
+                      contains:
+                        description: "Texts that must all occur in the value, the key or a header as Redrive displays them, ignoring case and the whitespace around punctuation. Example: ['\"iban\": null']."
+                        items:
+                          maxLength: 1024
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: >-
+                              must be a string; put it in quotes, or YAML reads it as a number and 007
+                              becomes 7
+                            rule: type(self) in [string]
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
                       deadLettered:
                         description: When the messages were dead-lettered.
                         minProperties: 1
@@ -700,8 +1128,9 @@ spec:
                         x-kubernetes-list-type: map
                       payloadContains:
                         description: >-
-                          Text to find in the value, the key or a header value. The search ignores case,
-                          and also looks inside JSON escapes and common encodings.
+                          Text to find in the raw bytes of the value, the key or a header value. The
+                          search ignores case, and also looks inside JSON escapes and common encodings. Unlike
+                          contains, it decodes no Avro or Protobuf, and whitespace must match.
                         maxLength: 256
                         minLength: 1
                         x-kubernetes-int-or-string: true
@@ -786,6 +1215,16 @@ spec:
                       unconfirmed:
                         description: "Select only unconfirmed messages: they were sent, but may never have been processed. They count as open, and a default selection leaves them out, because consumers may receive them a second time."
                         type: boolean
+                      where:
+                        description: "Conditions on the decoded message, in a subset of jq. All must be true. Example: ['.total.currency == \"CHF\"']."
+                        items:
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
                     type: object
                     x-kubernetes-validations:
                     - message: use messages.limit instead of selection.limit
@@ -810,6 +1249,354 @@ spec:
                 required:
                 - replay
                 type: object
+              why:
+                description: >-
+                  Find what failed messages have in common, compared with neighbors that did not
+                  fail.
+                properties:
+                  selection:
+                    description: >-
+                      Filters as in a DLQReplay, except for limit. If omitted, selects all messages
+                      not yet replayed or dismissed.
+                    properties:
+                      causes:
+                        description: Why the messages were dead-lettered.
+                        items:
+                          enum:
+                          - Rejected
+                          - DeliveryLimit
+                          - Other
+                          type: string
+                        maxItems: 8
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: set
+                      contains:
+                        description: "Texts that must all occur in the value, the key or a header as Redrive displays them, ignoring case and the whitespace around punctuation. Example: ['\"iban\": null']."
+                        items:
+                          maxLength: 1024
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: >-
+                              must be a string; put it in quotes, or YAML reads it as a number and 007
+                              becomes 7
+                            rule: type(self) in [string]
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      deadLettered:
+                        description: When the messages were dead-lettered.
+                        minProperties: 1
+                        properties:
+                          from:
+                            description: "Start of the range, inclusive, with a time zone. Example: 2026-12-24T19:00:00Z. If omitted, there is no lower bound."
+                            format: date-time
+                            pattern: >-
+                              ^(write a time with its zone like
+                              2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
+                            type: string
+                          until:
+                            description: "End of the range, exclusive, with a time zone. Example: 2026-12-24T21:00:00+01:00. If omitted, there is no upper bound."
+                            format: date-time
+                            pattern: >-
+                              ^(write a time with its zone like
+                              2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
+                            type: string
+                        type: object
+                        x-kubernetes-validations:
+                        - fieldPath: .until
+                          message: until must be after from
+                          rule: "!has(self.from) || !has(self.until) || self.from < self.until"
+                        - message: from and until must be before the year 9999; omit until for an open-ended range
+                          rule: "[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))"
+                      errorContains:
+                        description: >-
+                          Text to find in the broker's error message (the __dlq.errors.message header),
+                          ignoring case.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                      excludeOffsets:
+                        description: Offsets in the dead-letter topic to exclude.
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the dead-letter topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                          required:
+                          - partition
+                          - ranges
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - partition
+                        x-kubernetes-list-type: map
+                      excludeSourceOffsets:
+                        description: Offsets in the source topics to exclude.
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the source topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                            topic:
+                              description: Name of the source topic.
+                              maxLength: 249
+                              minLength: 1
+                              type: string
+                          required:
+                          - partition
+                          - ranges
+                          - topic
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - topic
+                        - partition
+                        x-kubernetes-list-type: map
+                      headers:
+                        description: "Headers that the original record must all have. Example: [{name: tenant, value: acme}]."
+                        items:
+                          properties:
+                            name:
+                              description: Name of the header.
+                              maxLength: 249
+                              minLength: 1
+                              type: string
+                            value:
+                              description: Value of the header, as UTF-8 text.
+                              maxLength: 1024
+                              x-kubernetes-int-or-string: true
+                              x-kubernetes-validations:
+                              - message: >-
+                                  must be a string; put it in quotes, or YAML reads it as a number and 007
+                                  becomes 7
+                                rule: type(self) in [string]
+                          required:
+                          - name
+                          - value
+                          type: object
+                        maxItems: 64
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                      includeReplayed:
+                        default: false
+                        description: "Also select messages that were already replayed to this target or dismissed. Consumers then receive them a second time. Default: false."
+                        type: boolean
+                      keyEncoding:
+                        description: "Encoding of keys: Text (UTF-8), Hex (00000000000003e8) or Base64. Defaults to Text."
+                        enum:
+                        - Text
+                        - Hex
+                        - Base64
+                        type: string
+                      keys:
+                        description: "Record keys, in the encoding given by keyEncoding. Example: [\"cust-3\", \"4711\"]."
+                        items:
+                          maxLength: 1024
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: >-
+                              must be a string; put it in quotes, or YAML reads it as a number and 007
+                              becomes 7
+                            rule: type(self) in [string]
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: set
+                      limit:
+                        description: >-
+                          Maximum number of messages to select. Within a source partition, the lowest
+                          offsets come first.
+                        format: int32
+                        maximum: 1000000000
+                        minimum: 1
+                        type: integer
+                      maxAttempts:
+                        description: >-
+                          Exclude messages that were already replayed and dead-lettered again at least
+                          this many times.
+                        format: int32
+                        maximum: 32767
+                        minimum: 1
+                        type: integer
+                      messageContains:
+                        description: >-
+                          Like errorContains, but case-sensitive. To search the payload, use
+                          payloadContains.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                      minDeliveries:
+                        description: Minimum delivery count.
+                        format: int32
+                        maximum: 32767
+                        minimum: 1
+                        type: integer
+                      offsets:
+                        description: "Offsets in the dead-letter topic. Example: [{partition: 0, ranges: \"0-99,120\"}]. If sourceOffsets is set too, a message must match one of the two."
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the dead-letter topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                          required:
+                          - partition
+                          - ranges
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - partition
+                        x-kubernetes-list-type: map
+                      payloadContains:
+                        description: >-
+                          Text to find in the raw bytes of the value, the key or a header value. The
+                          search ignores case, and also looks inside JSON escapes and common encodings. Unlike
+                          contains, it decodes no Avro or Protobuf, and whitespace must match.
+                        maxLength: 256
+                        minLength: 1
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: >-
+                            must be a string; put it in quotes, or YAML reads it as a number and 007
+                            becomes 7
+                          rule: type(self) in [string]
+                      remainderOf:
+                        description: "Select only what an earlier DLQReplay left: the messages that it did not send, and those that returned from it. Give its name or UID; it may already be deleted. Nothing else is inherited, so repeat its target if it had one."
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                      returned:
+                        description: >-
+                          If true, select only messages that returned from a replay. If false, leave
+                          those out.
+                        type: boolean
+                      skipSuperseded:
+                        description: >-
+                          Leave out messages whose key has a newer record in the source partition. This
+                          reads the source to its end.
+                        type: boolean
+                      sourceOffsets:
+                        description: "Offsets in the source topics, as a consumer's log shows them. Example: [{topic: orders, partition: 1, ranges: \"81\"}]. A message matches by the record that a producer first wrote, or by the replayed record that failed."
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the source topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                            topic:
+                              description: Name of the source topic.
+                              maxLength: 249
+                              minLength: 1
+                              type: string
+                          required:
+                          - partition
+                          - ranges
+                          - topic
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - topic
+                        - partition
+                        x-kubernetes-list-type: map
+                      sourcePartitions:
+                        description: Partitions the messages came from.
+                        items:
+                          format: int32
+                          maximum: 1000000
+                          minimum: 0
+                          type: integer
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: set
+                      sourceTopics:
+                        description: Topics the messages came from.
+                        items:
+                          maxLength: 249
+                          minLength: 1
+                          type: string
+                        maxItems: 256
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: set
+                      unconfirmed:
+                        description: "Select only unconfirmed messages: they were sent, but may never have been processed. They count as open, and a default selection leaves them out, because consumers may receive them a second time."
+                        type: boolean
+                      where:
+                        description: "Conditions on the decoded message, in a subset of jq. All must be true. Example: ['.total.currency == \"CHF\"']."
+                        items:
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                    type: object
+                    x-kubernetes-validations:
+                    - message: why chooses its own sample; remove selection.limit
+                      rule: "!has(self.limit)"
+                type: object
             required:
             - dlqRef
             type: object
@@ -817,14 +1604,16 @@ spec:
             - message: spec cannot change; create a new DLQQuery
               reason: FieldValueForbidden
               rule: self == oldSelf
-            - message: set exactly one of messages, message, groups, activity and sent
-              rule: "[has(self.messages), has(self.message), has(self.groups), has(self.activity), has(self.sent)].exists_one(asked, asked)"
+            - message: set exactly one of messages, message, export, groups, why, activity and sent
+              rule: "[has(self.messages), has(self.message), has(self.export), has(self.groups), has(self.why), has(self.activity), has(self.sent)].exists_one(asked, asked)"
             - fieldPath: .answerTo
               message: >-
                 answers that contain payloads must be encrypted; set answerTo, or use kubectl
                 redrive messages
               reason: FieldValueRequired
-              rule: has(self.answerTo) || !(has(self.messages) || has(self.message))
+              rule: >-
+                has(self.answerTo) || !(has(self.messages) || has(self.message) ||
+                has(self.export) || has(self.why))
           status:
             default:
               observedGeneration: -1

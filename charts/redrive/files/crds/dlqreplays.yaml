@@ -258,6 +258,20 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: set
+                  contains:
+                    description: "Texts that must all occur in the value, the key or a header as Redrive displays them, ignoring case and the whitespace around punctuation. Example: ['\"iban\": null']."
+                    items:
+                      maxLength: 1024
+                      x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                      - message: >-
+                          must be a string; put it in quotes, or YAML reads it as a number and 007
+                          becomes 7
+                        rule: type(self) in [string]
+                    maxItems: 16
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
                   deadLettered:
                     description: When the messages were dead-lettered.
                     minProperties: 1
@@ -468,8 +482,9 @@ spec:
                     x-kubernetes-list-type: map
                   payloadContains:
                     description: >-
-                      Text to find in the value, the key or a header value. The search ignores case,
-                      and also looks inside JSON escapes and common encodings.
+                      Text to find in the raw bytes of the value, the key or a header value. The
+                      search ignores case, and also looks inside JSON escapes and common encodings. Unlike
+                      contains, it decodes no Avro or Protobuf, and whitespace must match.
                     maxLength: 256
                     minLength: 1
                     x-kubernetes-int-or-string: true
@@ -554,6 +569,16 @@ spec:
                   unconfirmed:
                     description: "Select only unconfirmed messages: they were sent, but may never have been processed. They count as open, and a default selection leaves them out, because consumers may receive them a second time."
                     type: boolean
+                  where:
+                    description: "Conditions on the decoded message, in a subset of jq. All must be true. Example: ['.total.currency == \"CHF\"']."
+                    items:
+                      maxLength: 4096
+                      minLength: 1
+                      type: string
+                    maxItems: 16
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
                 type: object
               strategy:
                 default: Canary

@@ -329,6 +329,164 @@ spec:
                 - message: bindingSecret supplies the TLS and SASL settings; remove tls and sasl
                   reason: FieldValueForbidden
                   rule: "!has(self.bindingSecret) || (!has(self.tls) && !has(self.sasl))"
+              payload:
+                description: >-
+                  Where to find the schemas of Avro and Protobuf messages, in order to display
+                  and filter them. JSON and text need no settings. A replay without filters sends the
+                  original bytes and needs no schemas.
+                properties:
+                  schemaRegistry:
+                    description: The registry that resolves the schema IDs in records.
+                    properties:
+                      caSecret:
+                        description: CA certificates to trust for an https url. Defaults to the system's root CAs.
+                        properties:
+                          key:
+                            description: >-
+                              Secret key that holds the certificates. Defaults to all keys ending in .crt or,
+                              if there are none, in .pem or .cer.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[-._a-zA-Z0-9]+$
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      idType:
+                        default: Auto
+                        description: "What the ID at the start of a key or value means to Apicurio, which numbers schemas in two ways. Auto reads 4 bytes as a content ID and 8 bytes as a global ID, as the serializers do by default. ContentId and GlobalId apply to both widths. Default: Auto."
+                        enum:
+                        - Auto
+                        - ContentId
+                        - GlobalId
+                        type: string
+                      secret:
+                        description: >-
+                          Secret with a username and password, or with a bearer token. If omitted,
+                          requests are anonymous.
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                          passwordKey:
+                            default: password
+                            description: "Secret key that holds the password or API secret. Default: password."
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[-._a-zA-Z0-9]+$
+                            type: string
+                          tokenKey:
+                            default: token
+                            description: "Secret key that holds a bearer token. It is used if the Secret has no password. Default: token."
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[-._a-zA-Z0-9]+$
+                            type: string
+                          usernameKey:
+                            default: username
+                            description: "Secret key that holds the username or API key. Default: username."
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[-._a-zA-Z0-9]+$
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      url:
+                        description: >-
+                          Base URL of the registry's API, such as https://registry.example:8081. For
+                          Apicurio, end it with /apis/registry/v2 or /apis/registry/v3.
+                        maxLength: 2048
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            url must be one http or https URL without a username or a query, such as
+                            https://registry.example:8081; credentials belong in secret
+                          rule: self.matches('^https?://[^/@?#,\\s]+(/[^?#,\\s]*)?$')
+                    required:
+                    - url
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .caSecret
+                      message: caSecret applies only to an https url; use https, or remove caSecret
+                      rule: "!has(self.caSecret) || self.url.startsWith('https://')"
+                    - fieldPath: .idType
+                      message: >-
+                        only Apicurio's own API resolves global IDs; end url with /apis/registry/v2 or
+                        /apis/registry/v3
+                      rule: self.idType != 'GlobalId' || self.url.matches('/apis/registry/v[23]/*$')
+                  schemas:
+                    description: "Schemas for records that carry no schema ID, at most 32: one for a topic's values and one for its keys."
+                    items:
+                      properties:
+                        configMap:
+                          description: >-
+                            ConfigMap in this namespace that holds .avsc files, .proto files or a Protobuf
+                            descriptor set.
+                          properties:
+                            key:
+                              description: >-
+                                The key of the schema file, if the ConfigMap holds several. The other files of
+                                the same format provide its imports and named types.
+                              maxLength: 253
+                              minLength: 1
+                              pattern: ^[-._a-zA-Z0-9]+$
+                              type: string
+                            name:
+                              description: Name of the ConfigMap.
+                              maxLength: 253
+                              minLength: 1
+                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        messageType:
+                          description: >-
+                            Full name of the Protobuf message or Avro record, such as shop.Order. Can be
+                            omitted if there is only one candidate.
+                          maxLength: 512
+                          minLength: 1
+                          type: string
+                        part:
+                          default: Value
+                          description: "Whether the schema describes the Value or the Key. Default: Value."
+                          enum:
+                          - Value
+                          - Key
+                          type: string
+                        topic:
+                          description: The source topic.
+                          maxLength: 249
+                          minLength: 1
+                          type: string
+                          x-kubernetes-validations:
+                          - message: "not a legal Kafka topic name: use letters, digits, '.', '_' and '-'"
+                            rule: self.matches('^[a-zA-Z0-9._-]*$') && !(self in ['.', '..'])
+                          - message: names that start with __ are reserved for Kafka's internal topics
+                            rule: "!self.startsWith('__')"
+                      required:
+                      - configMap
+                      - topic
+                      type: object
+                    maxItems: 32
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - topic
+                    - part
+                    x-kubernetes-list-type: map
+                type: object
               suspend:
                 default: false
                 description: "Keep reporting status, but change nothing in Kafka. Default: false."
@@ -577,7 +735,8 @@ spec:
               conditions:
                 description: >-
                   The condition types are Supported, TopicReady, GroupConfigured, Ready,
-                  Suspended, Degraded, Reconciling and Stalled.
+                  Suspended, Degraded, Reconciling and Stalled. With spec.payload, there is also
+                  SchemasReady.
                 items:
                   properties:
                     lastTransitionTime:

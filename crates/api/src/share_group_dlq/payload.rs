@@ -16,7 +16,7 @@ pub struct PayloadSpec {
     /// Schemas for records that carry no schema ID, at most 32: one for a topic's values and one for its keys.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
-        length(max = 32),
+        length(min = 1, max = 32),
         extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["topic", "part"])
     )]
     pub schemas: Vec<TopicSchema>,
