@@ -1,6 +1,6 @@
 //! Checks the installation, the component versions and the user's permissions.
 
-use super::{Cluster, Permission, call};
+use super::{Cluster, Permission, QueueView, Scope, call};
 use crate::failure::{Failure, FailureKind};
 use crate::format::text::plural;
 use k8s_openapi::api::apps::v1::Deployment;
@@ -55,10 +55,11 @@ impl Cluster {
         Ok(findings)
     }
 
-    /// Checks the versions, a test query and the user's permissions on `queue`. An empty `queue` means all queues.
+    /// Checks the versions, a test query, the schemas and the user's permissions on `queue`. An empty `queue` means all queues.
     pub async fn check(&self, queue: &str) -> Result<Vec<Finding>, Failure> {
         let mut findings = self.versions().await?;
         findings.push(self.check_query(queue).await);
+        findings.extend(self.check_schemas(queue).await);
         findings
             .push(Verdict::Ok.finding("login", format!("{} in namespace {}", self.whoami().await?, self.namespace)));
         for permission in [
@@ -136,10 +137,34 @@ impl Cluster {
         verdict.finding(QUERY_CHECK, message)
     }
 
+    /// Returns one finding for each queue that has payload settings.
+    async fn check_schemas(&self, queue: &str) -> Vec<Finding> {
+        let queues = match queue {
+            "" => self.queues(Scope::Namespace).await,
+            name => self.queue(name).await.map(|queue| vec![queue]),
+        };
+        match queues {
+            Ok(queues) => queues.iter().filter_map(schemas_finding).collect(),
+            // Other checks report a missing CRD, queue or permission.
+            Err(failure) if matches!(failure.kind, FailureKind::Forbidden | FailureKind::NotFound) => vec![],
+            Err(failure) => vec![Verdict::Unknown.finding("schemas", failure.message)],
+        }
+    }
+
     /// Runs a minimal query to check that the operator responds.
     pub async fn ping(&self, queue: &str) -> Result<(), Failure> {
         self.query(queue, ActivityQuestion { limit: Some(1), ..ActivityQuestion::default() }).await.map(drop)
     }
+}
+
+fn schemas_finding(queue: &QueueView) -> Option<Finding> {
+    let condition = queue.schemas_ready()?;
+    let verdict = match condition.status.as_str() {
+        "True" => Verdict::Ok,
+        "False" => Verdict::Failed,
+        _ => Verdict::Unknown,
+    };
+    Some(verdict.finding("schemas", format!("{}: {}", queue.name(), condition.message)))
 }
 
 fn operator_finding(deployment: &Deployment) -> Finding {

@@ -115,6 +115,11 @@ impl QueueView {
         self.not_ready_message().or(caveat.map(|ready| ready.message.as_str()))
     }
 
+    /// Returns the SchemasReady condition, which only a queue with payload settings has.
+    pub(super) fn schemas_ready(&self) -> Option<&Condition> {
+        self.condition(conditions::SCHEMAS_READY)
+    }
+
     /// Returns the Degraded message, or else the message of a Ready condition that has a caveat.
     pub fn warning(&self) -> Option<&str> {
         let if_true = |type_| self.condition(type_).filter(|condition| condition.status == "True");
