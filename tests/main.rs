@@ -7,6 +7,7 @@ mod dashboard;
 mod docs;
 mod install;
 mod kafka;
+mod payload;
 mod plugin;
 mod query;
 mod queue;

@@ -19,7 +19,7 @@ const OPERATOR_ONLY: &str = "only the operator";
 const BASE_RULES: &str = "[\
     {apiGroups: [redrive.dev], verbs: [get, list, create, update, patch, delete], \
      resources: [dlqqueries, dlqqueries/status, dlqreplays, dlqreplays/status, sharegroupdlqs/status]}, \
-    {apiGroups: [redrive.dev], resources: [sharegroupdlqs], verbs: [create]}]";
+    {apiGroups: [redrive.dev], resources: [sharegroupdlqs], verbs: [get, create, patch]}]";
 
 /// Each user's name and RBAC rules in addition to [`BASE_RULES`].
 const USERS: [(&str, &str); 5] = [
@@ -31,7 +31,8 @@ const USERS: [(&str, &str); 5] = [
     (
         "replayer",
         "[{apiGroups: [redrive.dev], resources: [sharegroupdlqs], resourceNames: [orders], verbs: [preview, replay, publish]}, \
-          {apiGroups: [''], resources: [secrets], resourceNames: [kafka-user], verbs: [get]}]",
+          {apiGroups: [''], resources: [secrets], resourceNames: [kafka-user], verbs: [get]}, \
+          {apiGroups: [''], resources: [configmaps], verbs: [get]}]",
     ),
     (
         "scratch-replayer",
@@ -160,6 +161,7 @@ async fn policies_enforce_permissions_and_record_the_requester() {
     check_updating_a_replay(&fixture).await;
     check_resuming_with_a_quoted_token(&fixture).await;
     check_secret_references(&fixture).await;
+    check_payload_references(&fixture).await;
     check_dlq_status(&fixture).await;
     check_queries(&fixture).await;
     check_requester_annotation(&fixture).await;
@@ -234,6 +236,46 @@ async fn check_secret_references(fixture: &Fixture) {
     }
     let plaintext = json!({"bootstrapServers": "elsewhere:9092"});
     assert_allowed("no Secret", fixture.try_create_dlq("basic", &plaintext).await);
+}
+
+async fn check_payload_references(fixture: &Fixture) {
+    let secret = json!({"name": "kafka-user"});
+    let schemas = |topic: &str| json!([{"topic": topic, "configMap": {"name": "schemas"}}]);
+    // The Kafka Secrets alone use up the cost limit of one expression.
+    let kafka = json!({
+        "bootstrapServers": "kafka:9092", "tls": {"clientSecret": secret}, "sasl": {"mechanism": "PLAIN", "secret": secret},
+    });
+    let create = async |user: &str, spec: Value| {
+        let spec = merge_patch(&json!({"groupId": "decoded", "kafka": {"bootstrapServers": "kafka:9092"}}), spec);
+        let metadata = json!({"name": "decoded", "namespace": NAMESPACE});
+        let object =
+            json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": metadata, "spec": spec});
+        fixture.cluster.kubectl_with_stdin(&["create", "--as", user, "-f", "-"], &object.to_string()).await
+    };
+    let registry = json!({"url": "https://registry", "secret": secret});
+    let denied = create("basic", json!({"payload": {"schemaRegistry": registry}})).await;
+    assert_denied("unreadable Secret", denied, "secrets/kafka-user");
+    let denied = create("basic", json!({"payload": {"schemas": schemas("a")}})).await;
+    assert_denied("unreadable ConfigMap", denied, "get on configmaps");
+    let payload = json!({"schemaRegistry": registry, "schemas": schemas("a")});
+    assert_allowed("all readable", create("replayer", json!({"kafka": kafka, "payload": payload})).await);
+
+    for (spec, denial) in [
+        (json!({"payload": {"schemaRegistry": {"url": "https://elsewhere"}}}), Some("secrets/kafka-user")),
+        (json!({"payload": {"schemaRegistry": {"caSecret": {"name": "ca"}}}}), Some("secrets/kafka-user")),
+        (json!({"payload": {"schemas": schemas("b")}}), Some("get on configmaps")),
+        (json!({"payload": {"schemaRegistry": {"url": "https://elsewhere", "secret": null}}}), None),
+        (json!({"payload": null}), None),
+        (json!({"suspend": true}), None),
+    ] {
+        let patch = json!({"spec": spec}).to_string();
+        let arguments = ["patch", "sharegroupdlq", "decoded", "--dry-run=server", "--type", "merge", "-p", &patch];
+        let result = fixture.kubectl_as("basic", &arguments).await;
+        match denial {
+            Some(denial) => assert_denied(&patch, result, denial),
+            None => assert_allowed(&patch, result),
+        }
+    }
 }
 
 async fn check_dlq_status(fixture: &Fixture) {

@@ -36,6 +36,13 @@ fn full_spec() -> Value {
         },
         "copyRecords": true,
         "groupConfig": {"share.delivery.count.limit": "5"},
+        "payload": {
+            "schemaRegistry": {
+                "url": "https://registry/apis/registry/v3", "idType": "GlobalId", "caSecret": {"name": "ca", "key": "ca.crt"},
+                "secret": {"name": "user", "usernameKey": "key", "passwordKey": "secret", "tokenKey": "jwt"},
+            },
+            "schemas": [{"topic": "orders", "part": "Key", "configMap": {"name": "a", "key": "a.proto"}, "messageType": "a.B"}],
+        },
         "deletionPolicy": "Delete",
         "suspend": true,
     })
@@ -197,6 +204,24 @@ async fn group_id_with_copy_paste_artifacts_is_rejected() {
     let ids = ["pay ", " pay", "pay\n", "pay\u{a0}", "p\u{200b}ay", "\u{feff}pay", "“pay”"];
     let rows = ids.map(|id| (id, json!({"groupId": id}), "retype the consumers' group.id"));
     objects.check_creates(&minimal_spec(), rows.into()).await;
+}
+
+#[tokio::test]
+async fn payload_spec_is_validated() {
+    let (_, objects) = objects("api-dlq-payload").await;
+    let registry = |registry: Value| json!({"payload": {"schemaRegistry": registry}});
+    let schemas = |parts: [&str; 2]| json!({"payload": {"schemas": parts.map(|part| json!({"topic": "a", "part": part, "configMap": {"name": "a"}}))}});
+    let mut rows = vec![
+        ("a port and a path", registry(json!({"url": "http://[::1]:8081/contexts/.shop/"})), ACCEPTED),
+        ("a CA without TLS", registry(json!({"url": "http://a", "caSecret": {"name": "a"}})), "only to an https url"),
+        ("global IDs without Apicurio", registry(json!({"url": "http://a", "idType": "GlobalId"})), "end url with"),
+        ("a key and a value schema", schemas(["Key", "Value"]), ACCEPTED),
+        ("two value schemas", schemas(["Value", "Value"]), "duplicate entries"),
+    ];
+    for url in ["registry:8081", "http://me:pw@a", "http://a/x?y=", "http://a/x#", "http://a,http://b", "http://a "] {
+        rows.push((url, registry(json!({"url": url})), "url must be one http or https URL"));
+    }
+    objects.check_creates(&minimal_spec(), rows).await;
 }
 
 #[tokio::test]

@@ -1,11 +1,4 @@
 //! A real schema registry (Apicurio), and records written by Confluent's and Apicurio's own serializers.
-//!
-//! ```ignore
-//! let registry = Registry::shared().await;
-//! let records = registry.serialize(topic, &Schema::avro_order(), Framing::Confluent, &[order(1, "CHF")]).await;
-//! scenario.apply_dlq(json!({"payload": {"schemaRegistry": {"url": registry.confluent_url()}}})).await;
-//! scenario.clients.request("produce", json!({"topic": topic, "records": records})).await;
-//! ```
 
 use super::process::{SupervisedProcess, log_tail};
 use super::{cache, free_port, until};
@@ -50,7 +43,7 @@ pub enum Framing {
     None,
     /// A 4-byte ID before the value.
     Confluent,
-    /// A GUID in a header. Only a `RegistryGateway` can resolve it.
+    /// A GUID in a header. Only the gateway in `tests/payload` can resolve it.
     ConfluentGuid,
     /// A global ID in a header, which is Apicurio 2's default.
     ApicurioHeaders,

@@ -37,7 +37,7 @@ impl TokenServer {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let tokens = Self { port: listener.local_addr().expect("its address").port(), requests: Arc::default() };
         let app = axum::Router::new().fallback(issue_token).with_state(tokens.clone());
-        let tls_listener = TlsListener { listener, acceptor: acceptor(certificate, key) };
+        let tls_listener = TlsListener::new(listener, certificate, key);
         tokio::spawn(async move { axum::serve(tls_listener, app).await.expect("the token server runs") });
         tokens
     }
@@ -84,9 +84,15 @@ fn unsigned_jwt(claims: &Value) -> String {
     format!("{}.{}.", part(&json!({"alg": "none"})), part(claims))
 }
 
-struct TlsListener {
+pub struct TlsListener {
     listener: TcpListener,
     acceptor: TlsAcceptor,
+}
+
+impl TlsListener {
+    pub fn new(listener: TcpListener, certificate: &str, key: &str) -> Self {
+        Self { listener, acceptor: acceptor(certificate, key) }
+    }
 }
 
 impl Listener for TlsListener {

@@ -22,7 +22,7 @@ Serializer = Callable[[Any, SerializationContext], bytes]
 
 
 def guid_in_header(payload: bytes, context: SerializationContext, schema_id: Any) -> bytes:  # noqa: ANN401
-    """The test registry assigns no GUIDs, so the ID stands in for one. `RegistryGateway` converts it back."""
+    """The test registry assigns no GUIDs, so the ID stands in for one. The tests' gateway converts it back."""
     schema_id.guid = uuid.UUID(int=schema_id.id)
     return header_schema_id_serializer(payload, context, schema_id)
 
