@@ -8,7 +8,7 @@ use std::process::Stdio;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::process::Command;
-use tokio::sync::OnceCell;
+use tokio::sync::{Mutex, OnceCell};
 
 const JVM_OPTIONS: [&str; 3] = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 
@@ -16,6 +16,8 @@ static SHARED: OnceCell<Registry> = OnceCell::const_new();
 
 pub struct Registry {
     port: u16,
+    /// Apicurio reports a conflict if two clients register the same content at once.
+    registering: Mutex<()>,
     _process: SupervisedProcess,
     _dir: tempfile::TempDir,
 }
@@ -114,7 +116,7 @@ impl Registry {
             TcpStream::connect(("127.0.0.1", port)).await.is_ok()
         };
         until("the schema registry", is_listening, |is_listening| *is_listening).await;
-        Self { port, _process: process, _dir: dir }
+        Self { port, registering: Mutex::default(), _process: process, _dir: dir }
     }
 
     /// The URL of the Confluent-compatible API.
@@ -130,6 +132,7 @@ impl Registry {
     /// Registers the schema for `topic` and serializes the values. Returns records for the clients' `produce` request, to which
     /// a test may add a `key` or a `partition`. Each call starts a process, so pass all values at once.
     pub async fn serialize(&self, topic: &str, schema: &Schema, framing: Framing, values: &[Value]) -> Vec<Value> {
+        let _registering = self.registering.lock().await;
         let records = match framing {
             Framing::None => self.confluent(topic, schema, "none", values).await["records"].take(),
             Framing::Confluent => self.confluent(topic, schema, "prefix", values).await["records"].take(),
