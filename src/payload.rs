@@ -81,6 +81,22 @@ impl Payloads {
         self.load(records).map(|(decoder, failure)| failure.map_or(Ok(decoder), Err)).boxed()
     }
 
+    /// Like [`Self::decoder`], for a scan that does not keep its records: loads the registry schemas with these IDs, and the local
+    /// schemas for these parts of these topics.
+    pub async fn decoder_with(
+        &self,
+        topics: &BTreeSet<String>,
+        parts: &[Part],
+        ids: BTreeSet<SchemaId>,
+    ) -> Result<Decoder, PayloadError> {
+        let Some(loader) = &self.0 else { return Ok(Decoder::default()) };
+        let mut schemas = Schemas::default();
+        let is_used = |topic: &str, part| topics.contains(topic) && parts.contains(&part);
+        let local_failure = loader.add_local(&is_used, &mut schemas).boxed().await;
+        let failure = local_failure.or(loader.add_registered(ids, &mut schemas).boxed().await);
+        failure.map_or_else(|| Ok(Decoder::new(loader.settings(), schemas)), Err)
+    }
+
     /// Never fails. A record whose schema could not be loaded decodes to an error that gives the reason.
     pub fn decoder_for_display<'a>(&self, records: impl IntoIterator<Item = RecordRef<'a>>) -> BoxFuture<'a, Decoder> {
         self.load(records).map(|(decoder, _)| decoder).boxed()
@@ -111,21 +127,26 @@ impl Loader {
     /// Returns a decoder with all the schemas that could be loaded, and the first failure.
     async fn load(&self, records: &[RecordRef<'_>]) -> (Decoder, Option<PayloadError>) {
         let mut schemas = Schemas::default();
-        let local_failure = self.add_local(records, &mut schemas).await;
-        let settings = Settings { registry: self.spec.schema_registry.as_ref().map(|spec| id_type(spec.id_type)) };
+        let is_used = |topic: &str, part| records.iter().any(|record| record.topic == topic && record.part(part).is_some());
+        let local_failure = self.add_local(&is_used, &mut schemas).await;
+        let settings = self.settings();
         let ids = needed_ids(&Decoder::new(settings, schemas.clone()), records);
         let registry_failure = self.add_registered(ids, &mut schemas).await;
         (Decoder::new(settings, schemas), local_failure.or(registry_failure))
     }
 
-    async fn add_local(&self, records: &[RecordRef<'_>], schemas: &mut Schemas) -> Option<PayloadError> {
+    fn settings(&self) -> Settings {
+        Settings { registry: self.spec.schema_registry.as_ref().map(|spec| id_type(spec.id_type)) }
+    }
+
+    async fn add_local(&self, is_used: &(dyn Fn(&str, Part) -> bool + Sync), schemas: &mut Schemas) -> Option<PayloadError> {
         let mut failure = None;
         for (spec, cell) in self.spec.schemas.iter().zip(&self.local) {
             let part = match spec.part {
                 RecordPart::Key => Part::Key,
                 RecordPart::Value => Part::Value,
             };
-            if !records.iter().any(|record| record.topic == spec.topic && record.part(part).is_some()) {
+            if !is_used(&spec.topic, part) {
                 continue;
             }
             match cell.get_or_try_init(|| self.store.local_schema(&self.namespace, spec)).await {

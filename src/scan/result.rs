@@ -9,6 +9,7 @@ use super::message::{Message, State};
 use super::newer_records::KeyedMessages;
 use super::resolve::{KeyDigest, PayloadSource};
 use super::select::misses::Misses;
+use crate::api::FilterReport;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::dead_letter::{Cause, DeadLetter};
@@ -89,6 +90,8 @@ pub struct SuspectedReplacements {
 #[derive(Clone, Debug, Default)]
 pub struct ScanResult {
     pub misses: Misses,
+    /// Set if the selection has `where` or `contains`.
+    pub filters: Option<FilterReport>,
     /// When the group's newest dead letter was written, matching or not.
     pub newest_failure: Option<i64>,
     /// Matching dead letters, including duplicates of a message.
@@ -142,6 +145,8 @@ pub struct ScanResult {
     pub read_denied: BTreeMap<String, u64>,
     pub original: u64,
     pub embedded_only: u64,
+    /// The same messages by source topic.
+    pub embedded_by_topic: BTreeMap<String, u64>,
     /// Messages with neither an original record nor an embedded payload.
     pub unavailable: PartitionSets,
     /// The part of `unavailable` that may be phantoms, which look the same once retention has passed their offset.
@@ -303,6 +308,7 @@ impl ScanResult {
             (PayloadSource::Original, _) => self.original += 1,
             (PayloadSource::Embedded, replaced) => {
                 self.embedded_only += 1;
+                *self.embedded_by_topic.entry(dead_letter.source.topic.clone()).or_default() += 1;
                 if replaced {
                     insert(&mut self.replaced_with_embedded, dead_letter);
                 }

@@ -2,6 +2,8 @@
 //!
 //! Memory is bounded by one fetch, because only a summary of each original record is kept.
 
+mod content;
+mod decoding;
 mod examine;
 pub mod incremental;
 mod limit;
@@ -10,6 +12,8 @@ mod superseded;
 #[cfg(test)]
 mod tests;
 
+pub use self::content::Audience;
+use self::content::ContentScan;
 use self::limit::{Limit, LimitPlanner};
 use self::remainder::Remainder;
 use super::classifier::{Classifier, Fetch, MAX_SOURCE_PARTITIONS, MAX_SOURCE_TOPICS, Originals};
@@ -22,17 +26,17 @@ use super::record_summary::{RecordSummary, SummaryOptions};
 use super::resolve::{PayloadSource, fingerprint};
 use super::result::ScanResult;
 use super::scope::{ScanError, Scope};
-use super::select::{Filter, Matcher};
+use super::select::{Filter, Matcher, Verdict};
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::record::{Headers, Record};
 use crate::kafka::{Isolation, Span};
 use crate::ledger::dead_letter::DeadLetter;
-use std::sync::OnceLock;
 
 pub struct Scanner<'a> {
     pub classifier: Classifier<'a>,
     matcher: Matcher,
+    content: ContentScan,
     remainder: Option<Remainder<'a>>,
     limit: Option<Limit>,
     /// The messages that the selection excludes through any of their dead letters.
@@ -41,8 +45,6 @@ pub struct Scanner<'a> {
     held: MessageSet,
     /// Dead letters that are selected only if their message has no better one, by [`priority`].
     deferred: [PartitionSets; 2],
-    /// A header name that closely resembles one that the selection asks for, to suggest if nothing matches.
-    similar_header: OnceLock<String>,
     pub deliveries: Deliveries,
     pub result: ScanResult,
 }
@@ -52,6 +54,8 @@ pub struct Scanner<'a> {
 struct Content {
     /// The embedded payload, which has no headers.
     embedded: Option<Record>,
+    /// What the content filters say about the embedded payload, if there are any and it is what would be sent.
+    verdict: Option<Verdict>,
     /// The size of the context headers that a replay would forward.
     context_bytes: usize,
 }
@@ -75,12 +79,12 @@ impl<'a> Scanner<'a> {
                 .remainder_of()
                 .map(|name| Remainder::find(&past.history, scope.group, name))
                 .transpose()?,
+            content: ContentScan::new(&matcher),
             matcher,
             limit: None,
             excluded: MessageSet::default(),
             held: MessageSet::default(),
             deferred: Default::default(),
-            similar_header: OnceLock::new(),
             deliveries: Deliveries::new(&past.lineage, scope.group),
             result: ScanResult::default(),
         })
@@ -101,7 +105,8 @@ impl<'a> Scanner<'a> {
         for priority in 1..=self.deferred.len() {
             self.scan_deferred(priority).await?;
         }
-        self.result.misses.similar_header = self.similar_header.take();
+        self.result.misses.similar_header = self.content.similar_header();
+        self.result.filters = self.content.report(&self.result.misses, Audience::Public);
         Ok(())
     }
 
@@ -249,33 +254,22 @@ impl<'a> Scanner<'a> {
         let payload =
             || Record { key: record.key.clone(), value: record.value.clone(), headers: Headers::default(), ..*record };
         let has_payload = record.key.is_some() || record.value.is_some();
-        Content { embedded: has_payload.then(payload), context_bytes: self.forwarded_context_bytes(record) }
+        Content { embedded: has_payload.then(payload), verdict: None, context_bytes: self.forwarded_context_bytes(record) }
     }
 
     async fn classify(&mut self, candidates: Vec<Candidate>, fetch: Fetch) -> Result<Batch, ScanError> {
-        let (dead_letters, contents): (Vec<_>, Vec<_>) = candidates.into_iter().unzip();
+        let (dead_letters, mut contents): (Vec<_>, Vec<_>) = candidates.into_iter().unzip();
         self.classifier.look_up_sources(&dead_letters).await?;
         let options = self.summary_options(&contents);
-        let summarize = |record: &Record| self.summarize(record, options);
-        let originals = self.classifier.fetch_originals(&dead_letters, fetch, summarize).await?;
+        let originals = self.match_originals(&dead_letters, fetch, options).await?;
         let rules = self.classifier.rules();
         let identify = |(dead_letter, content): (_, &Content)| {
             rules.identify(dead_letter, || content.embedded.as_ref().map(fingerprint), &originals, fetch)
         };
         let mut messages: Vec<_> = dead_letters.into_iter().zip(&contents).map(identify).collect();
         self.classifier.classify(&mut messages, &originals, fetch).await?;
+        self.match_embedded(&messages, &mut contents).await?;
         Ok(Batch { messages: messages.into_iter().zip(contents), originals, options })
-    }
-
-    fn summarize(&self, original: &Record, options: SummaryOptions) -> RecordSummary {
-        let miss = self.matcher.content_miss(original);
-        if miss == Some(Filter::HeaderNames)
-            && self.similar_header.get().is_none()
-            && let Some(name) = self.matcher.similar_header(original)
-        {
-            self.similar_header.get_or_init(|| name);
-        }
-        RecordSummary::new(original, miss, options)
     }
 
     fn record_to_send(
@@ -289,7 +283,7 @@ impl<'a> Scanner<'a> {
             return originals.get(&message.dead_letter.source).copied();
         }
         let embedded = content.embedded.as_ref()?;
-        Some(RecordSummary::new(embedded, self.matcher.embedded_miss(embedded), options))
+        Some(RecordSummary::new(embedded, content.verdict.as_ref().and_then(Verdict::miss), options))
     }
 
     /// Selects the matching messages whose dead letter has at least this priority, and defers the others.
@@ -375,7 +369,7 @@ impl<'a> Scanner<'a> {
     fn is_searchable(&self, message: &Message, content: &Content) -> bool {
         !self.matcher.needs_content()
             || message.resolution.payload == PayloadSource::Original
-            || content.embedded.as_ref().is_some_and(|embedded| self.matcher.matches_embedded(embedded).is_some())
+            || content.verdict.as_ref().is_some_and(|verdict| *verdict != Verdict::Unknown)
     }
 }
 

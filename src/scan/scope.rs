@@ -8,6 +8,7 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::ReadError;
 use crate::kafka::settings::Settings;
 use crate::ledger::LedgerError;
+use crate::payload::{PayloadError, Payloads};
 use crate::queue::Queue;
 use crate::runtime::Millis;
 
@@ -21,6 +22,8 @@ pub enum ScanError {
     ReadLedger(#[from] LedgerError),
     #[error(transparent)]
     InvalidSelection(#[from] ParseSelectionError),
+    #[error("cannot load the schemas that the filters need: {0}")]
+    LoadSchemas(#[from] PayloadError),
     #[error("dead-letter topic {topic} was not found ({lookup:?}); check the conditions of the ShareGroupDLQ")]
     DeadLetterTopicNotFound { topic: String, lookup: Option<TopicLookup> },
     #[error("cannot read the offsets of {partition}: {error}")]
@@ -45,6 +48,7 @@ pub struct Scope<'a> {
     pub settings: &'a Settings,
     pub dead_letter_topic: &'a str,
     pub group: &'a str,
+    pub payloads: &'a Payloads,
     /// The recorded IDs of the source topics.
     pub sources: &'a [SourceStatus],
     /// When those IDs were last seen to be current, if that is known.
@@ -84,6 +88,7 @@ impl<'a> Scope<'a> {
             settings: &queue.settings,
             dead_letter_topic: &queue.dead_letter_topic,
             group: &queue.group,
+            payloads: &queue.payloads,
             sources: &queue.sources,
             sources_checked_at: queue.sources_checked_at,
             trusted_sources: &[],

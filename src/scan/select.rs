@@ -1,22 +1,19 @@
 //! Matches dead letters against a selection. Pure.
 
 mod addresses;
+mod content;
 pub mod misses;
 
 use self::addresses::Addresses;
+pub use self::content::{ContentMatcher, Verdict};
 use super::message::{Message, State};
-use super::prepare::{CONTEXT_PREFIX, REDRIVE_PREFIX};
 use crate::api::{self, Cause, KeyEncoding};
 use crate::kafka::offset_set::{ParseOffsetsError, PartitionSets};
-use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
 use crate::ledger::Lineage;
 use crate::ledger::dead_letter;
 use crate::ledger::dead_letter::DeadLetter;
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD_NO_PAD;
 use redrive_payload::{FilterError, RawSearch, Search, SearchError};
-use std::collections::BTreeSet;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ParseSelectionError {
@@ -56,6 +53,12 @@ pub enum Filter {
     HeaderNames,
     HeaderValues,
     PayloadContains,
+    Where,
+    /// An expression of `where` failed on the message.
+    WhereFailed,
+    /// `where` or `contains` needs a value that cannot be decoded.
+    Undecodable,
+    Contains,
 }
 
 /// A selection compiled for matching many dead letters.
@@ -64,11 +67,8 @@ pub struct Matcher {
     selection: api::Selection,
     offsets: Addresses,
     excluded: Addresses,
-    keys: BTreeSet<Vec<u8>>,
-    in_payload: Option<RawSearch>,
     in_error: Option<RawSearch>,
-    filters: Vec<redrive_payload::Filter>,
-    searches: Vec<Search>,
+    content: ContentMatcher,
 }
 
 impl Matcher {
@@ -80,23 +80,20 @@ impl Matcher {
                 ("excludeOffsets", &selection.exclude_offsets),
                 ("excludeSourceOffsets", &selection.exclude_source_offsets),
             )?,
-            keys: decode_keys(&selection)?,
-            in_payload: search("payloadContains", selection.payload_contains.as_deref())?,
             in_error: search("errorContains", selection.error_contains.as_deref())?,
-            filters: parse_filters(&selection.r#where)?,
-            searches: parse_searches(&selection.contains)?,
+            content: ContentMatcher::new(&selection)?,
             selection,
         })
     }
 
     /// The compiled `selection.where`.
     pub fn filters(&self) -> &[redrive_payload::Filter] {
-        &self.filters
+        &self.content.filters
     }
 
     /// The compiled `selection.contains`.
     pub fn searches(&self) -> &[Search] {
-        &self.searches
+        &self.content.searches
     }
 
     /// Whether messages that were already replayed are selected too.
@@ -204,64 +201,11 @@ impl Matcher {
 
     /// Whether the selection filters by key, headers or payload, which requires the record itself.
     pub fn needs_content(&self) -> bool {
-        !self.keys.is_empty() || !self.selection.headers.is_empty() || self.in_payload.is_some()
+        !self.content.is_empty()
     }
 
-    /// The first key, header or payload filter that rejects the record.
-    pub fn content_miss(&self, record: &Record) -> Option<Filter> {
-        let has_header = |expected: &api::HeaderMatch, name_only: bool| {
-            let mut named = record.headers.iter().filter(|header| header.key == expected.name.as_bytes());
-            named.any(|header| name_only || header.value == Some(expected.value.as_bytes()))
-        };
-        first_miss([
-            (Filter::Keys, self.matches_key(record)),
-            (Filter::HeaderNames, self.selection.headers.iter().all(|expected| has_header(expected, true))),
-            (Filter::HeaderValues, self.selection.headers.iter().all(|expected| has_header(expected, false))),
-            (Filter::PayloadContains, self.matches_text(record)),
-        ])
-    }
-
-    /// A header name of the record that differs from a requested one only by case or a typo.
-    pub fn similar_header(&self, record: &Record) -> Option<String> {
-        let requested = || self.selection.headers.iter().map(|header| header.name.as_str());
-        let is_similar = |name: &&str| {
-            let resembles = |expected: &str| {
-                expected.len().abs_diff(name.len()) <= 4
-                    && strsim::osa_distance(&expected.to_lowercase(), &name.to_lowercase()) <= 2
-            };
-            requested().all(|expected| expected != *name) && requested().any(resembles)
-        };
-        record.headers.iter().filter_map(|header| str::from_utf8(header.key).ok()).find(is_similar).map(str::to_owned)
-    }
-
-    /// Whether the embedded payload matches. The broker embeds no headers, so with a header filter the result is either
-    /// a mismatch or unknown (`None`).
-    pub fn matches_embedded(&self, embedded: &Record) -> Option<bool> {
-        if self.embedded_miss(embedded).is_some() {
-            return Some(false);
-        }
-        self.selection.headers.is_empty().then_some(true)
-    }
-
-    pub fn embedded_miss(&self, embedded: &Record) -> Option<Filter> {
-        first_miss([(Filter::Keys, self.matches_key(embedded)), (Filter::PayloadContains, self.matches_text(embedded))])
-    }
-
-    fn matches_key(&self, record: &Record) -> bool {
-        self.keys.is_empty() || record.key.as_deref().is_some_and(|key| self.keys.contains(key))
-    }
-
-    /// Searches the value, the key and the header values, except for the headers that brokers and replays add.
-    fn matches_text(&self, record: &Record) -> bool {
-        let Some(text) = &self.in_payload else { return true };
-        let producer_headers = record
-            .headers
-            .iter()
-            .filter(|header| !header.key.starts_with(REDRIVE_PREFIX) && !header.key.starts_with(CONTEXT_PREFIX));
-        let parts = [record.value.as_deref(), record.key.as_deref()]
-            .into_iter()
-            .chain(producer_headers.map(|header| header.value));
-        parts.flatten().any(|bytes| text.is_match(bytes))
+    pub fn content(&self) -> &ContentMatcher {
+        &self.content
     }
 
     fn matches_time(&self, timestamp: i64) -> bool {
@@ -278,42 +222,6 @@ fn first_miss<const N: usize>(parts: [(Filter, bool); N]) -> Option<Filter> {
 
 fn search(field: &'static str, text: Option<&str>) -> Result<Option<RawSearch>, ParseSelectionError> {
     text.map(RawSearch::new).transpose().map_err(|source| ParseSelectionError::InvalidSearch { field, source })
-}
-
-/// The error goes into a status, so it is stripped of the expression's constants.
-fn parse_filters(texts: &[String]) -> Result<Vec<redrive_payload::Filter>, ParseSelectionError> {
-    let parse = |(index, text): (usize, &String)| {
-        redrive_payload::Filter::parse(text)
-            .map_err(|error| ParseSelectionError::InvalidWhere { index, source: error.redacted() })
-    };
-    texts.iter().enumerate().map(parse).collect()
-}
-
-fn parse_searches(texts: &[String]) -> Result<Vec<Search>, ParseSelectionError> {
-    let parse = |(index, text): (usize, &String)| {
-        Search::new(text).map_err(|source| ParseSelectionError::InvalidContains { index, source })
-    };
-    texts.iter().enumerate().map(parse).collect()
-}
-
-fn decode_keys(selection: &api::Selection) -> Result<BTreeSet<Vec<u8>>, ParseSelectionError> {
-    let encoding = selection.key_encoding.unwrap_or_default();
-    let decode = |(index, text): (usize, &String)| {
-        decode_key(text, encoding).ok_or(ParseSelectionError::InvalidKey { index, encoding })
-    };
-    selection.keys.iter().enumerate().map(decode).collect()
-}
-
-/// Accepts keys as tools print them: hex with 0x, spaces, colons or UUID dashes, and base64 in either alphabet, padded or not.
-fn decode_key(text: &str, encoding: KeyEncoding) -> Option<Vec<u8>> {
-    let digits = text.replace(char::is_whitespace, "");
-    match encoding {
-        KeyEncoding::Text => Some(text.into()),
-        KeyEncoding::Hex => hex::decode(digits.to_lowercase().replace("0x", "").replace([':', '-'], "")).ok(),
-        KeyEncoding::Base64 => {
-            BASE64_STANDARD_NO_PAD.decode(digits.trim_end_matches('=').replace('-', "+").replace('_', "/")).ok()
-        }
-    }
 }
 
 fn allows<T: PartialEq>(list: &[T], value: &T) -> bool {
@@ -353,7 +261,6 @@ pub fn cause(cause: dead_letter::Cause) -> Cause {
 mod tests {
     use super::*;
     use crate::kafka::Coordinates;
-    use crate::kafka::record::Header;
     use serde_json::{Value, json};
 
     fn dead_letter() -> DeadLetter {
@@ -408,44 +315,6 @@ mod tests {
         ];
         for (selection, expected) in table {
             assert_eq!(matches(selection.clone()), expected, "{selection}");
-        }
-    }
-
-    #[test]
-    fn content_filters_match_original_and_embedded_payload() {
-        let header = |key, value: Option<&'static str>| Header::new(key, value.map(str::as_bytes));
-        let original = Record {
-            partition: 0,
-            offset: 0,
-            timestamp: 0,
-            key: Some("k1".into()),
-            value: None,
-            headers: [header("tenant", Some("acme")), header("tenant", Some("other")), header("trace", None)]
-                .into_iter()
-                .collect(),
-            codec: None,
-        };
-        let tenant = |value: &str| json!({"name": "tenant", "value": value});
-        let table = [
-            (json!({}), true, Some(true)),
-            (json!({"keys": ["k0", "k1"]}), true, Some(true)),
-            (json!({"keys": ["k"]}), false, Some(false)),
-            (json!({"keys": ["0x6B 31"], "keyEncoding": "Hex"}), true, Some(true)),
-            (json!({"keys": ["azE"], "keyEncoding": "Base64"}), true, Some(true)),
-            (json!({"payloadContains": "K1"}), true, Some(true)),
-            (json!({"payloadContains": "k2"}), false, Some(false)),
-            (json!({"headers": [tenant("acme")]}), true, None),
-            (json!({"headers": [tenant("other")]}), true, None),
-            (json!({"headers": [tenant("none")]}), false, None),
-            (json!({"headers": [tenant("acme"), {"name": "trace", "value": ""}]}), false, None),
-            (json!({"keys": ["k1"], "headers": [tenant("acme")]}), true, None),
-            (json!({"keys": ["k"], "headers": [tenant("acme")]}), false, Some(false)),
-        ];
-        for (selection, by_original, by_embedded) in table {
-            let selection: api::Selection = serde_json::from_value(selection).expect("a selection");
-            let matcher = Matcher::new(Some(&selection)).expect("a valid selection");
-            let matches = (matcher.content_miss(&original).is_none(), matcher.matches_embedded(&original));
-            assert_eq!(matches, (by_original, by_embedded), "{selection:?}");
         }
     }
 

@@ -35,6 +35,7 @@ async fn usage_errors_name_the_cause_and_exit_with_1() {
         ("replya x", "'replay'"),
         ("replay x --cause broken", "Rejected"),
         ("replay x --contains ''", "--contains"),
+        ("dismiss x --where \".a = 'b'\"", "Did you mean: .a == \"b\""),
         ("replay x --message ''", "such as 0@4711"),
         ("replay x --header tenant", "NAME=VALUE"),
         ("replay x -A", "Specify the namespace with -n."),
@@ -49,7 +50,7 @@ async fn usage_errors_name_the_cause_and_exit_with_1() {
 const DOWNGRADE: &str = r#"
 kubectl wait crd --all --for condition=Established
 kubectl patch crd dlqreplays.redrive.dev --type json -p '[{"op": "remove",
-  "path": "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/selection/properties/payloadContains"}]'
+  "path": "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/selection/properties/contains"}]'
 kubectl create namespace shop
 kubectl create deployment redrive --image redrive:0.0.9
 kubectl label deployment redrive app.kubernetes.io/name=redrive"#;
@@ -66,7 +67,7 @@ async fn missing_or_old_install_fails_instead_of_dropping_a_filter() {
     user.shell(&format!("kubectl create -f '{repo}/crds'{DOWNGRADE}"), 0).await;
     user.shell(&format!("kubectl create -f '{repo}/manifests/examples/sharegroupdlq.yaml'"), 0).await;
     let reports_old_crd =
-        |output: &String| contains_phrase(output, "DLQReplay.spec.selection.payloadContains is missing");
+        |output: &String| contains_phrase(output, "DLQReplay.spec.selection.contains is missing");
     let versions = until("the old CRD to be reported", || user.run("version || true", 0), reports_old_crd).await;
     assert_contains(&versions, &["0.0.9", "differs from the plugin version"]);
     user.expect_output("replay orders -n shop --contains EUR --yes", 1, &["too old"]).await;

@@ -6,6 +6,7 @@ pub mod complete;
 mod control;
 mod ending;
 mod export;
+mod filter_notes;
 mod follow;
 mod hints;
 mod log;

@@ -42,6 +42,10 @@ impl Failure {
         ["set exactly one of messages", "unknown query type"].iter().any(|text| self.message.contains(text))
     }
 
+    pub fn outdated_operator() -> Self {
+        Self::new("The operator is too old to filter by field or by displayed text. Upgrade it.")
+    }
+
     /// `operation` completes the sentence "Could not ...", as in "replay payments".
     pub fn from_kube(operation: &str, error: &kube::Error) -> Self {
         match error {

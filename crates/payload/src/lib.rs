@@ -13,5 +13,5 @@ pub use decode::{
 };
 pub use filter::{Column, EvalError, Filter, FilterError, Outcome, Reads};
 pub use schema::{Schema, SchemaError, SchemaFile, SchemaId, SchemaKind, Schemas};
-pub use search::{Excerpt, RawSearch, Search, SearchError};
+pub use search::{Exact, Excerpt, RawSearch, Search, SearchError};
 pub use value::{Number, Object, Text, Value, quote, visible};

@@ -1,12 +1,13 @@
 //! Finds text wherever a message displays it: in the decoded value, the key or a header.
 
+mod exact;
 mod raw;
 
+pub use exact::Exact;
 pub use raw::RawSearch;
 
 use crate::{Decoded, DecodedMessage, Value, to_hex, visible};
 use regex::{Regex, RegexBuilder};
-use std::borrow::Cow;
 use std::fmt;
 use std::ops::Range;
 
@@ -92,13 +93,14 @@ impl Search {
 
     fn find_in_part(&self, label: &str, decoded: &Decoded, bytes: Option<&[u8]>) -> Option<Excerpt> {
         let bytes = bytes?;
-        match &decoded.value {
+        let in_text = match &decoded.value {
             Ok(Value::String(text)) => {
                 self.find_in_text(label, text).or_else(|| self.find_in_text(label, &visible(text)))
             }
             Ok(value) => self.find_in_text(label, &value.to_json()),
-            Err(_) => self.find_in_text(label, &String::from_utf8_lossy(bytes)).or_else(|| self.find_hex(label, bytes)),
-        }
+            Err(_) => self.find_in_text(label, &String::from_utf8_lossy(bytes)),
+        };
+        in_text.or_else(|| self.find_hex(label, bytes))
     }
 
     /// A header is displayed as its name and value, in a table or with `:` or `=` between them.
@@ -107,10 +109,7 @@ impl Search {
         let value = value.unwrap_or_default();
         let text = String::from_utf8_lossy(value);
         let in_line = |separator: &str| self.find_in_text("", &format!("{name}{separator}{text}"));
-        let is_binary = || matches!(text, Cow::Owned(_)) || text.contains(char::is_control);
-        [": ", "=", " "].into_iter().find_map(in_line).or_else(|| {
-            if self.bytes.is_some() && is_binary() { self.find_hex(&format!("{name}: "), value) } else { None }
-        })
+        [": ", "=", " "].into_iter().find_map(in_line).or_else(|| self.find_hex(&format!("{name}: "), value))
     }
 
     fn find_in_text(&self, label: &str, text: &str) -> Option<Excerpt> {
@@ -118,7 +117,7 @@ impl Search {
     }
 
     fn find_hex(&self, label: &str, bytes: &[u8]) -> Option<Excerpt> {
-        let wanted = self.bytes.as_ref()?;
+        let wanted = self.bytes.as_ref().filter(|_| !is_printable(bytes))?;
         let start = "0x".len() + 2 * memchr::memmem::find(bytes, wanted)?;
         Some(Excerpt::new(label, &to_hex(bytes), start..start + 2 * wanted.len()))
     }
@@ -151,6 +150,11 @@ impl fmt::Display for Excerpt {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}{}{}", self.before, self.matched, self.after)
     }
+}
+
+/// Whether the bytes are plain UTF-8 text, which is never displayed as hex.
+fn is_printable(bytes: &[u8]) -> bool {
+    str::from_utf8(bytes).is_ok_and(|text| !text.contains(|c: char| c.is_control() && !c.is_ascii_whitespace()))
 }
 
 fn first_chars(text: &str, count: usize) -> &str {

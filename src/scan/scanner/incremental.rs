@@ -1,7 +1,8 @@
 //! Runs a scan step by step for a DLQQuery, which chooses its own order and may stop anywhere, but must select exactly as
 //! a preview does.
 
-use super::{Batch, Candidate, Scanner};
+use super::{Audience, Batch, Candidate, Scanner};
+use crate::api::FilterReport;
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
@@ -122,6 +123,10 @@ impl<'a> IncrementalScanner<'a> {
     /// The number of messages so far that the content filters could not be applied to.
     pub fn unsearchable(&self) -> u64 {
         self.scanner.result.unsearchable + self.scanner.result.read_denied.values().sum::<u64>()
+    }
+
+    pub fn filter_report(&self, audience: Audience) -> Option<FilterReport> {
+        self.scanner.content.report(&self.scanner.result.misses, audience)
     }
 
     /// Evaluates the next candidate and returns it if it is selected.

@@ -126,6 +126,7 @@ impl Fixture {
             settings: &settings,
             dead_letter_topic: "dlq.orders",
             group: "orders",
+            payloads: &Default::default(),
             sources: &[],
             sources_checked_at: None,
             trusted_sources: &[],
@@ -168,14 +169,15 @@ impl Fixture {
     fn classify(&self, scanner: &Scanner<'_>, candidates: Vec<Candidate>) -> Batch {
         let options = SummaryOptions { fingerprint: true, hashes: false, max_bytes: usize::MAX };
         let summarize =
-            |record: &Record| (Coordinates::new("orders", 0, record.offset), scanner.summarize(record, options));
+            |record: &Record| (Coordinates::new("orders", 0, record.offset), scanner.summarize("orders", record, options));
         let originals =
             Originals { committed: self.source_records.iter().map(summarize).collect(), ..Originals::default() };
         let rules = scanner.classifier.rules();
-        let classify = |(dead_letter, content): Candidate| {
+        let classify = |(dead_letter, mut content): Candidate| {
             let mut message =
                 rules.identify(dead_letter, || content.embedded.as_ref().map(fingerprint), &originals, Fetch::All);
             rules.decide(&mut message, &originals, Fetch::All);
+            scanner.judge_embedded(&message, &mut content);
             (message, content)
         };
         let (messages, contents): (Vec<_>, Vec<_>) = candidates.into_iter().map(classify).unzip();

@@ -37,16 +37,20 @@ impl Misses {
         }
     }
 
+    pub fn count(&self, filter: Filter) -> u64 {
+        self.by_filter.get(&filter).map_or(0, |missed| missed.count)
+    }
+
     /// Returns one sentence for each filter that rejected a dead letter.
     pub fn explain(&self) -> impl Iterator<Item = String> {
-        self.by_filter.iter().map(|(filter, missed)| {
-            let (field, detail) = self.describe(*filter, missed);
-            format!("selection.{field} excluded {}{detail}", missed.count)
+        self.by_filter.iter().filter_map(|(filter, missed)| {
+            let (field, detail) = self.describe(*filter, missed)?;
+            Some(format!("selection.{field} excluded {}{detail}", missed.count))
         })
     }
 
     /// Returns the filter's field name and the rest of its sentence.
-    fn describe(&self, filter: Filter, missed: &FilterMisses) -> (&'static str, String) {
+    fn describe(&self, filter: Filter, missed: &FilterMisses) -> Option<(&'static str, String)> {
         let examples = missed.examples.iter().cloned().collect::<Vec<_>>().join(", ");
         let (first, last) = missed.period.unwrap_or_default();
         let error = |case| {
@@ -55,7 +59,7 @@ impl Misses {
             )
         };
         let similar = self.similar_header.as_ref().map(|name| format!("; some have {name:?}")).unwrap_or_default();
-        match filter {
+        Some(match filter {
             Filter::Offsets => ("offsets", format!(", such as {examples} (partition@offset in the dead-letter topic)")),
             Filter::SourceOffsets => ("sourceOffsets", format!(", such as {examples}")),
             Filter::ExcludeSourceOffsets => ("excludeSourceOffsets", String::new()),
@@ -71,13 +75,17 @@ impl Misses {
             Filter::SourcePartitions => ("sourcePartitions", format!(": they came from partition {examples}")),
             Filter::DeadLettered => ("deadLettered", format!(": they are from {} to {}", time(first), time(last))),
             Filter::MaxAttempts => ("maxAttempts", ": they have reached that many attempts".into()),
-            Filter::Keys => ("keys", ": a key must match exactly. For binary keys, set selection.keyEncoding".into()),
+            Filter::Keys => ("keys", ": a key must match exactly. Write a binary key as 0x and hex digits, or set selection.keyEncoding".into()),
             Filter::HeaderNames => ("headers", format!(": they have no header of that name{similar}")),
             Filter::HeaderValues => {
                 ("headers", ": they have the header with a different value (case-sensitive)".into())
             }
             Filter::PayloadContains => ("payloadContains", ": they do not contain the text".into()),
-        }
+            Filter::Where => ("where", String::new()),
+            Filter::Contains => ("contains", ": they do not contain the text".into()),
+            // The filter report has these, even if other messages match.
+            Filter::WhereFailed | Filter::Undecodable => return None,
+        })
     }
 }
 

@@ -1,11 +1,13 @@
 //! DLQReplay: previews a replay of dead letters, then runs it at most once.
 
+mod filter_report;
 mod preview;
 mod problem;
 mod selection;
 mod status;
 mod tolerance;
 
+pub use filter_report::*;
 pub use preview::*;
 pub use problem::*;
 pub use selection::*;

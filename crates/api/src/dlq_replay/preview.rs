@@ -1,6 +1,6 @@
 //! The preview in a DLQReplay's status: what a replay would do.
 
-use super::{super::Time, Cause, PartitionRanges, Problem, schema};
+use super::{super::Time, Cause, FilterReport, PartitionRanges, Problem, schema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -86,6 +86,10 @@ pub struct Preview {
     /// Selected messages that the group has received since they failed, through another group's replay.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub received: Option<Received>,
+
+    /// Present if the selection has where or contains, which confirms that the operator applied them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub filters: Option<FilterReport>,
 
     /// Problems that a replay would have, blocking ones first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -136,7 +136,7 @@ pub struct Selection {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dead_lettered: Option<Period>,
 
-    /// Record keys, in the encoding given by keyEncoding. Example: ["cust-3", "4711"].
+    /// Record keys, as Redrive displays them or in the encoding given by keyEncoding. Example: ["cust-3", "4711", "0x00ff"].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         with = "Vec<schema::Text>",
@@ -145,7 +145,7 @@ pub struct Selection {
     )]
     pub keys: Vec<String>,
 
-    /// Encoding of keys: Text (UTF-8), Hex (00000000000003e8) or Base64. Defaults to Text.
+    /// Encoding of keys: Text (as displayed), Hex (00000000000003e8) or Base64. Defaults to Text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key_encoding: Option<KeyEncoding>,
 
@@ -265,7 +265,7 @@ pub struct HeaderMatch {
     #[schemars(length(min = 1, max = 249))]
     pub name: String,
 
-    /// Value of the header, as UTF-8 text.
+    /// Value of the header as Redrive displays it: text, or 0x and hex digits if it is binary.
     #[schemars(with = "schema::Text")]
     pub value: String,
 }

@@ -107,6 +107,7 @@ impl Cluster {
     ) -> Result<Value, Failure> {
         self.ensure_not_started(preview)?;
         self.ensure_not_finished(preview)?;
+        status::ensure_filters_applied(preview)?;
         // The operator would accept another object's token, and then replay that object's messages.
         if status::preview(preview).is_none_or(|current| current.token != token) {
             let message =

@@ -2,7 +2,8 @@
 
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::outcome::{self, Reason};
-use redrive_api::{Action, Condition, DLQReplay, DLQReplaySpec, Preview, Progress, Step, Strategy};
+use crate::failure::Failure;
+use redrive_api::{Selection, Action, Condition, DLQReplay, DLQReplaySpec, Preview, Progress, Step, Strategy};
 use redrive_api::{Problem, ProblemType, REPLAY_REQUESTED_BY, Returned, conditions};
 use std::time::Duration;
 
@@ -65,6 +66,15 @@ pub fn is_previewed(replay: &DLQReplay) -> bool {
         condition.status == "True" && condition.observed_generation == replay.metadata.generation
     };
     is_finished(replay) || conditions::find(conditions(replay), conditions::PREVIEWED).is_some_and(is_current)
+}
+
+/// Fails if the preview comes from an older operator, which ignores `where` and `contains` and so selects every message.
+pub fn ensure_filters_applied(replay: &DLQReplay) -> Result<(), Failure> {
+    let has_filters = replay.spec.selection.as_ref().is_some_and(Selection::has_payload_filters);
+    if has_filters && preview(replay).is_some_and(|preview| preview.filters.is_none()) {
+        return Err(Failure::outdated_operator());
+    }
+    Ok(())
 }
 
 pub fn preview(replay: &DLQReplay) -> Option<&Preview> {

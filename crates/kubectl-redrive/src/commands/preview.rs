@@ -1,6 +1,6 @@
 //! Renders a preview, problems first.
 
-use super::{hints, operator_text, sample};
+use super::{filter_notes, hints, operator_text, sample};
 use crate::api::{Cluster, status};
 use crate::format::terminal::{Page, Tone};
 use crate::format::text::{ago, number, plural, sentence};
@@ -8,7 +8,7 @@ use crate::format::{flags, open, uncertain};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::dlq_query::Message;
-use redrive_api::{Action, DLQReplay, DLQReplaySpec, OnUnsendable, Preview, Problem, ProblemType, Received};
+use redrive_api::{Action, DLQReplay, DLQReplaySpec, FilterReport, OnUnsendable, Preview, Problem, ProblemType, Received};
 
 /// Older previews are shown with their age, because their problems may have been fixed since.
 const RECENT: SignedDuration = SignedDuration::from_secs(10);
@@ -34,8 +34,9 @@ pub fn startable(replay: &DLQReplay) -> Option<&Preview> {
 /// `listed` holds the result of [`sample::read`], or nothing to leave out the keys.
 pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action, listed: &[Message]) -> Page {
     let mut page = Page::new();
+    filter_notes::add(&mut page, status::preview(replay).and_then(|preview| preview.filters.as_ref()));
     let Some(preview) = startable(replay) else {
-        page.text(operator_text(cluster, &without_other_open(status::message(replay))));
+        page.text(operator_text(cluster, &without_own_lines(status::message(replay))));
         add_others(&mut page, cluster, replay);
         return page;
     };
@@ -137,12 +138,13 @@ fn remedy(problem: &Problem, preview: &Preview) -> String {
 fn scope_summary(preview: &Preview) -> String {
     let rest =
         preview.problems.iter().fold(preview.summary.clone(), |rest, problem| rest.replacen(&problem.message, "", 1));
-    without_other_open(&rest)
+    without_own_lines(&rest)
 }
 
-/// Removes the count that [`add_others`] shows on its own line.
-fn without_other_open(summary: &str) -> String {
+/// Removes what [`add_others`] and [`filter_notes::add`] show on lines of their own.
+fn without_own_lines(summary: &str) -> String {
     let parts = summary.split("; ").filter(|part| !part.is_empty() && !part.ends_with(" still open"));
+    let parts = parts.filter(|part| !FilterReport::is_note(part));
     sentence(&parts.collect::<Vec<_>>().join("; "))
 }
 

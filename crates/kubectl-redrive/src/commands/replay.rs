@@ -1,7 +1,7 @@
 //! The commands that start a replay or dismissal: preview, confirm, then run exactly what was shown.
 
 use super::follow::{self, Interrupt};
-use super::{Exit, Session, control, operator_text, preview, sample};
+use super::{Exit, Session, control, filter_notes, operator_text, preview, sample};
 use crate::api::{Cluster, OPERATOR_TIMEOUT, QueueView, narrow_remainder, status};
 use crate::args::{DismissArgs, Filters, Overrides, ReplayArgs, RestArgs, ScriptFlags, StartArgs};
 use crate::failure::{Failure, FailureKind, unless_forbidden};
@@ -26,7 +26,8 @@ pub async fn preview(session: &Session, args: &ReplayArgs) -> Result<Exit, Failu
     let Some(ready) = ready.transpose()? else { return report_aborted() };
     warn_about_delay(cluster, &ready).await?;
     let listed = if session.printer.is_text() { sample::read(cluster, &ready).await? } else { Vec::new() };
-    session.printer.print_object(&preview::with_start_command(cluster, &ready, &listed), &ready)?;
+    let shown = if session.printer.is_text() { filter_notes::with_nearest_paths(cluster, &ready).await? } else { ready.clone() };
+    session.printer.print_object(&preview::with_start_command(cluster, &shown, &listed), &ready)?;
     Ok(if preview::startable(&ready).is_some_and(|preview| !status::is_blocked(preview)) {
         Exit::Success
     } else {
@@ -202,12 +203,14 @@ impl Launch<'_> {
             && status::reason(&ready) == Some(Reason::NothingSelected)
         {
             let mut page = nothing_remains(earlier, is_filtered);
+            filter_notes::add(&mut page, status::preview(&ready).and_then(|preview| preview.filters.as_ref()));
             preview::add_others(&mut page, cluster, &ready);
             return printer.print_object(&page, earlier).map(|()| Confirmation::NotStartable(Exit::Success));
         }
         // Keys are payload data, so they stay out of the logs of unattended runs.
         let listed = if self.script.yes { Vec::new() } else { sample::read(cluster, &ready).await? };
-        let mut page = preview::describe(cluster, &ready, self.action, &listed);
+        let described = if self.script.yes { ready.clone() } else { filter_notes::with_nearest_paths(cluster, &ready).await? };
+        let mut page = preview::describe(cluster, &described, self.action, &listed);
         let Some(shown) = preview::startable(&ready).filter(|shown| !(stop_if_blocked && status::is_blocked(shown)))
         else {
             return printer.print_object(&page, &ready).map(|()| Confirmation::NotStartable(Exit::for_replay(&ready)));
@@ -286,6 +289,7 @@ async fn poll_preview(cluster: &Cluster, mut object: DLQReplay, live: &mut LiveV
         }
         object = cluster.wait_for_change(&object).await?;
     }
+    status::ensure_filters_applied(&object)?;
     Ok(object)
 }
 

@@ -71,14 +71,20 @@ pub fn is_unsafe_char(c: char) -> bool {
         || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// Quotes a word for a POSIX shell if necessary.
+/// Quotes a word for a POSIX shell if necessary. Control characters are escaped, because [`sanitize`] would replace them and so
+/// change the command.
 pub fn shell_quote(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@=,+".contains(c);
-    if !word.is_empty() && word.chars().all(is_plain) {
-        word.into()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
+    // zsh expands a word that starts with =.
+    if !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
+        return word.into();
     }
+    let quote = |c: char| match c {
+        '\'' => r"'\''".into(),
+        _ if is_unsafe_char(c) => c.to_string().bytes().map(|byte| format!(r"'$'\x{byte:02x}''")).collect::<Vec<_>>().concat(),
+        _ => c.to_string(),
+    };
+    format!("'{}'", word.chars().map(quote).collect::<String>())
 }
 
 /// Returns the candidate most similar to a mistyped name, if any is close enough.
@@ -116,5 +122,6 @@ mod tests {
     #[test]
     fn shell_quote_escapes_special_characters() {
         assert_eq!(["shop", "it's", "", "$(id)"].map(shell_quote), ["shop", r"'it'\''s'", "''", "'$(id)'"]);
+        assert_eq!(["=a", "a\tb"].map(shell_quote), ["'=a'", r"'a'$'\x09''b'"]);
     }
 }

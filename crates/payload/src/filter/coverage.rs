@@ -24,7 +24,7 @@ pub struct Coverage {
 pub struct MissingPath {
     pub path: Path,
     /// The number of messages that were checked.
-    pub messages: u64,
+    messages: u64,
     /// The most similar existing path, and its distance.
     nearest: Option<(usize, Path)>,
     /// How many of the path's steps exist in some message.
@@ -50,25 +50,29 @@ impl Coverage {
         });
     }
 
-    /// The paths that no observed message has. A path is left out if no message could be checked for it.
-    pub fn missing(&self) -> impl Iterator<Item = &MissingPath> {
-        self.unseen.iter().filter(|missing| missing.messages > 0)
-    }
-
-    /// Like [`Self::missing`], but includes the paths for which no message could be checked.
-    pub fn unseen(&self) -> &[MissingPath] {
+    /// The paths that no observed message has.
+    pub fn missing(&self) -> &[MissingPath] {
         &self.unseen
     }
 }
 
 impl MissingPath {
+    /// False if no message was observed, or none could be decoded.
+    pub fn was_checked(&self) -> bool {
+        self.messages > 0
+    }
+
     /// The most similar path that exists. Its field names can be payload data, as in an object keyed by customer.
     pub fn nearest(&self) -> Option<Path> {
         self.nearest.as_ref().map(|(_, path)| path.clone()).or_else(|| self.existing_prefix())
     }
 
-    /// Like [`Self::nearest`], but only if it reveals no more than the right spelling of the path.
-    pub fn respelling(&self) -> Option<&Path> {
+    /// Like [`Self::nearest`], but reveals no more than the right spelling of the path, or how much of it exists.
+    pub fn public_nearest(&self) -> Option<Path> {
+        self.respelling().cloned().or_else(|| self.existing_prefix())
+    }
+
+    fn respelling(&self) -> Option<&Path> {
         let (_, nearest) = self.nearest.as_ref()?;
         let is_respelled = |(typed, found): (&str, &str)| {
             typed == found || (is_identifier(found) && digits(typed).eq(digits(found)) && is_typo(typed, found))
@@ -78,7 +82,7 @@ impl MissingPath {
     }
 
     /// The part of the path that some message has.
-    pub fn existing_prefix(&self) -> Option<Path> {
+    fn existing_prefix(&self) -> Option<Path> {
         let steps = self.path.steps[..self.existing_steps].to_vec();
         (!steps.is_empty()).then_some(Path { root: self.path.root, steps })
     }

@@ -190,20 +190,20 @@ fn columns_list_every_result() {
 
 #[test]
 fn missing_paths_come_with_the_nearest() {
-    for (text, nearest, respelling) in [
+    for (text, nearest, public) in [
         (".payment.ibna", Some(".payment.iban"), Some(".payment.iban")),
         (".Total.currency", Some(".total.currency"), Some(".total.currency")),
         (".items.qty", Some(".items[].qty"), Some(".items[].qty")),
         ("$headers.Tenant", Some("$headers.tenant"), Some("$headers.tenant")),
         (".currency", Some(".total.currency"), None),
-        (".payment.reference", Some(".payment"), None),
+        (".payment.reference", Some(".payment"), Some(".payment")),
         (".nothing", None, None),
     ] {
         let mut coverage = Coverage::new(&[filter(text), filter(".payment.iban")]);
         ["{", "{}", ORDER].into_iter().for_each(|value| coverage.observe(&message(value)));
-        let [missing] = coverage.missing().collect::<Vec<_>>()[..] else { panic!("{text}") };
+        let [missing] = coverage.missing() else { panic!("{text}") };
         assert_eq!(missing.nearest().map(|path| path.to_string()).as_deref(), nearest, "{text}");
-        assert_eq!(missing.respelling().map(Path::to_string).as_deref(), respelling, "{text}");
+        assert_eq!(missing.public_nearest().map(|path| path.to_string()).as_deref(), public, "{text}");
     }
 }
 
@@ -211,8 +211,9 @@ fn missing_paths_come_with_the_nearest() {
 fn names_that_are_data_stay_out_of_a_status() {
     let mut coverage = Coverage::new(&[filter(".accounts.ch9301")]);
     coverage.observe(&message(r#"{"accounts":{"ch9300":1}}"#));
-    let missing = coverage.missing().next().expect("a missing path");
-    assert_eq!((missing.path.redacted().as_str(), missing.respelling()), (r#".accounts["…"]"#, None));
+    let missing = &coverage.missing()[0];
+    assert_eq!(missing.path.redacted(), r#".accounts["…"]"#);
+    assert_eq!(missing.public_nearest().expect("a prefix").to_string(), ".accounts");
 }
 
 proptest! {

@@ -1,9 +1,11 @@
 //! Reads everything from Kafka that a preview is based on. It evaluates nothing, and changes and creates nothing.
 
 mod dormant;
+mod required_headers;
 #[cfg(test)]
 pub mod samples;
 
+pub use self::required_headers::RequiredHeaders;
 use crate::backlog::OpenMessages;
 use crate::controllers::context::Context;
 use crate::kafka::admin::{Admin, AdminError, BrokerError, Configs, Topic};
@@ -58,6 +60,8 @@ pub struct Observed {
     pub superseded: Superseded,
     /// The topics that dead letters name, and the target.
     pub topics: BTreeMap<String, TopicInfo>,
+    /// The source topics of embedded payloads whose records cannot be read without their headers.
+    pub required_headers: BTreeMap<String, RequiredHeaders>,
     /// The groups that read the targets.
     pub readers: Vec<GroupReader>,
     /// The readers that seem abandoned: they have no members and are more than a day behind.
@@ -156,6 +160,7 @@ pub async fn observe(request: Request<'_>, context: &Context, queue: &Queue) -> 
     let dead_letter_topic_names = groups.values().filter_map(dead_letter_topic_of).map(str::to_string).collect();
     Ok(Observed {
         cluster_id: cluster.id,
+        required_headers: required_headers::find(scope.settings, scan.embedded_by_topic.keys(), &topics).await?,
         dormant: dormant::find(admin, &readers, &partitions).await?,
         brokers_without_verification: brokers_without_verification(admin).await?,
         dead_letter_topics: look_up(admin, &dead_letter_topic_names).await?,

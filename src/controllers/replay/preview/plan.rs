@@ -85,6 +85,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
             .or(observed.scan.newest_failure)
             .map(time),
         received: observed.received.as_ref().map(received),
+        filters: observed.scan.filters.clone().map(without_unchecked_paths),
         breakdown: breakdown(&observed.scan),
         already_replayed: already_replayed(&observed.scan),
         payload: Some(payload(&observed.scan)),
@@ -157,6 +158,11 @@ fn token(request: &PreviewRequest<'_>, observed: &Observed) -> Result<String, se
 
 fn time(millis: i64) -> Time {
     Time(crate::scan::select::misses::time(millis))
+}
+
+fn without_unchecked_paths(mut report: api::FilterReport) -> api::FilterReport {
+    report.missing_paths.retain(|missing| !missing.unchecked);
+    report
 }
 
 fn bounds(span: &Span) -> api::Bounds {

@@ -98,16 +98,30 @@ fn unbreakable_length(text: &str) -> usize {
     let mut length = first.len();
     if ["kubectl ", ".sh ", "helm "].iter().any(|program| first.ends_with(program)) {
         for word in words {
-            let is_quoted = ['\'', '"'].iter().any(|quote| text[..length].matches(*quote).count() % 2 == 1);
             let so_far = text[..length].trim_end();
             let has_ended = so_far.ends_with(['.', ';', ',', ')']) && !so_far.ends_with(" ...");
-            if !is_quoted && (word.starts_with('(') || has_ended) {
+            if !ends_in_quotes(&text[..length]) && (word.starts_with('(') || has_ended) {
                 break;
             }
             length += word.len();
         }
     }
     length
+}
+
+/// Whether a shell would still be inside quotes at the end of the text.
+fn ends_in_quotes(text: &str) -> bool {
+    let mut open_quote = None;
+    let mut characters = text.chars();
+    while let Some(character) = characters.next() {
+        match (open_quote, character) {
+            (None | Some('"'), '\\') => _ = characters.next(),
+            (None, '\'' | '"') => open_quote = Some(character),
+            (Some(quote), _) if quote == character => open_quote = None,
+            _ => {}
+        }
+    }
+    open_quote.is_some()
 }
 
 #[cfg(test)]
@@ -119,5 +133,11 @@ mod tests {
         let command = r#"kubectl patch ... -p "spec: {a: 1, b: 2}" -n shop"#;
         let lines = wrap(&format!("It is paused. Go on: {command}. Or wait."), 14);
         assert_eq!(lines, ["It is paused.", "  Go on:", &format!("  {command}"), "  Or wait."]);
+    }
+
+    #[test]
+    fn wrap_keeps_quoted_expressions_whole() {
+        let command = r#"kubectl redrive messages a --where '.n == "O'\''Brien, (Jr.)" and (.a | not)' -n shop"#;
+        assert_eq!(wrap(&format!("Look: {command}"), 14), ["Look:", &format!("  {command}")]);
     }
 }

@@ -39,6 +39,7 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> Observed {
         received: None,
         superseded: Default::default(),
         topics,
+        required_headers: BTreeMap::new(),
         readers: Vec::new(),
         dormant: [].into(),
         groups: BTreeMap::from([("orders".into(), group)]),

@@ -23,7 +23,7 @@ pub fn destination(targets: &[PreviewTarget]) -> Option<String> {
     Some(if rest.is_empty() { first.topic.clone() } else { format!("{} and {} more", first.topic, rest.len()) })
 }
 
-/// Omits keys, header values and payload search text, because the description appears in Events.
+/// Omits keys, header values, expressions and payload search text, because the description appears in Events.
 fn describe_filters(selection: &Selection) -> String {
     let if_any = |count: usize, phrase: &str| (count > 0).then(|| phrase.to_owned());
     let period = selection.dead_lettered.clone().unwrap_or_default();
@@ -50,7 +50,8 @@ fn describe_filters(selection: &Selection) -> String {
         selection.error_contains.as_ref().map(|text| format!("with {text:?} in the broker's error")),
         if_any(selection.keys.len(), "with the given keys"),
         if_any(selection.headers.len(), "with the given headers"),
-        selection.payload_contains.as_ref().map(|_| "that contain the given text".into()),
+        if_any(selection.r#where.len(), "that match the given expressions"),
+        if_any(selection.contains.len() + selection.payload_contains.iter().len(), "that contain the given text"),
     ];
     let parts = parts.into_iter().flatten().collect::<Vec<_>>().join(" and ");
     let mut text =

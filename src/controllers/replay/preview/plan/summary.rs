@@ -1,6 +1,6 @@
 //! The one-line summary of a preview, which starts with its problems.
 
-use crate::api::{Preview, clip};
+use crate::api::{FilterReport, Preview, clip};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::count;
 use crate::runtime::plural::{counted, pluralize};
@@ -43,6 +43,7 @@ pub fn summary(
     if scan.messages == 0 && (scan.already_handled() == 0 || other_open > 0) {
         parts.extend(scan.misses.explain());
     }
+    parts.extend(preview.filters.iter().flat_map(FilterReport::notes));
     if let Some(count) = sendable {
         parts.push(format!("set spec.onUnsendable: Skip to replay the {count} that can be sent"));
     }

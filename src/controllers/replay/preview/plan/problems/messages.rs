@@ -59,7 +59,7 @@ pub(super) fn filtered_content_unreadable(input: &RuleInput<'_>) -> Vec<MessageP
     let to_problem = |(topic, count): (&String, &u64)| {
         let acls = missing_read_acls(input, topic);
         let message = format!(
-            "not authorized to read the original record<|s> of {count} dead letter<|s>, which the selection needs in order to match keys or headers; grant {acls} on topic {topic} to the ShareGroupDLQ's Kafka user, then create a new DLQReplay"
+            "not authorized to read the original record<|s> of {count} dead letter<|s>, which the selection needs in order to match keys, headers or payloads; grant {acls} on topic {topic} to the ShareGroupDLQ's Kafka user, then create a new DLQReplay"
         );
         MessageProblem {
             problem: problem(ProblemType::NotAuthorized, *count, pluralize(*count, &message)),

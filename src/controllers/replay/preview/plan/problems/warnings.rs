@@ -3,6 +3,7 @@
 use super::groups::age_when_sent;
 use super::rule::{RuleInput, if_any, problem};
 use crate::api::{Canary, Problem, ProblemType, Target};
+use crate::controllers::replay::preview::observe::RequiredHeaders;
 use crate::engine::canary::Policy;
 use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::offset_set::parse_ranges;
@@ -72,8 +73,24 @@ pub(super) fn headers_lost(input: &RuleInput<'_>) -> Vec<Problem> {
         let message = format!(
             "{embedded} <message is|messages are> no longer in <its|their> source topic and would be sent from the payload embedded in the dead letter, without <its|their> headers{replaced}"
         );
-        problem(ProblemType::HeadersLost, embedded, pluralize(embedded, &message))
+        problem(ProblemType::HeadersLost, embedded, pluralize(embedded, &message) + &unreadable_without_headers(input))
     })
+}
+
+fn unreadable_without_headers(input: &RuleInput<'_>) -> String {
+    let observed = input.observed;
+    let sentence = |(topic, required): (&String, &RequiredHeaders)| {
+        let count = observed.scan.embedded_by_topic.get(topic).copied().unwrap_or_default();
+        let content = match required {
+            RequiredHeaders::SchemaId => "schema ID",
+            RequiredHeaders::CloudEvents => "CloudEvents attributes",
+        };
+        let message = format!(
+            ". The records of {topic} keep their {content} in headers, so its consumers will not be able to read <this message|these {count} messages>: exclude <it|them>, or have the producer send <it|them> again"
+        );
+        pluralize(count, &message)
+    };
+    observed.required_headers.iter().map(sentence).collect()
 }
 
 pub(super) fn payload_expires_soon(input: &RuleInput<'_>) -> Vec<Problem> {
