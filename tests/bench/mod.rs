@@ -3,6 +3,7 @@
 
 mod concurrent;
 mod declaring;
+mod filtering;
 mod painting;
 mod querying;
 mod queues;
@@ -14,6 +15,7 @@ mod transactions;
 use crate::support::{
     DEFAULT_JVM_OPTIONS, Kafka, KafkaOptions, Operator, Scenario, accept, java, message, reason, until, until_within,
 };
+use bytes::Bytes;
 use redrive::api::DLQReplayStatus;
 use redrive::kafka::TopicPartition;
 use redrive::kafka::record::Header;
@@ -68,13 +70,25 @@ async fn start_scenario(name: &str, source_partitions: usize, dlq_partitions: us
 
 /// Produces `count` source records, rounded up to whole batches, and a dead letter for each.
 async fn fill(scenario: &Scenario, count: usize, size: usize, source_partitions: i32, dlq_partitions: i32) {
+    let value = Bytes::from(vec![b'v'; size]);
+    fill_with(scenario, count, |_| value.clone(), source_partitions, dlq_partitions).await;
+}
+
+/// Like [`fill`], with a value for each position in a batch.
+async fn fill_with(
+    scenario: &Scenario,
+    count: usize,
+    value: impl Fn(usize) -> Bytes,
+    source_partitions: i32,
+    dlq_partitions: i32,
+) {
     let mut sender = Sender::take_over(&scenario.kafka.settings(), "filling").await.expect("a producer");
-    let value = bytes::Bytes::from(vec![b'v'; size]);
+    let values: Vec<_> = (0..FILL_BATCH_SIZE).map(value).collect();
     let partitions: Vec<_> =
         (0..source_partitions).map(|partition| Arc::new(TopicPartition::new(&scenario.name, partition))).collect();
     for _ in 0..count.div_ceil(FILL_BATCH_SIZE) {
         let record =
-            |i: usize| OutgoingRecord::new(partitions[i % partitions.len()].clone(), None, Some(value.clone()));
+            |i: usize| OutgoingRecord::new(partitions[i % partitions.len()].clone(), None, Some(values[i].clone()));
         let (next_sender, positions, _) = sender
             .transact((0..FILL_BATCH_SIZE).map(record).collect(), |_| Vec::new())
             .await

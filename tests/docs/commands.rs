@@ -21,6 +21,7 @@ const RUN_ELSEWHERE: &[(&str, &str)] = &[
     ("docs/tutorial/first-replay.md: kubectl ", "docs::tutorial"),
     ("docs/reference/kubectl-redrive.md: ", "plugin::replaying"),
     ("docs/how-to/read-and-export.md: ", "plugin::exporting"),
+    ("docs/reference/filters.md: ", "plugin::filtering"),
     ("kubectl redrive dashboard$", "dashboard"),
     ("kubectl .*ACCEPT_CLUSTER", "queue::states"),
     ("kubectl .*ACCEPT_LEDGER", "replay::fencing"),

@@ -65,6 +65,15 @@ promtool_from_debian() {
   ln -sfn "$cache/promtool/usr/bin/promtool" "$cache/bin/promtool"
 }
 
+kcat_from_debian() {
+  local folder=$cache/kcat libraries
+  unpack_debian_packages "$folder" kcat || return 1
+  libraries=$(find "$folder" -name 'lib*.so*' -printf '%h\n' | sort -u | paste -sd:)
+  printf '#!/usr/bin/env bash\nLD_LIBRARY_PATH=%q exec %q "$@"\n' "$libraries" "$folder/usr/bin/kcat" >"$folder/run"
+  chmod +x "$folder/run"
+  ln -sfn "$folder/run" "$cache/bin/kcat"
+}
+
 chromium_from_debian() {
   local folder=$cache/chromium
   unpack_debian_packages "$folder" chromium chromium-common fonts-dejavu-core || return 1
@@ -109,6 +118,7 @@ provide() { # TOOL
   case $1 in
     cargo-deny) from_conda_forge "$1" cargo-deny=0.19 ;;
     chromium) chromium_from_debian || chromium_from_playwright ;;
+    kcat) kcat_from_debian ;;
     node | npm) from_conda_forge "$1" 'nodejs>=20' ;;
     promtool) promtool_from_debian ;;
     ruff) from_pypi "$1" ruff==0.17.8 && ln -sfn "$cache/ruff/bin/ruff" "$cache/bin/ruff" ;;

@@ -17,7 +17,7 @@ how_to_install() {
     mvn) echo "Install Maven: https://maven.apache.org, or apt-get install maven" ;;
     cc | c++ | make) echo "Install a C and C++ compiler and make: apt-get install build-essential" ;;
     promtool) echo "Install Prometheus, which includes it: https://prometheus.io/download" ;;
-    prometheus | nginx | shellcheck | node | npm) echo "Install it, or micromamba, which downloads it: https://mamba.readthedocs.io" ;;
+    jq | prometheus | nginx | shellcheck | node | npm) echo "Install it, or micromamba, which downloads it: https://mamba.readthedocs.io" ;;
     confluent-kafka | ruff) echo "It comes from PyPI, which needs Python 3 with its venv module (apt-get install python3-venv), or micromamba" ;;
     chromium) echo "Install Chromium, or set CHROMIUM to the path of Chrome or Chromium" ;;
     *) echo "Install it with your package manager" ;;

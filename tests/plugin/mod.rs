@@ -2,6 +2,7 @@
 
 mod access;
 mod exporting;
+mod filtering;
 mod incidents;
 mod inspecting;
 mod install;
