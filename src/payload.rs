@@ -127,7 +127,8 @@ impl Loader {
     /// Returns a decoder with all the schemas that could be loaded, and the first failure.
     async fn load(&self, records: &[RecordRef<'_>]) -> (Decoder, Option<PayloadError>) {
         let mut schemas = Schemas::default();
-        let is_used = |topic: &str, part| records.iter().any(|record| record.topic == topic && record.part(part).is_some());
+        let is_used =
+            |topic: &str, part| records.iter().any(|record| record.topic == topic && record.part(part).is_some());
         let local_failure = self.add_local(&is_used, &mut schemas).await;
         let settings = self.settings();
         let ids = needed_ids(&Decoder::new(settings, schemas.clone()), records);
@@ -139,7 +140,11 @@ impl Loader {
         Settings { registry: self.spec.schema_registry.as_ref().map(|spec| id_type(spec.id_type)) }
     }
 
-    async fn add_local(&self, is_used: &(dyn Fn(&str, Part) -> bool + Sync), schemas: &mut Schemas) -> Option<PayloadError> {
+    async fn add_local(
+        &self,
+        is_used: &(dyn Fn(&str, Part) -> bool + Sync),
+        schemas: &mut Schemas,
+    ) -> Option<PayloadError> {
         let mut failure = None;
         for (spec, cell) in self.spec.schemas.iter().zip(&self.local) {
             let part = match spec.part {

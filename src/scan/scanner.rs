@@ -254,7 +254,11 @@ impl<'a> Scanner<'a> {
         let payload =
             || Record { key: record.key.clone(), value: record.value.clone(), headers: Headers::default(), ..*record };
         let has_payload = record.key.is_some() || record.value.is_some();
-        Content { embedded: has_payload.then(payload), verdict: None, context_bytes: self.forwarded_context_bytes(record) }
+        Content {
+            embedded: has_payload.then(payload),
+            verdict: None,
+            context_bytes: self.forwarded_context_bytes(record),
+        }
     }
 
     async fn classify(&mut self, candidates: Vec<Candidate>, fetch: Fetch) -> Result<Batch, ScanError> {

@@ -66,8 +66,7 @@ async fn missing_or_old_install_fails_instead_of_dropping_a_filter() {
     }
     user.shell(&format!("kubectl create -f '{repo}/crds'{DOWNGRADE}"), 0).await;
     user.shell(&format!("kubectl create -f '{repo}/manifests/examples/sharegroupdlq.yaml'"), 0).await;
-    let reports_old_crd =
-        |output: &String| contains_phrase(output, "DLQReplay.spec.selection.contains is missing");
+    let reports_old_crd = |output: &String| contains_phrase(output, "DLQReplay.spec.selection.contains is missing");
     let versions = until("the old CRD to be reported", || user.run("version || true", 0), reports_old_crd).await;
     assert_contains(&versions, &["0.0.9", "differs from the plugin version"]);
     user.expect_output("replay orders -n shop --contains EUR --yes", 1, &["too old"]).await;

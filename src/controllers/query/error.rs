@@ -2,6 +2,7 @@
 
 use crate::api::dlq_query::{QueryReason, SealError};
 use crate::kafka::Coordinates;
+use crate::payload::PayloadError;
 use crate::scan::newer_records::MAX_MESSAGES;
 use crate::scan::scope::ScanError;
 use crate::scan::select::ParseSelectionError;
@@ -45,6 +46,8 @@ pub enum QueryError {
     ReplayNotFound(String),
     #[error("cannot read from Kafka: {0}")]
     ReadFailed(#[source] ScanError),
+    #[error("cannot load the schemas that the filters need: {0}")]
+    SchemasUnavailable(PayloadError),
     #[error("Kafka did not respond within {0} s. Check the conditions of the ShareGroupDLQ, and retry")]
     ReadTimeout(u64),
     #[error("cannot serialize the result as JSON: {0}")]
@@ -59,6 +62,7 @@ impl From<ScanError> for QueryError {
     fn from(error: ScanError) -> Self {
         match error {
             ScanError::ReplayNotFound(name) => Self::ReplayNotFound(name),
+            ScanError::LoadSchemas(error) => Self::SchemasUnavailable(error),
             error => Self::ReadFailed(error),
         }
     }
@@ -78,9 +82,11 @@ impl QueryError {
             Self::QueueNotReady { .. } => QueryReason::DLQNotReady,
             Self::MessageNotFound { .. } | Self::MessageChanged => QueryReason::MessageNotFound,
             Self::ReplayNotFound(_) => QueryReason::ReplayNotFound,
-            Self::ReadFailed(_) | Self::ReadTimeout(_) | Self::SupersededTimeout(_) | Self::SerializeFailed(_) => {
-                QueryReason::ReadFailed
-            }
+            Self::ReadFailed(_)
+            | Self::SchemasUnavailable(_)
+            | Self::ReadTimeout(_)
+            | Self::SupersededTimeout(_)
+            | Self::SerializeFailed(_) => QueryReason::ReadFailed,
             Self::PageTooLarge | Self::ColumnsTooLarge(_) => QueryReason::AnswerTooLarge,
             Self::WaitTimeout(_) => QueryReason::Expired,
         }

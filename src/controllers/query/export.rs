@@ -37,7 +37,12 @@ pub async fn answer(
     let count_unconfirmed = async { if position.is_none() { snapshot.count_open().await.0 } else { None } };
     let (rows, open) = tokio::join!(rows, count_unconfirmed);
     let unconfirmed = open.map_or(0, |open| open.unconfirmed);
-    let page = rows?.page(recipient, |messages, unsearchable| ExportAnswer { messages, unsearchable, unconfirmed })?;
+    let page = rows?.page(recipient, |messages, position| ExportAnswer {
+        messages,
+        unsearchable: position.unsearchable,
+        filters: position.filters.clone(),
+        unconfirmed,
+    })?;
     Ok(Page { cursor: page.cursor.map(|position| format!("{position}/{ends}")), ..page })
 }
 

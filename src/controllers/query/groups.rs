@@ -8,6 +8,7 @@ use super::time;
 use crate::api::dlq_query::{Bucket, Group, GroupsAnswer, GroupsQuestion, Order, Recipient};
 use crate::api::{MAX_QUOTED_CHARS, clip};
 use crate::scan::message::Message;
+use crate::scan::scanner::Audience;
 use crate::scan::select::cause;
 
 /// A page with this many groups and buckets fits a status even with the longest names and error texts.
@@ -20,7 +21,8 @@ pub async fn answer(
     request: &GroupsQuestion,
     recipient: Option<&Recipient>,
 ) -> Result<Page, QueryError> {
-    let (counted, (open, uncertain)) = tokio::join!(count_groups(snapshot, request), snapshot.count_open());
+    let audience = if recipient.is_some() { Audience::Sealed } else { Audience::Public };
+    let (counted, (open, uncertain)) = tokio::join!(count_groups(snapshot, request, audience), snapshot.count_open());
     let (answer, end) = counted?;
     let answer = GroupsAnswer { open, uncertain, ..answer };
     fit(recipient, 1, |_| end.page(&answer))
@@ -29,6 +31,7 @@ pub async fn answer(
 async fn count_groups(
     snapshot: &Snapshot<'_>,
     request: &GroupsQuestion,
+    audience: Audience,
 ) -> Result<(GroupsAnswer, Position), QueryError> {
     let selection = request.selection.clone().unwrap_or_default();
     let bucket_millis = i64::from(request.bucket_seconds.unwrap_or(DEFAULT_BUCKET_SECONDS)) * 1000;
@@ -44,6 +47,7 @@ async fn count_groups(
     }
     let end = scan.position();
     answer.unsearchable = end.unsearchable;
+    answer.filters = scan.scanner.filter_report(audience);
     Ok((answer, end))
 }
 

@@ -28,10 +28,11 @@ pub async fn answer(
         Rows::read(snapshot, scan, limit, replay, |resolved, decoding| view.row(resolved, decoding)).await
     };
     let (rows, (open, uncertain)) = tokio::join!(rows, snapshot.count_open());
-    rows?.page(recipient, |messages, unsearchable| MessagesAnswer {
+    rows?.page(recipient, |messages, position| MessagesAnswer {
         messages,
         columns: view.columns.iter().map(|column| column.as_str().into()).collect(),
-        unsearchable,
+        unsearchable: position.unsearchable,
+        filters: position.filters.clone(),
         uncertain: uncertain.clone(),
         open: open.clone(),
     })

@@ -9,11 +9,12 @@ use super::page::Page;
 use super::snapshot::Snapshot;
 use super::superseded;
 use crate::api::dlq_query::Order;
-use crate::api::{PartitionRanges, Selection};
+use crate::api::{FilterReport, PartitionRanges, Selection};
 use crate::kafka::admin::OffsetSpec;
 use crate::kafka::offset_set::parse_ranges;
 use crate::kafka::{Isolation, Span, TopicPartition};
 use crate::scan::message::Message;
+use crate::scan::scanner::Audience;
 use crate::scan::scanner::incremental::{CandidateBatch, IncrementalScanner, Slot};
 use crate::scan::scope::ScanError;
 use crate::scan::select::Matcher;
@@ -57,6 +58,8 @@ pub struct Position {
     scanned: i64,
     remaining: i64,
     pub unsearchable: u64,
+    /// Only for a sealed answer, because it can name fields of messages.
+    pub filters: Option<FilterReport>,
 }
 
 impl Position {
@@ -135,6 +138,7 @@ impl<'a> OrderedScan<'a> {
             remaining: self.cursor.remaining(),
             scanned: self.scanned,
             unsearchable: self.scanner.unsearchable(),
+            filters: self.scanner.filter_report(Audience::Sealed),
         }
     }
 

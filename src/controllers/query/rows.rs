@@ -69,11 +69,11 @@ impl<T: Serialize> Rows<T> {
         Ok(Self { rows: rows.into_iter().zip(positions).collect(), end })
     }
 
-    /// Builds a page from as many rows as fit. `answer` gets them with the number of messages that could not be searched.
+    /// Builds a page from as many rows as fit. `answer` gets them with the scan's position after the last.
     pub fn page<A: Serialize>(
         &self,
         recipient: &Recipient,
-        answer: impl Fn(Vec<T>, u64) -> A,
+        answer: impl Fn(Vec<T>, &Position) -> A,
     ) -> Result<Page, QueryError>
     where
         T: Clone,
@@ -81,7 +81,7 @@ impl<T: Serialize> Rows<T> {
         fit(Some(recipient), self.rows.len(), |count| {
             let position = if count < self.rows.len() { &self.rows[count - 1].1 } else { &self.end };
             let rows = self.rows[..count].iter().filter_map(|(row, _)| row.clone()).collect();
-            position.page(answer(rows, position.unsearchable))
+            position.page(answer(rows, position))
         })
     }
 }

@@ -69,7 +69,11 @@ impl Scanner<'_> {
     }
 
     /// Matches the embedded payloads of the messages whose original record is gone.
-    pub(super) async fn match_embedded(&mut self, messages: &[Message], contents: &mut [Content]) -> Result<(), ScanError> {
+    pub(super) async fn match_embedded(
+        &mut self,
+        messages: &[Message],
+        contents: &mut [Content],
+    ) -> Result<(), ScanError> {
         if !self.matcher.needs_content() {
             return Ok(());
         }

@@ -168,8 +168,9 @@ impl Fixture {
 
     fn classify(&self, scanner: &Scanner<'_>, candidates: Vec<Candidate>) -> Batch {
         let options = SummaryOptions { fingerprint: true, hashes: false, max_bytes: usize::MAX };
-        let summarize =
-            |record: &Record| (Coordinates::new("orders", 0, record.offset), scanner.summarize("orders", record, options));
+        let summarize = |record: &Record| {
+            (Coordinates::new("orders", 0, record.offset), scanner.summarize("orders", record, options))
+        };
         let originals =
             Originals { committed: self.source_records.iter().map(summarize).collect(), ..Originals::default() };
         let rules = scanner.classifier.rules();

@@ -161,7 +161,8 @@ impl ContentMatcher {
     fn matches_raw_text(&self, message: &DecodedMessage<'_>) -> bool {
         let Some(text) = &self.in_payload else { return true };
         let headers = message.raw_headers().iter();
-        let from_producer = headers.filter(|(key, _)| !key.starts_with(REDRIVE_PREFIX) && !key.starts_with(CONTEXT_PREFIX));
+        let from_producer =
+            headers.filter(|(key, _)| !key.starts_with(REDRIVE_PREFIX) && !key.starts_with(CONTEXT_PREFIX));
         let parts = [message.raw_value(), message.raw_key()].into_iter().chain(from_producer.map(|(_, value)| *value));
         parts.flatten().any(|bytes| text.is_match(bytes))
     }
@@ -180,9 +181,9 @@ fn parse_keys(selection: &api::Selection) -> Result<Keys, ParseSelectionError> {
         KeyEncoding::Text => return Ok(Keys::Displayed(Exact::new(selection.keys.iter().map(String::as_str)))),
         // Tools print hex with 0x, spaces, colons or UUID dashes, and base64 in either alphabet, padded or not.
         KeyEncoding::Hex => |digits| hex::decode(digits.to_lowercase().replace("0x", "").replace([':', '-'], "")).ok(),
-        KeyEncoding::Base64 => {
-            |digits| BASE64_STANDARD_NO_PAD.decode(digits.trim_end_matches('=').replace('-', "+").replace('_', "/")).ok()
-        }
+        KeyEncoding::Base64 => |digits| {
+            BASE64_STANDARD_NO_PAD.decode(digits.trim_end_matches('=').replace('-', "+").replace('_', "/")).ok()
+        },
     };
     let parse = |(index, text): (usize, &String)| {
         decode(&text.replace(char::is_whitespace, "")).ok_or(ParseSelectionError::InvalidKey { index, encoding })

@@ -75,7 +75,11 @@ impl Misses {
             Filter::SourcePartitions => ("sourcePartitions", format!(": they came from partition {examples}")),
             Filter::DeadLettered => ("deadLettered", format!(": they are from {} to {}", time(first), time(last))),
             Filter::MaxAttempts => ("maxAttempts", ": they have reached that many attempts".into()),
-            Filter::Keys => ("keys", ": a key must match exactly. Write a binary key as 0x and hex digits, or set selection.keyEncoding".into()),
+            Filter::Keys => (
+                "keys",
+                ": a key must match exactly. Write a binary key as 0x and hex digits, or set selection.keyEncoding"
+                    .into(),
+            ),
             Filter::HeaderNames => ("headers", format!(": they have no header of that name{similar}")),
             Filter::HeaderValues => {
                 ("headers", ": they have the header with a different value (case-sensitive)".into())

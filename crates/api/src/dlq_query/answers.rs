@@ -1,7 +1,7 @@
 //! The content of `status.answer` for each kind of query.
 
 use super::{Content, Decoded};
-use crate::{Cause, PartitionRanges, Time};
+use crate::{Cause, FilterReport, PartitionRanges, Time};
 use serde::{Deserialize, Serialize};
 use std::{cmp::Reverse, collections::BTreeMap, fmt};
 
@@ -14,6 +14,9 @@ pub struct MessagesAnswer {
     pub columns: Vec<String>,
     /// Messages that could not be searched because their original record is gone. They may or may not match.
     pub unsearchable: u64,
+    /// Present if the selection has `where` or `contains`, which confirms that the operator applied them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub filters: Option<FilterReport>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uncertain: Option<Uncertain>,
     /// `None` if the operator is still counting.
@@ -195,6 +198,9 @@ pub struct GroupsAnswer {
     pub buckets: Vec<Bucket>,
     /// As in [`MessagesAnswer`].
     pub unsearchable: u64,
+    /// As in [`MessagesAnswer`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub filters: Option<FilterReport>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uncertain: Option<Uncertain>,
     /// `None` if the operator is still counting.

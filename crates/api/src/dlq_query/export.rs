@@ -1,7 +1,7 @@
 //! The `export` query, which returns whole messages.
 
 use super::{DLQQuerySpec, MessageAnswer, Question};
-use crate::Selection;
+use crate::{FilterReport, Selection};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -42,6 +42,9 @@ pub struct ExportAnswer {
     pub messages: Vec<ExportedMessage>,
     /// As in [`MessagesAnswer`](super::MessagesAnswer).
     pub unsearchable: u64,
+    /// As in [`MessagesAnswer`](super::MessagesAnswer).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub filters: Option<FilterReport>,
     /// The unconfirmed messages of the whole queue, which a default selection leaves out. Only the first page counts them.
     pub unconfirmed: u64,
 }

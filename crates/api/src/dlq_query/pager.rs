@@ -1,7 +1,7 @@
 //! Client-side pagination without I/O: builds the DLQQuery for each page and merges the results.
 
 use super::{AnswerKey, DLQQuery, DLQQuerySpec, SealError, answers::*, questions::*};
-use crate::{DlqRef, PartitionRanges};
+use crate::{DlqRef, FilterReport, PartitionRanges, Selection};
 use serde::de::DeserializeOwned;
 
 /// Pagination stops at this many groups and leaves a cursor. If every message has a distinct error, a page covers only 100.
@@ -18,6 +18,8 @@ pub enum PagerError {
     Open(#[from] SealError),
     #[error("cannot parse the answer; check that the versions match with kubectl redrive version: {0}")]
     Read(#[from] serde_json::Error),
+    #[error("the operator is too old to filter by field or by displayed text; upgrade it")]
+    FilterIgnored,
 }
 
 /// Runs one query over as many pages as it needs.
@@ -77,6 +79,9 @@ impl<Q: Question> QueryPager<Q> {
             return Err(PagerError::Refused { reason: state.reason.clone(), message: state.message.clone() });
         };
         let page = serde_json::from_slice(&self.key.open(sealed)?)?;
+        if self.question.is_filter_ignored(&page) {
+            return Err(PagerError::FilterIgnored);
+        }
         match &mut self.answer {
             Some(merged) => Q::join(merged, page),
             None => self.answer = Some(page),
@@ -101,6 +106,11 @@ pub trait Question: Clone + Send + Sync {
 
     /// Appends a page to the answer.
     fn join(merged: &mut Self::Answer, page: Self::Answer);
+
+    /// Whether the page comes from an operator that predates `selection.where` and `selection.contains`.
+    fn is_filter_ignored(&self, _page: &Self::Answer) -> bool {
+        false
+    }
 }
 
 fn rows_left(limit: Option<i32>, rows: usize) -> Option<i32> {
@@ -122,6 +132,11 @@ impl Question for MessagesQuestion {
     fn join(merged: &mut MessagesAnswer, page: MessagesAnswer) {
         merged.messages.extend(page.messages);
         merged.unsearchable += page.unsearchable;
+        FilterReport::join(&mut merged.filters, page.filters);
+    }
+
+    fn is_filter_ignored(&self, page: &Self::Answer) -> bool {
+        page.filters.is_none() && self.selection.as_ref().is_some_and(Selection::has_payload_filters)
     }
 }
 
@@ -156,6 +171,11 @@ impl Question for GroupsQuestion {
         page.groups.into_iter().for_each(|group| merged.add_group(group));
         page.buckets.into_iter().for_each(|bucket| merged.add_bucket(bucket));
         merged.unsearchable += page.unsearchable;
+        FilterReport::join(&mut merged.filters, page.filters);
+    }
+
+    fn is_filter_ignored(&self, page: &Self::Answer) -> bool {
+        page.filters.is_none() && self.selection.as_ref().is_some_and(Selection::has_payload_filters)
     }
 }
 

@@ -65,7 +65,8 @@ impl FilterReport {
             format!("{MISSING}{}{}", missing.path, nearest.unwrap_or_default())
         });
         let failed = self.failed.iter().map(|failed| failed.describe("the filter failed"));
-        let undecodable = self.undecodable.iter().map(|undecodable| undecodable.describe("the value cannot be decoded"));
+        let undecodable =
+            self.undecodable.iter().map(|undecodable| undecodable.describe("the value cannot be decoded"));
         missing.chain(failed).chain(undecodable).collect()
     }
 
@@ -75,8 +76,12 @@ impl FilterReport {
     }
 
     /// Adds the report of a query's next page. A path is missing only if it is missing on every page.
-    pub(crate) fn join(merged: &mut Option<Self>, page: Option<Self>) {
-        let (Some(merged), Some(page)) = (merged, page) else { return };
+    pub fn join(merged: &mut Option<Self>, page: Option<Self>) {
+        let Some(page) = page else { return };
+        let Some(merged) = merged else {
+            *merged = Some(page);
+            return;
+        };
         for (total, part) in [(&mut merged.failed, page.failed), (&mut merged.undecodable, page.undecodable)] {
             if let Some(Unmatched { messages, reason }) = part {
                 total.get_or_insert(Unmatched { messages: 0, reason }).messages += messages;

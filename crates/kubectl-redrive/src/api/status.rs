@@ -1,9 +1,9 @@
 //! Reads the status of a DLQReplay. No I/O.
 
+use crate::failure::Failure;
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::outcome::{self, Reason};
-use crate::failure::Failure;
-use redrive_api::{Selection, Action, Condition, DLQReplay, DLQReplaySpec, Preview, Progress, Step, Strategy};
+use redrive_api::{Action, Condition, DLQReplay, DLQReplaySpec, Preview, Progress, Selection, Step, Strategy};
 use redrive_api::{Problem, ProblemType, REPLAY_REQUESTED_BY, Returned, conditions};
 use std::time::Duration;
 

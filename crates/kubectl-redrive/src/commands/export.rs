@@ -5,7 +5,7 @@ mod json_lines;
 mod progress;
 
 use super::messages::name;
-use super::{Exit, Session, hints};
+use super::{Exit, Session, filter_notes, hints};
 use crate::args::{ExportArgs, Filters, Output};
 use crate::failure::{Failure, FailureKind};
 use crate::format::flags;
@@ -14,10 +14,10 @@ use crate::format::terminal::{Page, Stream, Tone};
 use crate::format::text::{number, plural};
 use jiff::Timestamp;
 use progress::Progress;
-use redrive_api::Selection;
 use redrive_api::dlq_query::{
     ExportQuestion, ExportedMessage, MessageAnswer, MessageQuestion, Origin, QueryPager, Question,
 };
+use redrive_api::{FilterReport, Selection};
 use std::ops::ControlFlow;
 use std::time::Duration;
 
@@ -40,6 +40,7 @@ struct Counts {
     without_payload: i64,
     unsearchable: u64,
     unconfirmed: u64,
+    filters: Option<FilterReport>,
 }
 
 pub async fn export(session: &Session, args: &ExportArgs) -> Result<Exit, Failure> {
@@ -88,6 +89,7 @@ impl Export<'_> {
             let has_more = self.next_page(&mut pager).await?;
             let page = pager.answer.as_mut().map(std::mem::take).unwrap_or_default();
             self.counts.unsearchable += page.unsearchable;
+            FilterReport::join(&mut self.counts.filters, page.filters);
             self.counts.unconfirmed = self.counts.unconfirmed.max(page.unconfirmed);
             self.progress.begin_page(page.messages.len(), pager.scanned, pager.remaining);
             if let Some(header) = header.take()
@@ -178,7 +180,7 @@ impl Export<'_> {
     }
 
     fn summary(&self) -> Page {
-        let Counts { undecodable, without_payload, unsearchable, unconfirmed } = self.counts;
+        let Counts { undecodable, without_payload, unsearchable, unconfirmed, .. } = self.counts;
         let filters = &self.args.filters;
         let is_default_state = !filters.include_replayed && !filters.unconfirmed;
         let mut page = Page::new();
@@ -200,6 +202,7 @@ impl Export<'_> {
                 format!("{count} without a payload: the original records are no longer readable."),
             );
         }
+        filter_notes::add(&mut page, self.counts.filters.as_ref());
         hints::add_unsearchable(&mut page, unsearchable);
         if is_default_state && unconfirmed > 0 {
             hints::add_unconfirmed(&mut page, &self.session.cluster, &self.args.queue.name, unconfirmed.cast_signed());

@@ -23,7 +23,8 @@ pub async fn with_nearest_paths(cluster: &Cluster, replay: &DLQReplay) -> Result
         return Ok(shown);
     }
     let selection = Some(Selection { limit: None, skip_superseded: false, ..selection.clone() });
-    let mut pager = QueryPager::new(&replay.spec.dlq_ref.name, GroupsQuestion { selection, ..GroupsQuestion::default() });
+    let mut pager =
+        QueryPager::new(&replay.spec.dlq_ref.name, GroupsQuestion { selection, ..GroupsQuestion::default() });
     if let Err(failure) = unless_forbidden(cluster.query_page(&mut pager, |_| ()).await) {
         Stream::Err.show(Page::new().text(format!("Could not look for similar fields. {failure}")))?;
     }

@@ -1,6 +1,6 @@
 //! The `messages` command, which lists a queue's messages one per line.
 
-use super::{Exit, Session, hints};
+use super::{Exit, Session, filter_notes, hints};
 use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
 use crate::format::payload::{self, Part};
@@ -55,6 +55,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         ));
     }
     add_decoding_problems(&mut page, &answer.messages);
+    filter_notes::add(&mut page, answer.filters.as_ref());
     hints::add_unsearchable(&mut page, answer.unsearchable);
     if !args.filters.include_replayed
         && !args.filters.unconfirmed
@@ -68,6 +69,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         "matching": matching,
         "before": before,
         "unsearchable": answer.unsearchable,
+        "filters": answer.filters,
         "uncertain": answer.uncertain,
     });
     session.printer.print(&page, &data, answer.messages.iter().map(name))?;

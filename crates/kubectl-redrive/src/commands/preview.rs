@@ -8,7 +8,9 @@ use crate::format::{flags, open, uncertain};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::dlq_query::Message;
-use redrive_api::{Action, DLQReplay, DLQReplaySpec, FilterReport, OnUnsendable, Preview, Problem, ProblemType, Received};
+use redrive_api::{
+    Action, DLQReplay, DLQReplaySpec, FilterReport, OnUnsendable, Preview, Problem, ProblemType, Received,
+};
 
 /// Older previews are shown with their age, because their problems may have been fixed since.
 const RECENT: SignedDuration = SignedDuration::from_secs(10);

@@ -26,7 +26,11 @@ pub async fn preview(session: &Session, args: &ReplayArgs) -> Result<Exit, Failu
     let Some(ready) = ready.transpose()? else { return report_aborted() };
     warn_about_delay(cluster, &ready).await?;
     let listed = if session.printer.is_text() { sample::read(cluster, &ready).await? } else { Vec::new() };
-    let shown = if session.printer.is_text() { filter_notes::with_nearest_paths(cluster, &ready).await? } else { ready.clone() };
+    let shown = if session.printer.is_text() {
+        filter_notes::with_nearest_paths(cluster, &ready).await?
+    } else {
+        ready.clone()
+    };
     session.printer.print_object(&preview::with_start_command(cluster, &shown, &listed), &ready)?;
     Ok(if preview::startable(&ready).is_some_and(|preview| !status::is_blocked(preview)) {
         Exit::Success
@@ -209,7 +213,8 @@ impl Launch<'_> {
         }
         // Keys are payload data, so they stay out of the logs of unattended runs.
         let listed = if self.script.yes { Vec::new() } else { sample::read(cluster, &ready).await? };
-        let described = if self.script.yes { ready.clone() } else { filter_notes::with_nearest_paths(cluster, &ready).await? };
+        let described =
+            if self.script.yes { ready.clone() } else { filter_notes::with_nearest_paths(cluster, &ready).await? };
         let mut page = preview::describe(cluster, &described, self.action, &listed);
         let Some(shown) = preview::startable(&ready).filter(|shown| !(stop_if_blocked && status::is_blocked(shown)))
         else {

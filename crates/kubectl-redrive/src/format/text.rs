@@ -81,7 +81,9 @@ pub fn shell_quote(word: &str) -> String {
     }
     let quote = |c: char| match c {
         '\'' => r"'\''".into(),
-        _ if is_unsafe_char(c) => c.to_string().bytes().map(|byte| format!(r"'$'\x{byte:02x}''")).collect::<Vec<_>>().concat(),
+        _ if is_unsafe_char(c) => {
+            c.to_string().bytes().map(|byte| format!(r"'$'\x{byte:02x}''")).collect::<Vec<_>>().concat()
+        }
         _ => c.to_string(),
     };
     format!("'{}'", word.chars().map(quote).collect::<String>())
