@@ -168,3 +168,29 @@ pub fn time_left(replay: &DLQReplay) -> Option<SignedDuration> {
     let is_sending = matches!(reason(replay), Some(Reason::Sending | Reason::Settling));
     (is_sending && seconds > 0).then(|| SignedDuration::from_secs(seconds))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::fixtures::replay;
+    use serde_json::json;
+
+    #[test]
+    fn preview_without_a_filter_report_cannot_be_started() {
+        let time = "2026-12-24T12:00:00Z";
+        for (selection, report, is_ok) in [
+            (json!({"where": [".a"]}), json!(null), false),
+            (json!({"contains": ["a"]}), json!(null), false),
+            (json!({"where": [".a"]}), json!({}), true),
+            (json!({"keys": ["a"]}), json!(null), true),
+        ] {
+            let mut object = replay("a", json!({"selection": selection}), "AwaitingReplay", json!({}));
+            let preview = json!({
+                "token": "t", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 3, "entries": 3,
+                "filters": report,
+            });
+            object.status.as_mut().expect("a status").preview = serde_json::from_value(preview).expect("a preview");
+            assert_eq!(ensure_filters_applied(&object).is_ok(), is_ok, "{selection}");
+        }
+    }
+}
