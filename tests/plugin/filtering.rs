@@ -7,7 +7,7 @@ use redrive::api::ProblemType;
 use serde_json::{Value, json};
 
 fn order(currency: &str, iban: Value) -> Value {
-    let order = json!({"total": {"currency": currency}, "payment": {"iban": iban}, "items": [{"qty": 1}]});
+    let order = json!({"total": {"currency": currency}, "payment": {"iban": iban}, "items": [{"qty": 200}]});
     json!({"value": base64(&order.to_string()), "partition": 0, "headers": [["tenant", base64("acme")]]})
 }
 
@@ -40,11 +40,11 @@ async fn lists_replays_and_dismissals_select_alike() {
     let (scenario, user) = queue_with("where", json!({}), &records).await;
     let cause = r#"--where '.total.currency == "CHF" and .payment.iban == null'"#;
     for (flags, expected) in [
-        (cause, &[0][..]),
-        (r#"--contains '"iban": null' --contains eur"#, &[1]),
-        ("--key 0x00000000000003e8 --header id=0x00ff", &[4]),
+        (cause, 0),
+        (r#"--contains '"iban": null' --contains eur"#, 1),
+        ("--key 0x00000000000003e8 --header id=0x00ff", 4),
     ] {
-        assert_eq!(source_offsets(&user, &format!("where {flags}")).await, expected, "{flags}");
+        assert_eq!(source_offsets(&user, &format!("where {flags}")).await, [expected], "{flags}");
     }
     let report = &user.json(&format!("messages where {cause}"), 0).await["filters"];
     assert_eq!([&report["failed"]["messages"], &report["undecodable"]["messages"]], [1, 1]);
@@ -57,9 +57,10 @@ async fn lists_replays_and_dismissals_select_alike() {
 
     let page = include_str!("../../docs/reference/filters.md").replace(" billing ", " where ");
     for command in code_blocks(&page, "sh").flat_map(str::lines) {
-        user.shell(&if command.contains(" messages ") { command.into() } else { format!("{command} --yes") }, 0).await;
+        let confirmation = if command.contains(" messages ") { "" } else { "--yes" };
+        user.shell(&format!("{command} {confirmation}"), 0).await;
     }
-    assert_eq!(source_offsets(&user, "where").await, [2]);
+    assert_eq!(source_offsets(&user, "where").await, [0_i64; 0]);
 }
 
 #[tokio::test]

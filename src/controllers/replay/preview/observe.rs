@@ -160,7 +160,7 @@ pub async fn observe(request: Request<'_>, context: &Context, queue: &Queue) -> 
     let dead_letter_topic_names = groups.values().filter_map(dead_letter_topic_of).map(str::to_string).collect();
     Ok(Observed {
         cluster_id: cluster.id,
-        required_headers: required_headers::find(scope.settings, scan.embedded_by_topic.keys(), &topics).await?,
+        required_headers: required_headers::find(scope.settings, &scan.embedded_by_topic, &topics).await?,
         dormant: dormant::find(admin, &readers, &partitions).await?,
         brokers_without_verification: brokers_without_verification(admin).await?,
         dead_letter_topics: look_up(admin, &dead_letter_topic_names).await?,

@@ -21,11 +21,11 @@ pub enum RequiredHeaders {
 
 pub async fn find(
     settings: &Settings,
-    names: impl Iterator<Item = &String>,
+    embedded_by_topic: &BTreeMap<String, u64>,
     topics: &BTreeMap<String, TopicInfo>,
 ) -> Result<BTreeMap<String, RequiredHeaders>, ReadError> {
     let mut oldest = Vec::new();
-    for name in names.take(MAX_TOPICS) {
+    for name in embedded_by_topic.keys().take(MAX_TOPICS) {
         let Some(topic) = topics.get(name).filter(|topic| topic.is_readable()) else { continue };
         let filled = topic.log_ranges.iter().filter(|(_, range)| range.start < range.end);
         for (partition, range) in filled.take(MAX_PARTITIONS) {
