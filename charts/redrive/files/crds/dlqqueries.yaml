@@ -86,7 +86,7 @@ spec:
                       maxLength: 1024
                       minLength: 1
                       type: string
-                    maxItems: 100
+                    maxItems: 64
                     minItems: 1
                     type: array
                   cursor:
@@ -95,9 +95,9 @@ spec:
                     minLength: 1
                     type: string
                   limit:
-                    description: Maximum number of messages in this page. Defaults to 5000.
+                    description: Maximum number of messages in this page. Defaults to 2000.
                     format: int32
-                    maximum: 5000
+                    maximum: 2000
                     minimum: 1
                     type: integer
                   raw:
@@ -241,7 +241,7 @@ spec:
                               minLength: 1
                               type: string
                             value:
-                              description: Value of the header, as UTF-8 text.
+                              description: "Value of the header as Redrive displays it: text, or 0x and hex digits if it is binary."
                               maxLength: 1024
                               x-kubernetes-int-or-string: true
                               x-kubernetes-validations:
@@ -264,14 +264,14 @@ spec:
                         description: "Also select messages that were already replayed to this target or dismissed. Consumers then receive them a second time. Default: false."
                         type: boolean
                       keyEncoding:
-                        description: "Encoding of keys: Text (UTF-8), Hex (00000000000003e8) or Base64. Defaults to Text."
+                        description: "Encoding of keys: Text (as displayed), Hex (00000000000003e8) or Base64. Defaults to Text."
                         enum:
                         - Text
                         - Hex
                         - Base64
                         type: string
                       keys:
-                        description: "Record keys, in the encoding given by keyEncoding. Example: [\"cust-3\", \"4711\"]."
+                        description: "Record keys, as Redrive displays them or in the encoding given by keyEncoding. Example: [\"cust-3\", \"4711\", \"0x00ff\"]."
                         items:
                           maxLength: 1024
                           x-kubernetes-int-or-string: true
@@ -600,7 +600,7 @@ spec:
                               minLength: 1
                               type: string
                             value:
-                              description: Value of the header, as UTF-8 text.
+                              description: "Value of the header as Redrive displays it: text, or 0x and hex digits if it is binary."
                               maxLength: 1024
                               x-kubernetes-int-or-string: true
                               x-kubernetes-validations:
@@ -623,14 +623,14 @@ spec:
                         description: "Also select messages that were already replayed to this target or dismissed. Consumers then receive them a second time. Default: false."
                         type: boolean
                       keyEncoding:
-                        description: "Encoding of keys: Text (UTF-8), Hex (00000000000003e8) or Base64. Defaults to Text."
+                        description: "Encoding of keys: Text (as displayed), Hex (00000000000003e8) or Base64. Defaults to Text."
                         enum:
                         - Text
                         - Hex
                         - Base64
                         type: string
                       keys:
-                        description: "Record keys, in the encoding given by keyEncoding. Example: [\"cust-3\", \"4711\"]."
+                        description: "Record keys, as Redrive displays them or in the encoding given by keyEncoding. Example: [\"cust-3\", \"4711\", \"0x00ff\"]."
                         items:
                           maxLength: 1024
                           x-kubernetes-int-or-string: true
@@ -814,7 +814,7 @@ spec:
                       maxLength: 1024
                       minLength: 1
                       type: string
-                    maxItems: 100
+                    maxItems: 64
                     minItems: 1
                     type: array
                   cursor:
@@ -847,7 +847,7 @@ spec:
                       maxLength: 1024
                       minLength: 1
                       type: string
-                    maxItems: 100
+                    maxItems: 64
                     minItems: 1
                     type: array
                   contains:
@@ -1025,7 +1025,7 @@ spec:
                               minLength: 1
                               type: string
                             value:
-                              description: Value of the header, as UTF-8 text.
+                              description: "Value of the header as Redrive displays it: text, or 0x and hex digits if it is binary."
                               maxLength: 1024
                               x-kubernetes-int-or-string: true
                               x-kubernetes-validations:
@@ -1048,14 +1048,14 @@ spec:
                         description: "Also select messages that were already replayed to this target or dismissed. Consumers then receive them a second time. Default: false."
                         type: boolean
                       keyEncoding:
-                        description: "Encoding of keys: Text (UTF-8), Hex (00000000000003e8) or Base64. Defaults to Text."
+                        description: "Encoding of keys: Text (as displayed), Hex (00000000000003e8) or Base64. Defaults to Text."
                         enum:
                         - Text
                         - Hex
                         - Base64
                         type: string
                       keys:
-                        description: "Record keys, in the encoding given by keyEncoding. Example: [\"cust-3\", \"4711\"]."
+                        description: "Record keys, as Redrive displays them or in the encoding given by keyEncoding. Example: [\"cust-3\", \"4711\", \"0x00ff\"]."
                         items:
                           maxLength: 1024
                           x-kubernetes-int-or-string: true
@@ -1392,7 +1392,7 @@ spec:
                               minLength: 1
                               type: string
                             value:
-                              description: Value of the header, as UTF-8 text.
+                              description: "Value of the header as Redrive displays it: text, or 0x and hex digits if it is binary."
                               maxLength: 1024
                               x-kubernetes-int-or-string: true
                               x-kubernetes-validations:
@@ -1415,14 +1415,14 @@ spec:
                         description: "Also select messages that were already replayed to this target or dismissed. Consumers then receive them a second time. Default: false."
                         type: boolean
                       keyEncoding:
-                        description: "Encoding of keys: Text (UTF-8), Hex (00000000000003e8) or Base64. Defaults to Text."
+                        description: "Encoding of keys: Text (as displayed), Hex (00000000000003e8) or Base64. Defaults to Text."
                         enum:
                         - Text
                         - Hex
                         - Base64
                         type: string
                       keys:
-                        description: "Record keys, in the encoding given by keyEncoding. Example: [\"cust-3\", \"4711\"]."
+                        description: "Record keys, as Redrive displays them or in the encoding given by keyEncoding. Example: [\"cust-3\", \"4711\", \"0x00ff\"]."
                         items:
                           maxLength: 1024
                           x-kubernetes-int-or-string: true

@@ -379,7 +379,7 @@ spec:
                           minLength: 1
                           type: string
                         value:
-                          description: Value of the header, as UTF-8 text.
+                          description: "Value of the header as Redrive displays it: text, or 0x and hex digits if it is binary."
                           maxLength: 1024
                           x-kubernetes-int-or-string: true
                           x-kubernetes-validations:
@@ -402,14 +402,14 @@ spec:
                     description: "Also select messages that were already replayed to this target or dismissed. Consumers then receive them a second time. Default: false."
                     type: boolean
                   keyEncoding:
-                    description: "Encoding of keys: Text (UTF-8), Hex (00000000000003e8) or Base64. Defaults to Text."
+                    description: "Encoding of keys: Text (as displayed), Hex (00000000000003e8) or Base64. Defaults to Text."
                     enum:
                     - Text
                     - Hex
                     - Base64
                     type: string
                   keys:
-                    description: "Record keys, in the encoding given by keyEncoding. Example: [\"cust-3\", \"4711\"]."
+                    description: "Record keys, as Redrive displays them or in the encoding given by keyEncoding. Example: [\"cust-3\", \"4711\", \"0x00ff\"]."
                     items:
                       maxLength: 1024
                       x-kubernetes-int-or-string: true
@@ -1012,6 +1012,67 @@ spec:
                     description: The same as takenAt.
                     format: date-time
                     type: string
+                  filters:
+                    description: >-
+                      Present if the selection has where or contains, which confirms that the
+                      operator applied them.
+                    properties:
+                      failed:
+                        description: Messages that do not match because an expression failed on them.
+                        properties:
+                          messages:
+                            description: The number of messages.
+                            format: int64
+                            maximum: 9007199254740991
+                            minimum: 0
+                            type: integer
+                          reason:
+                            description: The reason for one of them.
+                            maxLength: 256
+                            type: string
+                        required:
+                        - messages
+                        - reason
+                        type: object
+                      missingPaths:
+                        description: Paths in selection.where that no scanned message has.
+                        items:
+                          properties:
+                            nearest:
+                              description: >-
+                                The nearest path that exists. A status gives only another spelling of the path,
+                                or the part of it that exists.
+                              maxLength: 256
+                              type: string
+                            path:
+                              description: The path. A status omits names that look like data.
+                              maxLength: 256
+                              type: string
+                          required:
+                          - path
+                          type: object
+                        maxItems: 32
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      undecodable:
+                        description: Messages that do not match because their value cannot be decoded.
+                        properties:
+                          messages:
+                            description: The number of messages.
+                            format: int64
+                            maximum: 9007199254740991
+                            minimum: 0
+                            type: integer
+                          reason:
+                            description: The reason for one of them.
+                            maxLength: 256
+                            type: string
+                        required:
+                        - messages
+                        - reason
+                        type: object
+                    type: object
                   lastFailureTime:
                     description: When the group's newest dead letter was written.
                     format: date-time
