@@ -65,7 +65,17 @@ async fn decide_first_start(
     let purpose = Purpose::Verify(&referenced.preview);
     let scan =
         PreviewScan { context, queue, replay: &qualified_name(object), spec: &spec, purpose, running_replay: None };
-    let (observed, planned) = scan.with_recovery().await?;
+    let (observed, planned) = match scan.with_recovery().await {
+        Err(error) if error.is_terminal() => {
+            // The preview succeeded, so the ledger may have lost the replay that `remainderOf` names.
+            let ledger = Ledger::find(&queue.admin, &context.config.ledger_topic).await?;
+            return Ok(match find_ledger_loss(queue, object, ledger.as_ref()).await? {
+                Some(message) => Decision::Finish(Reason::LedgerLost, message),
+                None => Decision::Finish(Reason::Blocked, error.to_string()),
+            });
+        }
+        result => result?,
+    };
     if let Some(message) = find_ledger_loss(queue, object, observed.ledger.as_ref()).await? {
         return Ok(Decision::Finish(Reason::LedgerLost, message));
     }

@@ -11,7 +11,6 @@ use crate::controllers::replay::start::{self, PreviewScan, Purpose, StartError};
 use crate::controllers::replay::status::report;
 use crate::controllers::replay::status::state::{after_preview, start_instructions};
 use crate::queue::Queue;
-use crate::scan::scope::ScanError;
 use kube::runtime::controller::Action;
 use kube::{Resource, ResourceExt};
 use std::time::Duration;
@@ -37,8 +36,7 @@ impl Controller {
         };
         let (observed, planned) = match self.scan(object, queue, &spec, purpose).await {
             Ok(result) => result,
-            // A retry would only read the same dead letters again.
-            Err(StartError::Scan(error @ (ScanError::TooManySources { .. } | ScanError::ReplayNotFound(_)))) => {
+            Err(error) if error.is_terminal() => {
                 return self.finish(object, Reason::Blocked, &error.to_string()).await;
             }
             Err(error) => return self.report_preview_error(object, &error).await,

@@ -32,6 +32,11 @@ impl StartError {
         if self.is_unreachable() { Reason::KafkaUnreachable } else { Reason::DLQNotReady }
     }
 
+    /// Whether a retry would only read the same records and fail again.
+    pub fn is_terminal(&self) -> bool {
+        matches!(self, Self::Scan(ScanError::TooManySources { .. } | ScanError::ReplayNotFound(_)))
+    }
+
     /// Whether Kafka did not respond, as opposed to responding with an error.
     fn is_unreachable(&self) -> bool {
         match self {
