@@ -10,7 +10,8 @@
 //!   blocked, not failed. The same goes for an unacknowledged transaction marker (see `marker_wait`).
 //! - A start offset that disappears may be reinitialized past the sent messages, so those unsettled at the time never settle.
 //! - Offsets can be altered while a group is empty. Messages that the start offset passes while the group stays empty are
-//!   skipped, not settled. If a consumer may have come and gone between two samples, they settle, but with a warning.
+//!   skipped, not settled. If the group may have been empty for only part of the time between two samples, they settle, but
+//!   with a warning.
 //! - A start offset can be set past the end of the log, or the log can be truncated below it. Records appended below the
 //!   start offset are never read, so they do not settle.
 //! - A consumer group has only a committed offset, which takes the place of the start offset. It has no lag that would count
@@ -24,7 +25,7 @@ pub use self::cause::Cause;
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const START_OFFSET_DELETED: &str = "group's start offset (deleted)";
 
@@ -41,6 +42,8 @@ pub struct GroupSample {
     pub is_consumer_group: bool,
     /// Whether the group has no members. False if that is unknown.
     pub empty: bool,
+    /// The IDs of a share group's members, or `None` if they are unknown.
+    pub members: Option<BTreeSet<String>>,
     pub epoch: i32,
     pub isolation: String,
     pub dead_letter_topic: String,
@@ -76,7 +79,7 @@ pub struct Settlement {
     pub skipped: u64,
     /// The group has certainly processed none of the messages, either in order or out of order.
     pub none_processed: bool,
-    /// Some messages settled although a sample showed no members, so the group's offsets may have been altered.
+    /// Some messages settled although the group may have been empty, so its offsets may have been altered.
     pub group_was_empty: bool,
     /// Why the pending messages have not settled.
     pub cause: Cause,
@@ -225,6 +228,7 @@ impl WatchedMessages {
             self.invalidate(Cause::Changed { subject: START_OFFSET_DELETED });
         }
         let invalidation = self.invalidation.clone();
+        let may_have_been_empty = skipped::may_have_been_empty(&before.group, &current.group);
         for (partition, unsettled) in self.unsettled.iter_mut().filter(|(_, unsettled)| !unsettled.is_empty()) {
             let [baseline, previous, latest] =
                 [&self.baseline, before, current].map(|sample| sample.partitions.get(partition));
@@ -242,8 +246,7 @@ impl WatchedMessages {
                 unsettled.subtract(&skipped);
                 self.skipped.entry(partition.clone()).or_default().union_with(&skipped);
             }
-            let had_members = !before.group.empty && !current.group.empty;
-            self.group_was_empty |= !had_members && start_passes(previous.or(baseline), latest, unsettled);
+            self.group_was_empty |= may_have_been_empty && start_passes(previous.or(baseline), latest, unsettled);
             self.settled += judgment.settled.len();
             self.expired.entry(partition.clone()).or_default().union_with(&judgment.expired);
             unsettled.subtract(&judgment.settled);

@@ -4,9 +4,14 @@ use super::offsets::{GroupSample, PartitionSample, Sample};
 use crate::kafka::admin::{Admin, AdminError, BrokerError, OffsetSpec, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::reader::ReadError;
-use crate::kafka::share_groups::{GroupKind, ShareOffset, ShareOffsets};
+use crate::kafka::share_groups::{GroupKind, ShareGroup, ShareOffset, ShareOffsets};
 use crate::kafka::{Isolation, TopicId, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// During a sample that takes this long, a user could have stopped the consumers and reset the group's offsets.
+const SLOW_SAMPLE: Duration = Duration::from_secs(1);
 
 #[derive(Debug, thiserror::Error)]
 pub enum WatchError {
@@ -70,6 +75,7 @@ impl SettlingGroup {
         Ok(GroupSample {
             is_consumer_group: false,
             empty: described.as_ref().is_none_or(|group| group.members.is_empty()),
+            members: described.as_ref().map(member_ids),
             epoch: described.as_ref().map_or(0, |group| group.epoch),
             isolation: value("share.isolation.level"),
             dead_letter_topic: value(config::TOPIC_NAME),
@@ -78,18 +84,21 @@ impl SettlingGroup {
     }
 
     /// Samples the group and then its offsets. The group counts as empty only if it was empty throughout, because the last
-    /// acknowledgements of a departing consumer would otherwise look like altered offsets.
+    /// acknowledgements of a departing consumer would otherwise look like altered offsets. After a slow sample, only the
+    /// members that stayed throughout are kept.
     async fn sample(
         &self,
         admin: &Admin,
         partitions: &BTreeSet<TopicPartition>,
     ) -> Result<(GroupSample, ShareOffsets), AdminError> {
+        let began = Instant::now();
         let mut group = self.sample_group(admin).await?;
         let offsets = self.offsets(admin, partitions).await?;
-        if group.empty && self.is_share() {
+        if self.is_share() && (group.empty || began.elapsed() >= SLOW_SAMPLE) {
             let described = admin.share_groups(&BTreeSet::from([self.group.clone()])).await?;
             if let Some(after) = described.into_values().flatten().next() {
-                group.empty = after.members.is_empty() && after.epoch == group.epoch;
+                group.empty &= after.members.is_empty() && after.epoch == group.epoch;
+                group.members = group.members.map(|members| &members & &member_ids(&after));
             }
         }
         Ok((group, offsets))
@@ -103,6 +112,10 @@ impl SettlingGroup {
         let requested = committed.into_iter().filter(|(partition, _)| partitions.contains(partition));
         Ok(requested.map(|(partition, offset)| (partition, ShareOffset { start: Some(offset), lag: None })).collect())
     }
+}
+
+fn member_ids(group: &ShareGroup) -> BTreeSet<String> {
+    group.members.iter().map(|member| member.id.clone()).collect()
 }
 
 /// Samples the settling group, if there is one, and the given target partitions.

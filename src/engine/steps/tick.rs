@@ -14,8 +14,7 @@ use futures::FutureExt;
 
 const SETTLING: &str = "the step is fully sent; waiting for the group to settle it";
 const HOLD_SUFFIX: &str = "so a failed message could be lost. Sending continues once that is fixed";
-const GROUP_WAS_EMPTY: &str =
-    ". GroupWasEmpty: the group's start offset moved while it had no members, so the step size does not grow for now";
+const GROUP_WAS_EMPTY: &str = ". GroupWasEmpty: the group's start offset moved while it may have had no members, so the step size does not grow for now";
 
 impl Run {
     pub async fn tick(&mut self) -> Result<(), RunError> {

@@ -114,5 +114,9 @@ fn read_member(member: &described::Member) -> Member {
     let assigned = member.assignment.topic_partitions.iter();
     let partitions =
         assigned.flat_map(|topic| topic.partitions.iter().map(|p| TopicPartition::new(topic.topic_name.as_str(), *p)));
-    Member { client_id: member.client_id.to_string(), partitions: partitions.collect() }
+    Member {
+        id: member.member_id.to_string(),
+        client_id: member.client_id.to_string(),
+        partitions: partitions.collect(),
+    }
 }

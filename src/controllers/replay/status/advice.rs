@@ -14,7 +14,7 @@ use kube::ResourceExt;
 /// Leaves room for the start of the message, which gives the cause.
 const MAX_ADVICE_CHARS: usize = conditions::MAX_MESSAGE_CHARS - 256;
 const STALLED: &str = "Check that the group's consumers are running. If one is running but receives nothing, restart it, and set share.isolation.level: read_committed in groupConfig so that it does not stall again. A group that already has this setting may be stuck on aborted records: see docs/reference/replay-states.md";
-const GROUP_WAS_EMPTY: &str = "GroupWasEmpty: the group's start offset moved past some messages while it had no members, so they may have been skipped; check whether its offsets were reset";
+const GROUP_WAS_EMPTY: &str = "GroupWasEmpty: the group's start offset moved past some messages while it may have had no members, so they may have been skipped; check whether its offsets were reset";
 
 /// Appends advice to the message of `Succeeded`. If the result is too long, `message` is truncated and the advice is not.
 pub fn append_to(message: &str, reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> String {

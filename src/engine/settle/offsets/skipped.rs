@@ -30,6 +30,16 @@ fn stayed_empty(before: &GroupSample, current: &GroupSample) -> bool {
     !current.is_consumer_group && before.empty && current.empty && is_same_epoch
 }
 
+/// Whether the group may have had no members at some time between the samples. The epoch cannot show this, because it rises
+/// just as much when one consumer of several restarts. A member that is in both samples rules it out.
+pub fn may_have_been_empty(before: &GroupSample, current: &GroupSample) -> bool {
+    let were_all_replaced = match (&before.members, &current.members) {
+        (Some(before), Some(current)) => before.is_disjoint(current),
+        _ => false,
+    };
+    before.empty || current.empty || were_all_replaced
+}
+
 /// Whether the earlier sample's lag already counted everything that is processed now. The reported start offset trails by one
 /// state write, so it can still move after the last consumer has left.
 fn only_caught_up(before: &PartitionSample, current: &PartitionSample) -> bool {

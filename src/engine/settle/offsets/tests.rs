@@ -316,6 +316,26 @@ fn passed_lists_unsettled_offsets_below_the_start_offset() {
 }
 
 #[test]
+fn replacing_every_member_between_two_samples_settles_with_a_warning() {
+    let with_members = |ids: &[&str], epoch, mut sample: Sample| {
+        sample.group.members = Some(ids.iter().map(|id| id.to_string()).collect());
+        sample.group.epoch = epoch;
+        sample
+    };
+    let baseline = with_members(&["a", "b"], 2, sample(0, Some(100), 0, 100));
+    let rows: [(&[&str], bool); 4] = [(&["a", "b"], false), (&["b", "c"], false), (&["a"], false), (&["c", "d"], true)];
+    for (members, warns) in rows {
+        let done = with_members(members, 6, sample(0, Some(111), 0, 111));
+        let (_, settlement) = follow(&[&baseline, &done, &done]);
+        assert_eq!((settlement.settled, settlement.group_was_empty), (10, warns), "{members:?}");
+    }
+    let restarted = with_members(&["c"], 5, sample(0, Some(100), 11, 111));
+    let done = with_members(&["c"], 5, sample(0, Some(111), 0, 111));
+    let (_, settlement) = follow(&[&baseline, &restarted, &done, &done]);
+    assert!(!settlement.group_was_empty, "the start offset moved only after the restart");
+}
+
+#[test]
 fn consumer_between_two_samples_settles_with_a_warning() {
     let (baseline, done) = (sample(0, Some(100), 0, 100), sample(0, Some(111), 0, 111));
     let left = empty(4, done.clone());
