@@ -23,7 +23,7 @@ use uuid::Uuid;
 pub const ADDRESS: (&str, u16) = ("kafka.invalid", 9092);
 pub const CLUSTER: &str = "model";
 pub const GROUP: &str = "billing";
-/// A group that reads the same topic and writes to the same dead-letter topic. Only its dead letters are modeled.
+/// A group that reads the same topic and writes to the same dead-letter topic. Only some runs have it.
 pub const OTHER_GROUP: &str = "shipping";
 pub const SOURCE: &str = "orders";
 pub const DEAD_LETTERS: &str = "dlq.billing";
@@ -53,13 +53,14 @@ pub struct Kafka {
     pub address: (&'static str, u16),
     /// Whether each broker is up.
     pub brokers: Vec<bool>,
-    /// The broker that coordinates the transactions and the group.
+    /// The broker that coordinates the transactions and the groups.
     pub coordinator: i32,
     pub topics: BTreeMap<String, Topic>,
     /// Deleted topics, which the invariants need because the records written to them still count as sent.
     pub deleted: Vec<Topic>,
     pub transactions: Coordinator,
     pub group: ShareGroup,
+    pub other_group: Option<ShareGroup>,
     pub group_configs: BTreeMap<String, Configs>,
     pub broker_configs: Configs,
     pub changes: Vec<Change>,
@@ -81,6 +82,7 @@ impl Kafka {
             deleted: Vec::new(),
             transactions: Coordinator::default(),
             group: ShareGroup::default(),
+            other_group: None,
             group_configs: BTreeMap::new(),
             broker_configs: Configs::new(),
             changes: Vec::new(),
@@ -95,7 +97,7 @@ impl Kafka {
         self.now = now;
         if self.is_up(self.coordinator) {
             self.advance_transactions();
-            self.consume();
+            self.group_ids().iter().for_each(|group| self.consume(group));
         }
     }
 

@@ -79,6 +79,7 @@ impl Workload for Replays {
         "Unconfirmed",
         "a returned message was resent",
         "an unconfirmed message was resent",
+        "the other group's open count included a replayed record",
     ];
     const FAULTS: &[Fault<Self>] = faults::ALL;
     const WRITE_APIS: &[ApiKey] = &[InitProducerId, AddPartitionsToTxn, Produce, EndTxn];
@@ -92,7 +93,7 @@ impl Workload for Replays {
         world.run_until_finished();
         world.run_until_quiet();
         world.workload.invariants.check_end(&world.kafka, world.api.replays.objects.values());
-        let messages = Messages::new(&world.kafka, &world.workload.earlier);
+        let messages = Messages::new(&world.kafka, GROUP, &world.workload.earlier);
         message_invariants::check_no_duplicates(&messages, &world.workload.user);
         message_invariants::check_origin_order(&messages);
         world
@@ -140,7 +141,7 @@ impl World<Replays> {
         self.faults = FaultPlan::default();
         self.workload.user.stop_replaying();
         loop {
-            let messages = Messages::new(&self.kafka, &self.workload.earlier);
+            let messages = Messages::new(&self.kafka, GROUP, &self.workload.earlier);
             let lost = message_invariants::silently_lost(&messages, &self.api.replays.objects);
             if lost.is_empty() && self.is_open_count_checked() {
                 return;

@@ -67,7 +67,7 @@ async fn dead_letters(
 impl Pair {
     async fn set_up_group(&mut self, behavior: ConsumerBehavior, read_committed: bool, dlq_enabled: bool) {
         self.model.create_topic(DEAD_LETTERS, 1);
-        self.model.enable_dead_letters(read_committed, true);
+        self.model.enable_dead_letters(GROUP, read_committed, true);
         self.model.configure_topic(DEAD_LETTERS, DLQ_ENABLED, dlq_enabled);
         self.model.group.behavior = behavior;
         self.model.group.set_empty(false);

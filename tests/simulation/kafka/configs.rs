@@ -1,7 +1,7 @@
 //! Topic, group and broker configs, and the requests that describe and alter them (KIP-339, KIP-1142).
 
 use super::wire::{code, text};
-use super::{Change, GROUP, Kafka};
+use super::{Change, Kafka};
 use kafka_protocol::ResponseError::{self, InvalidConfig, UnknownTopicOrPartition};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
@@ -86,9 +86,8 @@ impl Kafka {
         self.topics.get_mut(topic).expect("the topic").configs.insert(name.into(), value.to_string());
     }
 
-    /// Sets a config on [`GROUP`], the only group that has a consumer.
-    pub fn configure_group(&mut self, name: &str, value: impl ToString) {
-        self.group_configs.entry(GROUP.into()).or_default().insert(name.into(), value.to_string());
+    pub fn configure_group(&mut self, group: &str, name: &str, value: impl ToString) {
+        self.group_configs.entry(group.into()).or_default().insert(name.into(), value.to_string());
     }
 
     /// Returns the effective value of a config, or `None` if the topic does not exist.

@@ -1,8 +1,8 @@
-//! Handles the requests that describe brokers, topics and the share group.
+//! Handles the requests that describe brokers, topics and the share groups.
 
 use super::log::Log;
 use super::wire::{code, put_length, put_text, text};
-use super::{CLUSTER, GROUP, Kafka, SOURCE};
+use super::{CLUSTER, Kafka, SOURCE};
 use bytes::BufMut;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::metadata_response::{
@@ -58,10 +58,11 @@ impl Kafka {
     }
 
     pub(super) fn list_groups(&self, broker: i32) -> ListGroupsResponse {
-        let group = list_groups_response::ListedGroup::default()
-            .with_group_id(text(GROUP).into())
-            .with_group_type(text("share"));
-        ListGroupsResponse::default().with_groups(if broker == self.coordinator { vec![group] } else { vec![] })
+        let listed = |id: &&str| {
+            list_groups_response::ListedGroup::default().with_group_id(text(id).into()).with_group_type(text("share"))
+        };
+        let ids = if broker == self.coordinator { self.group_ids() } else { &[] };
+        ListGroupsResponse::default().with_groups(ids.iter().map(listed).collect())
     }
 
     pub(super) fn describe_group(
@@ -69,16 +70,24 @@ impl Kafka {
         broker: i32,
         request: &ShareGroupDescribeRequest,
     ) -> ShareGroupDescribeResponse {
-        assert_eq!(request.group_ids, [GroupId(text(GROUP))], "the model has one group");
+        let described = |id: &GroupId| {
+            let group = self.share_group(id);
+            DescribedGroup::default()
+                .with_group_id(id.clone())
+                .with_error_code(code(&self.check_coordinator(broker)))
+                .with_group_epoch(group.epoch)
+                .with_members(if group.is_empty { vec![] } else { vec![self.member(group.epoch)] })
+        };
+        ShareGroupDescribeResponse::default().with_groups(request.group_ids.iter().map(described).collect())
+    }
+
+    /// A consumer that comes back is a new process, so it has a new member ID.
+    fn member(&self, epoch: i32) -> Member {
         let assigned =
             TopicPartitions::default().with_topic_name(text(SOURCE).into()).with_partitions(self.source_partitions());
-        let member = Member::default().with_assignment(Assignment::default().with_topic_partitions(vec![assigned]));
-        let group = DescribedGroup::default()
-            .with_group_id(text(GROUP).into())
-            .with_error_code(code(&self.check_coordinator(broker)))
-            .with_group_epoch(self.group.epoch)
-            .with_members(if self.group.is_empty { vec![] } else { vec![member] });
-        ShareGroupDescribeResponse::default().with_groups(vec![group])
+        Member::default()
+            .with_member_id(text(&format!("member-{epoch}")))
+            .with_assignment(Assignment::default().with_topic_partitions(vec![assigned]))
     }
 
     fn source_partitions(&self) -> Vec<i32> {
@@ -87,25 +96,31 @@ impl Kafka {
 
     /// Encodes a DescribeShareGroupOffsets response in version 1, which includes the lag.
     pub(super) fn share_offsets(&self, broker: i32, request: &DescribeShareGroupOffsetsRequest) -> Vec<u8> {
-        let topics = match &request.groups[0].topics {
-            Some(topics) => topics.iter().map(|topic| (topic.topic_name.as_str(), topic.partitions.clone())).collect(),
-            None => vec![(SOURCE, self.source_partitions())],
-        };
         let mut out = Vec::new();
         let throttle = 0;
-        let groups = 1;
         out.put_i32(throttle);
-        put_length(&mut out, groups);
-        put_text(&mut out, GROUP);
-        put_length(&mut out, topics.len());
-        topics.iter().for_each(|(name, partitions)| self.put_share_offsets(&mut out, name, partitions));
-        out.put_i16(code(&self.check_coordinator(broker)));
-        out.put_slice(&EMPTY_TRAILER);
+        put_length(&mut out, request.groups.len());
+        for group in &request.groups {
+            let topics = match &group.topics {
+                Some(topics) => {
+                    topics.iter().map(|topic| (topic.topic_name.as_str(), topic.partitions.clone())).collect()
+                }
+                None => vec![(SOURCE, self.source_partitions())],
+            };
+            put_text(&mut out, &group.group_id);
+            put_length(&mut out, topics.len());
+            for (name, partitions) in &topics {
+                self.put_share_offsets(&mut out, &group.group_id, name, partitions);
+            }
+            out.put_i16(code(&self.check_coordinator(broker)));
+            out.put_slice(&EMPTY_TRAILER);
+        }
         out.put_u8(0);
         out
     }
 
-    fn put_share_offsets(&self, out: &mut Vec<u8>, name: &str, partitions: &[i32]) {
+    fn put_share_offsets(&self, out: &mut Vec<u8>, group: &str, name: &str, partitions: &[i32]) {
+        let group = self.share_group(group);
         let topic = &self.topics[name];
         let leader_epoch = 0;
         let error = 0;
@@ -113,7 +128,7 @@ impl Kafka {
         out.put_slice(topic.id.as_bytes());
         put_length(out, partitions.len());
         for &partition in partitions {
-            let (start, lag) = self.group.offsets(topic.id, partition as usize, &topic.partitions[partition as usize]);
+            let (start, lag) = group.offsets(topic.id, partition as usize, &topic.partitions[partition as usize]);
             out.put_i32(partition);
             out.put_i64(start);
             out.put_i32(leader_epoch);

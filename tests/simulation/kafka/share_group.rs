@@ -1,4 +1,4 @@
-//! The share group that consumes the source topic, with its consumer and dead letters (KIP-932, KIP-1191).
+//! The share groups that consume the source topic, with their consumers and dead letters (KIP-932, KIP-1191).
 
 use super::configs::{DELIVERY_COUNT_LIMIT, ISOLATION, LOCK_DURATION, Resource};
 use super::log::{Log, record};
@@ -41,15 +41,12 @@ pub struct ShareGroup {
     pub epoch: i32,
     /// Whether some dead letters are written twice, as can happen after a broker crash.
     pub duplicates_dead_letters: bool,
-    /// Whether some records fail in [`OTHER_GROUP`] too.
-    pub shares_topics: bool,
     /// The records that the consumer accepted. This is for the oracle; Kafka does not expose it.
     pub accepted: BTreeSet<RecordPosition>,
     pub failed: BTreeSet<RecordPosition>,
     /// The records that an offset reset skipped, each with whether one operator was watching it all the while.
     pub skipped: BTreeMap<RecordPosition, bool>,
     pub dead_letters: Vec<DeadLetter>,
-    pub other_dead_letters: Vec<DeadLetter>,
     partitions: BTreeMap<(Uuid, usize), SharePartition>,
 }
 
@@ -122,15 +119,42 @@ impl ShareGroup {
 }
 
 impl Kafka {
+    pub fn group_ids(&self) -> &'static [&'static str] {
+        if self.other_group.is_some() { &[GROUP, OTHER_GROUP] } else { &[GROUP] }
+    }
+
+    pub fn share_group(&self, id: &str) -> &ShareGroup {
+        match (id, &self.other_group) {
+            (GROUP, _) => &self.group,
+            (OTHER_GROUP, Some(group)) => group,
+            _ => panic!("the model has no group {id}"),
+        }
+    }
+
+    fn share_group_mut(&mut self, id: &str) -> &mut ShareGroup {
+        match (id, &mut self.other_group) {
+            (GROUP, _) => &mut self.group,
+            (OTHER_GROUP, Some(group)) => group,
+            _ => panic!("the model has no group {id}"),
+        }
+    }
+
     /// Configures the dead-letter topic and the group as a ShareGroupDLQ would.
-    pub fn enable_dead_letters(&mut self, read_committed: bool, copy_records: bool) {
+    pub fn enable_dead_letters(&mut self, group: &str, read_committed: bool, copy_records: bool) {
         self.configure_topic(DEAD_LETTERS, DLQ_ENABLED, true);
-        self.configure_group(TOPIC_NAME, DEAD_LETTERS);
-        self.configure_group(COPY_RECORD, copy_records);
-        self.configure_group(OFFSET_RESET, "earliest");
-        self.configure_group(DELIVERY_COUNT_LIMIT, DELIVERY_LIMIT);
-        self.configure_group(LOCK_DURATION, LOCK_MILLIS);
-        self.configure_group(ISOLATION, if read_committed { "read_committed" } else { "read_uncommitted" });
+        self.configure_group(group, TOPIC_NAME, DEAD_LETTERS);
+        self.configure_group(group, COPY_RECORD, copy_records);
+        self.configure_group(group, OFFSET_RESET, "earliest");
+        self.configure_group(group, DELIVERY_COUNT_LIMIT, DELIVERY_LIMIT);
+        self.configure_group(group, LOCK_DURATION, LOCK_MILLIS);
+        self.configure_group(group, ISOLATION, if read_committed { "read_committed" } else { "read_uncommitted" });
+    }
+
+    /// Adds [`OTHER_GROUP`], whose consumer never leaves.
+    pub fn add_other_group(&mut self, behavior: ConsumerBehavior, read_committed: bool, copy_records: bool) {
+        let duplicates_dead_letters = self.group.duplicates_dead_letters;
+        self.other_group = Some(ShareGroup { behavior, duplicates_dead_letters, ..ShareGroup::default() });
+        self.enable_dead_letters(OTHER_GROUP, read_committed, copy_records);
     }
 
     /// Resets the group's offsets to the end of each partition, and returns the records that it skips.
@@ -147,36 +171,35 @@ impl Kafka {
         skipped
     }
 
-    fn dead_letter_topic(&self) -> Option<String> {
-        let topic = self.config(Resource::Group, GROUP, TOPIC_NAME)?;
+    fn dead_letter_topic(&self, group: &str) -> Option<String> {
+        let topic = self.config(Resource::Group, group, TOPIC_NAME)?;
         (self.config(Resource::Topic, topic, DLQ_ENABLED)? == "true").then(|| topic.into())
     }
 
-    pub(super) fn consume(&mut self) {
-        if self.group.is_empty {
+    pub(super) fn consume(&mut self, group: &str) {
+        if self.share_group(group).is_empty {
             return;
         }
         let Some(source) = self.topics.get(SOURCE) else { return };
         let id = source.id;
         for partition in 0..source.partitions.len() {
-            let mut share = self.group.partitions.remove(&(id, partition)).unwrap_or_default();
-            self.acquire(partition, &mut share);
+            let mut share = self.share_group_mut(group).partitions.remove(&(id, partition)).unwrap_or_default();
+            self.acquire(group, partition, &mut share);
             let start = share.start();
             share.acquired.retain(|offset, delivery| {
-                let is_done = delivery.due <= self.now && self.acknowledge((id, partition, *offset), delivery);
+                let is_done = delivery.due <= self.now && self.acknowledge(group, (id, partition, *offset), delivery);
                 if is_done {
                     share.reported_start = start;
-                    self.maybe_fail_in_other_group((id, partition, *offset), delivery);
                 }
                 !is_done
             });
-            self.group.partitions.insert((id, partition), share);
+            self.share_group_mut(group).partitions.insert((id, partition), share);
         }
     }
 
-    fn acquire(&mut self, partition: usize, share: &mut SharePartition) {
+    fn acquire(&mut self, group: &str, partition: usize, share: &mut SharePartition) {
         let log = &self.topics[SOURCE].partitions[partition];
-        let group = &self.group;
+        let behavior = self.share_group(group).behavior;
         if share.start() < log.start {
             share.acquired = share.acquired.split_off(&log.start);
             share.next = share.next.max(log.start);
@@ -185,15 +208,15 @@ impl Kafka {
         if share.next == log.end || !self.is_up(log.leader) {
             return;
         }
-        let read_committed = self.config(Resource::Group, GROUP, ISOLATION) == Some("read_committed");
+        let read_committed = self.config(Resource::Group, group, ISOLATION) == Some("read_committed");
         let new = share.next..log.end_for(read_committed);
         for record in log.records().filter(|record| new.contains(&record.offset)) {
             // When a lock expires across a transaction marker, the marker becomes a dead letter too.
-            let is_gap = record.control && group.behavior != ConsumerBehavior::Hangs;
+            let is_gap = record.control && behavior != ConsumerBehavior::Hangs;
             let is_hidden = read_committed && log.is_aborted(record);
             if !is_gap && !is_hidden {
                 let value = if record.control { None } else { record.value.clone() };
-                share.acquired.insert(record.offset, group.behavior.deliver(value, self.now, &mut self.rng));
+                share.acquired.insert(record.offset, behavior.deliver(value, self.now, &mut self.rng));
             }
             share.next = record.offset + 1;
         }
@@ -201,39 +224,28 @@ impl Kafka {
 
     /// Returns whether the record is removed from the lag. A failed record is removed once its dead letter has been
     /// written or dropped.
-    fn acknowledge(&mut self, source: RecordPosition, delivery: &Delivery) -> bool {
+    fn acknowledge(&mut self, group: &str, source: RecordPosition, delivery: &Delivery) -> bool {
         let name = format!("{SOURCE}-{}@{}", source.1, source.2);
         if matches!(delivery.behavior, ConsumerBehavior::Accepts | ConsumerBehavior::AcceptsLate) {
-            self.events.push(format!("the consumer accepts {name}"));
-            return self.group.accepted.insert(source);
+            self.events.push(format!("{group} accepts {name}"));
+            return self.share_group_mut(group).accepted.insert(source);
         }
-        let Some(topic) = self.dead_letter_topic() else {
-            self.events.push(format!("{name} fails, and its dead letter is dropped"));
-            return self.group.failed.insert(source);
+        let Some(topic) = self.dead_letter_topic(group) else {
+            self.events.push(format!("{name} fails in {group}, and its dead letter is dropped"));
+            return self.share_group_mut(group).failed.insert(source);
         };
         let logs = &self.topics[&topic].partitions;
         let partition = source.1 % logs.len();
         if !self.is_up(logs[partition].leader) {
             return false;
         }
-        let is_duplicated = self.group.duplicates_dead_letters && self.rng.one_in(3);
+        let is_duplicated = self.share_group(group).duplicates_dead_letters && self.rng.one_in(3);
         for _ in 0..=u8::from(is_duplicated) {
-            let dead_letter = self.write_dead_letter(GROUP, &topic, source, delivery);
-            self.events.push(format!("{name} fails and becomes {dead_letter}"));
-            self.group.dead_letters.push(dead_letter);
+            let dead_letter = self.write_dead_letter(group, &topic, source, delivery);
+            self.events.push(format!("{name} fails in {group} and becomes {dead_letter}"));
+            self.share_group_mut(group).dead_letters.push(dead_letter);
         }
-        self.group.failed.insert(source)
-    }
-
-    fn maybe_fail_in_other_group(&mut self, source: RecordPosition, delivery: &Delivery) {
-        if !self.group.shares_topics || self.rng.one_in(2) {
-            return;
-        }
-        let Some(topic) = self.dead_letter_topic() else { return };
-        let dead_letter = self.write_dead_letter(OTHER_GROUP, &topic, source, delivery);
-        self.events
-            .push(format!("{SOURCE}-{}@{} fails in {OTHER_GROUP} and becomes {dead_letter}", source.1, source.2));
-        self.group.other_dead_letters.push(dead_letter);
+        self.share_group_mut(group).failed.insert(source)
     }
 
     fn write_dead_letter(
@@ -255,7 +267,7 @@ impl Kafka {
             ("delivery.count", deliveries.to_string()),
             ("message", message.to_owned()),
         ];
-        let copy_records = self.config(Resource::Group, GROUP, COPY_RECORD) == Some("true");
+        let copy_records = self.config(Resource::Group, group, COPY_RECORD) == Some("true");
         let payload = if copy_records { delivery.value.clone() } else { None };
         let mut dead_letter = record(payload, self.now);
         dead_letter

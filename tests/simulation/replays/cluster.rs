@@ -33,9 +33,11 @@ pub fn build(rng: &mut Rng) -> (Kafka, Vec<EarlierSend>) {
     let read_committed = rng.one_in(2);
     let copy_records = rng.one_in(2);
     kafka.configure_topic(LEDGER, CLEANUP, "compact");
-    kafka.enable_dead_letters(read_committed, copy_records);
+    kafka.enable_dead_letters(GROUP, read_committed, copy_records);
     kafka.group.duplicates_dead_letters = rng.one_in(3);
-    kafka.group.shares_topics = rng.one_in(3);
+    if rng.one_in(3) {
+        kafka.add_other_group(rng.pick(&[Rejects, Releases, Random]), rng.one_in(2), rng.one_in(2));
+    }
     // Time alone shows which topic a dead letter comes from only once that topic is older than any clock skew.
     system::advance(rng.pick(&[0, 2 * MAX_CLOCK_SKEW]));
     kafka.advance(now());
@@ -46,10 +48,14 @@ pub fn build(rng: &mut Rng) -> (Kafka, Vec<EarlierSend>) {
     consume(&mut kafka);
     let mut earlier = Vec::new();
     if rng.one_in(3) {
-        let group = if kafka.group.shares_topics { rng.pick(&[GROUP, OTHER_GROUP, OTHER_GROUP]) } else { GROUP };
+        let group = if kafka.other_group.is_some() { rng.pick(&[GROUP, OTHER_GROUP, OTHER_GROUP]) } else { GROUP };
         earlier = replay_in_format_1(&mut kafka, group, rng);
         kafka.group.behavior = rng.pick(&[Rejects, Releases, Random]);
         consume(&mut kafka);
+    }
+    if let Some(other) = &mut kafka.other_group {
+        other.behavior = rng.pick(&[Accepts, Rejects, Releases, Random]);
+        trace(format!("consumer behavior of {OTHER_GROUP}: {:?}", other.behavior));
     }
     let group = &mut kafka.group;
     group.behavior =
@@ -75,9 +81,8 @@ fn consume(kafka: &mut Kafka) {
 
 /// Replays some messages of `group` as the first release did: in the order of their dead letters, and without origins.
 fn replay_in_format_1(kafka: &mut Kafka, group: &'static str, rng: &mut Rng) -> Vec<EarlierSend> {
-    let failures = if group == GROUP { &kafka.group.dead_letters } else { &kafka.group.other_dead_letters };
     let mut seen = BTreeSet::new();
-    let mut dead_letters = failures.clone();
+    let mut dead_letters = kafka.share_group(group).dead_letters.clone();
     dead_letters.retain(|dead_letter| seen.insert(dead_letter.source) && !rng.one_in(3));
     let mut sends = Vec::new();
     let mut selected = PartitionSets::new();

@@ -44,7 +44,7 @@ impl World<Replays> {
         });
     }
 
-    /// A reset can be noticed only by an operator that watches the group before and after it, while the group stays empty.
+    /// A reset can be noticed only by an operator that watches the group before and after it.
     fn reset_offsets(&mut self, _: Millis) {
         self.kafka.group.set_empty(true);
         let before = self.observers();
@@ -53,11 +53,10 @@ impl World<Replays> {
                 return;
             }
             trace("the group's offsets are reset to the end");
-            let are_brokers_up = world.kafka.brokers.iter().all(|is_up| *is_up);
             let skipped = world.kafka.reset_offsets();
             world.kafka.group.skipped.extend(skipped.iter().map(|position| (*position, false)));
             world.schedule(3000, move |world| {
-                let is_observed = are_brokers_up && before.is_some() && world.observers() == before;
+                let is_observed = before.is_some() && world.observers() == before;
                 trace(format!("the consumer is back; one operator watched throughout: {is_observed}"));
                 world.kafka.group.skipped.extend(skipped.into_iter().map(|position| (position, is_observed)));
                 world.kafka.group.set_empty(false);

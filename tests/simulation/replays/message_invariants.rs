@@ -98,7 +98,7 @@ pub fn check_open_count(messages: &Messages<'_>, counted: &OpenMessages) {
             && counted.dead_letters.get(&partition).is_some_and(|offsets| offsets.contains(offset))
     };
     let (counted_messages, counted_markers): (Vec<_>, Vec<_>) =
-        kafka.group.dead_letters.iter().filter(is_counted).partition(|dead_letter| dead_letter.value.is_some());
+        messages.group.dead_letters.iter().filter(is_counted).partition(|dead_letter| dead_letter.value.is_some());
     let actual: BTreeSet<_> = counted_messages.iter().map(|dead_letter| &dead_letter.value).collect();
     let expected: BTreeSet<_> = messages.open().iter().map(|dead_letter| &dead_letter.value).collect();
     assert!(expected.is_subset(&actual), "accurate open count: {expected:?} are open, but it has only {actual:?}");

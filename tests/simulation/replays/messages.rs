@@ -1,15 +1,16 @@
 //! The oracle's own model of messages. Each message has a unique value, so the model identifies it without the ledger.
 
 use super::cluster::EarlierSend;
-use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
+use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition, ShareGroup};
 use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
 use crate::simulation::system::Millis;
 use bytes::Bytes;
 use redrive::kafka::offset_set::by_partition;
 use redrive::ledger::{Dismissed, Uncertain, Unconfirmed};
 
-/// A record that one of the group's replays wrote, during the run or before it.
+/// A record that a replay wrote, during the run or before it.
 pub struct SentRecord<'k> {
+    group: &'static str,
     pub value: &'k Option<Bytes>,
     /// `None` for the replay before the run.
     pub replay: Option<String>,
@@ -28,16 +29,20 @@ impl SentRecord<'_> {
     }
 }
 
+/// The messages as one group sees them.
 pub struct Messages<'k> {
     pub kafka: &'k Kafka,
-    /// Oldest first.
+    pub group: &'k ShareGroup,
+    /// What this group's replays wrote, oldest first.
     pub sent: Vec<SentRecord<'k>>,
+    sent_for_other_group: Vec<SentRecord<'k>>,
     earlier: &'k [EarlierSend],
 }
 
 impl<'k> Messages<'k> {
-    pub fn new(kafka: &'k Kafka, earlier: &'k [EarlierSend]) -> Self {
-        let before_run = earlier.iter().filter(|send| send.group == GROUP).map(|send| SentRecord {
+    pub fn new(kafka: &'k Kafka, group: &str, earlier: &'k [EarlierSend]) -> Self {
+        let before_run = earlier.iter().map(|send| SentRecord {
+            group: send.group,
             value: &send.dead_letter.value,
             replay: None,
             dead_letter: send.dead_letter.location,
@@ -47,6 +52,7 @@ impl<'k> Messages<'k> {
             is_committed: true,
         });
         let during_run = kafka.messages().into_iter().map(|written| SentRecord {
+            group: GROUP,
             value: &written.record.value,
             replay: Some(written.replay().to_owned()),
             dead_letter: written.dead_letter(),
@@ -55,9 +61,10 @@ impl<'k> Messages<'k> {
             at: written.origin.at,
             is_committed: written.is_committed,
         });
-        let mut sent: Vec<_> = before_run.chain(during_run).collect();
-        sent.sort_by_key(|record| record.at);
-        Self { kafka, sent, earlier }
+        let mut records: Vec<_> = before_run.chain(during_run).collect();
+        records.sort_by_key(|record| record.at);
+        let (sent, sent_for_other_group) = records.into_iter().partition(|record| record.group == group);
+        Self { kafka, group: kafka.share_group(group), sent, sent_for_other_group, earlier }
     }
 
     /// Returns where the application first wrote the message.
@@ -76,8 +83,9 @@ impl<'k> Messages<'k> {
     /// Whether Kafka holds what is needed to find the origin of each dead letter of the message. A record from an older
     /// version is traced through the dead letter that it was sent for, and an aborted one only once a new owner has found it.
     pub fn is_traceable(&self, value: &Option<Bytes>) -> bool {
-        let has_failed = |sent: &&SentRecord<'_>| self.kafka.group.failed.contains(&sent.position);
-        let mut aborted = self.sent.iter().filter(|sent| sent.value == value && !sent.is_committed).filter(has_failed);
+        let has_failed = |sent: &&SentRecord<'_>| self.group.failed.contains(&sent.position);
+        let replayed = self.sent.iter().chain(&self.sent_for_other_group);
+        let mut aborted = replayed.filter(|sent| sent.value == value && !sent.is_committed).filter(has_failed);
         let mut earlier = self.earlier.iter().filter(|send| send.dead_letter.value == *value);
         earlier.all(|send| self.is_retained(&send.dead_letter)) && aborted.all(|sent| self.was_found(sent.position))
     }
@@ -108,7 +116,7 @@ impl<'k> Messages<'k> {
 
     /// Returns the dead letters that are still in the topic and stand for an open message.
     pub fn open(&self) -> Vec<&'k DeadLetter> {
-        let dead_letters = self.kafka.group.dead_letters.iter();
+        let dead_letters = self.group.dead_letters.iter();
         let retained = dead_letters.filter(|dead_letter| dead_letter.value.is_some() && self.is_retained(dead_letter));
         let unconfirmed = self.kafka.latest_entries("unconfirmed");
         let dismissals = self.dismissals();
@@ -139,7 +147,7 @@ impl<'k> Messages<'k> {
                 dead_letter.topic == topic
                     && lists.any(|list| list.dlq_partition == partition && list.dlq_offsets.contains(offset))
             };
-            let dead_letters = self.kafka.group.dead_letters.iter().filter(is_dismissed);
+            let dead_letters = self.group.dead_letters.iter().filter(is_dismissed);
             dismissals.extend(dead_letters.map(|dead_letter| (&dead_letter.value, entry.at)));
         }
         dismissals

@@ -1,10 +1,11 @@
-//! Counts the open messages in the leader while replays run, as the ShareGroupDLQ controller would.
+//! Counts each group's open messages in the leader while replays run, as the ShareGroupDLQ controller would.
 
 use super::Replays;
 use super::message_invariants::check_open_count;
 use super::messages::Messages;
 use crate::simulation::api_server::NAMESPACE;
-use crate::simulation::kafka::{DEAD_LETTERS, Kafka, LEDGER};
+use crate::simulation::kafka::share_group::DeadLetter;
+use crate::simulation::kafka::{DEAD_LETTERS, Kafka, LEDGER, OTHER_GROUP};
 use crate::simulation::system::trace;
 use crate::simulation::world::World;
 use futures::FutureExt;
@@ -16,7 +17,8 @@ use std::sync::Arc;
 use tokio::task::JoinHandle;
 use uuid::Uuid;
 
-type CountTask = JoinHandle<Result<Arc<OpenMessages>, String>>;
+type CountsByGroup = Vec<(&'static str, Arc<OpenMessages>)>;
+type CountTask = JoinHandle<Result<CountsByGroup, String>>;
 
 /// The topic ID, start offset and end offset of every partition.
 type LogBounds = Vec<(Uuid, i64, i64)>;
@@ -42,7 +44,8 @@ impl World<Replays> {
         let Some(leader) = self.operators.leader() else { return };
         let dlq = self.api.unlisted_queue.as_ref().expect("the queue was published");
         let dlq = serde_json::from_slice(dlq).expect("a ShareGroupDLQ");
-        let task = leader.spawn(|context| count(context, dlq));
+        let groups = self.kafka.group_ids();
+        let task = leader.spawn(move |context| count(context, dlq, groups));
         self.workload.open_count.running = Some((task, log_bounds(&self.kafka)));
     }
 
@@ -51,23 +54,37 @@ impl World<Replays> {
         let running = &mut self.workload.open_count.running;
         let Some((task, bounds)) = running.take_if(|(task, _)| task.is_finished()) else { return };
         match task.now_or_never().expect("the task has finished") {
-            Ok(Ok(open)) if bounds == log_bounds(&self.kafka) && is_ledger_stable(&self.kafka) => {
-                trace(format!("the open count is {}, with dead letters {:?}", open.count, open.dead_letters));
-                check_open_count(&Messages::new(&self.kafka, &self.workload.earlier), &open);
+            Ok(Ok(counts)) if bounds == log_bounds(&self.kafka) && is_ledger_stable(&self.kafka) => {
+                counts.iter().for_each(|(group, open)| self.compare_open_count(group, open));
                 self.workload.open_count.checked = bounds;
             }
-            Ok(Ok(open)) => trace(format!("the open count is {}, and may be out of date", open.count)),
+            Ok(Ok(_)) => trace("the open count may be out of date"),
             Ok(Err(error)) => trace(format!("the open count fails: {error}")),
             Err(_) => trace("the open count ends with its process"),
         }
     }
+
+    fn compare_open_count(&self, group: &str, open: &OpenMessages) {
+        trace(format!("the open count of {group} is {}, with dead letters {:?}", open.count, open.dead_letters));
+        let messages = Messages::new(&self.kafka, group, &self.workload.earlier);
+        check_open_count(&messages, open);
+        let is_replayed = |dead_letter: &&DeadLetter| dead_letter.source != messages.origin(&dead_letter.value);
+        if group == OTHER_GROUP && messages.open().iter().any(is_replayed) {
+            trace("END the other group's open count included a replayed record");
+        }
+    }
 }
 
-async fn count(context: Context, dlq: ShareGroupDLQ) -> Result<Arc<OpenMessages>, String> {
+async fn count(context: Context, mut dlq: ShareGroupDLQ, groups: &[&'static str]) -> Result<CountsByGroup, String> {
     let settings = context.connections.resolve(&context.client, NAMESPACE, &dlq.spec.kafka).await;
     let settings = settings.expect("no Secret is needed");
-    let queue = Queue::resolve(&dlq, DEAD_LETTERS.into(), settings, context.services()).expect("a status");
-    context.backlogs.count(&queue).await.map_err(|error| error.to_string())
+    let mut counts = Vec::new();
+    for &group in groups {
+        dlq.spec.group_id = group.into();
+        let queue = Queue::resolve(&dlq, DEAD_LETTERS.into(), settings.clone(), context.services()).expect("a status");
+        counts.push((group, context.backlogs.count(&queue).await.map_err(|error| error.to_string())?));
+    }
+    Ok(counts)
 }
 
 fn log_bounds(kafka: &Kafka) -> LogBounds {

@@ -2,7 +2,7 @@
 
 use super::Replays;
 use super::invariants::reason;
-use crate::simulation::kafka::{ARCHIVE, GROUP};
+use crate::simulation::kafka::{ARCHIVE, GROUP, OTHER_GROUP};
 use crate::simulation::rng::Rng;
 use crate::simulation::system::{Millis, trace};
 use crate::simulation::world::World;
@@ -86,6 +86,7 @@ impl World<Replays> {
             "strategy": if user.targets_archive || rng.one_in(3) { "AllAtOnce" } else { "Canary" },
             "target": user.targets_archive.then(|| json!({"topic": ARCHIVE})),
             "selection": selection,
+            "allowOtherReaders": [OTHER_GROUP],
             "canary": {
                 "initialStepSize": rng.within(1..4),
                 "stepTimeoutSeconds": rng.within(1..4),
