@@ -116,7 +116,7 @@ async fn newer_and_lost_messages_are_counted() {
     delete_source_records(&scenario, 26).await;
     let has_lost = |output: &String| contains_phrase(output, "3 messages are lost");
     let queue = until("the lost messages", || user.run("show kr-counts", 0), has_lost).await;
-    assert_contains(&queue, &["7 open in kr-counts.", "may delete the first one from kr-counts"]);
+    assert_contains(&queue, &["7 open in kr-counts.", "may delete the first one from kr-counts", "copyRecords"]);
     user.expect_output(&format!("{} --yes", suggested_command(&queue, "dismiss")), 0, &["3 of 3 dismissed."]).await;
     assert_eq!(user.json("", 0).await["items"][0]["open"], 4);
 }

@@ -105,7 +105,7 @@ async fn counting_stops_at_1000_distinct_errors() {
         scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": records})).await;
         let output = user.run("show kr-texts", 0).await;
         let json = user.json("show kr-texts", 0).await;
-        assert!(output.lines().count() < 40, "{output}");
+        assert!(output.lines().count() < 35, "{output}");
         assert_contains(&output, &["Showing the 20 largest of", "no order "]);
         assert_eq!(contains_phrase(&output, "only the newest 1,0"), is_truncated, "{output}");
         assert_eq!(json["groupsTruncated"], is_truncated);

@@ -109,6 +109,10 @@ impl QueueView {
         }
     }
 
+    pub fn copies_records(&self) -> bool {
+        self.0.spec.copy_records
+    }
+
     /// Returns why the queue is not Ready, or why it needs attention even though it is Ready.
     pub fn problem(&self) -> Option<&str> {
         let caveat = self.condition(conditions::READY).filter(|ready| ready.reason != conditions::READY);

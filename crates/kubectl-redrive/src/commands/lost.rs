@@ -1,10 +1,11 @@
 //! Reports lost messages, whose original record is gone and whose dead letter has no payload.
 
 use super::hints::{self, Hint};
-use crate::api::{Cluster, OpenSummary};
+use crate::api::{Cluster, OpenSummary, QueueView};
 use crate::format::open;
 use crate::format::terminal::{Page, Tone};
 use crate::format::text::number;
+use redrive_api::DlqReason;
 use redrive_api::dlq_query::{MessagesQuestion, Order, Origin};
 
 /// Retention takes the oldest originals first, so the lost messages are usually among this many.
@@ -12,12 +13,20 @@ const MAX_INSPECTED: i32 = 500;
 /// Keeps the command short enough to paste.
 const MAX_RANGES: usize = 30;
 
+/// Returns the operator's warnings without the one about lost messages, which [`add`] replaces.
+pub fn other_warnings(warnings: &str) -> Option<String> {
+    let others: Vec<_> = warnings.lines().filter(|line| !line.starts_with(DlqReason::MESSAGES_LOST_PREFIX)).collect();
+    (!others.is_empty()).then(|| others.join("\n"))
+}
+
 /// `can_query` is false if an earlier query has already failed and been reported.
-pub async fn add(page: &mut Page, cluster: &Cluster, queue: &str, open: &OpenSummary, can_query: bool) {
+pub async fn add(page: &mut Page, cluster: &Cluster, view: &QueueView, open: &OpenSummary, can_query: bool) {
     if open.lost == 0 {
         return;
     }
-    page.blank_line().colored(Tone::Warning, open::lost(open.lost));
+    let queue = view.name();
+    let prevention = if view.copies_records() { "" } else { " To prevent this, set the queue's copyRecords." };
+    page.blank_line().colored(Tone::Warning, open::lost(open.lost) + prevention);
     let mut hints: Vec<Hint> = Vec::new();
     if open.messages > open.lost + open.unconfirmed {
         hints.push(("Send the others", format!("replay {queue} --skip-unsendable")));
@@ -66,6 +75,13 @@ fn message_list(mut offsets: Vec<(i32, i64)>) -> (String, i64) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_warning_about_lost_messages_is_dropped() {
+        let lost = format!("{}, because", DlqReason::MESSAGES_LOST_PREFIX);
+        assert_eq!(other_warnings(&lost), None);
+        assert_eq!(other_warnings(&format!("first\n{lost}\nlast")).as_deref(), Some("first\nlast"));
+    }
 
     #[test]
     fn list_covers_exactly_the_offsets() {

@@ -51,7 +51,7 @@ pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
     }
     if let Some(open) = open.as_ref().filter(|_| session.printer.is_text()) {
         hints::add_unconfirmed(&mut page, cluster, name, open.unconfirmed);
-        lost::add(&mut page, cluster, name, open, groups.is_ok()).await;
+        lost::add(&mut page, cluster, &queue, open, groups.is_ok()).await;
     }
     let data = json!({
         "queue": queue.to_json(),
@@ -79,8 +79,8 @@ fn problems(cluster: &Cluster, queue: &QueueView) -> Page {
     if let Some(reason) = queue.not_ready_message() {
         page.colored(Tone::Bad, format!("Not ready: {}", cluster.with_connection_flags(reason)));
     }
-    if let Some(reason) = queue.warning() {
-        page.colored(Tone::Warning, format!("Warning: {}", cluster.with_connection_flags(reason)));
+    if let Some(reason) = queue.warning().and_then(lost::other_warnings) {
+        page.colored(Tone::Warning, format!("Warning: {}", cluster.with_connection_flags(&reason)));
     }
     page
 }

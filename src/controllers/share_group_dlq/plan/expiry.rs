@@ -68,8 +68,9 @@ pub fn messages_lost(object: &ShareGroupDLQ, backlog: &Backlog) -> Option<Warnin
         return None;
     }
     let message = format!(
-        "some open messages cannot be replayed, because their original records are gone and their dead letters have no payload. \
+        "{}, because their original records are gone and their dead letters have no payload. \
          Recover them from another system if you can, then dismiss them{}",
+        Reason::MESSAGES_LOST_PREFIX,
         copy_records_hint(object)
     );
     Some(Warning { reason: Reason::MessagesLost, message })
