@@ -18,7 +18,7 @@ mod successor;
 mod watch;
 
 pub use cluster::{Cluster, OPERATOR_TIMEOUT, Object, Scope, call, object_json, qualified_name};
-pub use diagnosis::{Diagnosis, diagnose};
+pub use diagnosis::diagnose;
 pub use live::Liveness;
 pub use open::{Freshness, OpenSummary};
 pub use permissions::Permission;

@@ -1,11 +1,13 @@
 //! DLQReplay: previews a replay of dead letters, then runs it at most once.
 
+mod diagnosis;
 mod preview;
 mod problem;
 mod selection;
 mod status;
 mod tolerance;
 
+pub use diagnosis::*;
 pub use preview::*;
 pub use problem::*;
 pub use selection::*;

@@ -1,13 +1,10 @@
 //! What to do about the messages that a finished replay left. No I/O.
 
 use super::hints::Hint;
-use crate::api::{Diagnosis, diagnose, status};
+use crate::api::{diagnose, status};
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
-use redrive_api::{Action, DLQReplay, Tolerance};
-
-/// Suggested when the consumer may be at fault, so that a broken one still stops the replay early.
-const CAUTIOUS_TOLERANCE: Tolerance = Tolerance::BasisPoints(500);
+use redrive_api::{Diagnosis, Action, DLQReplay, Tolerance};
 
 #[derive(Debug, Default)]
 pub struct Advice {
@@ -48,7 +45,7 @@ pub fn after(replay: &DLQReplay) -> Advice {
         ),
         Some(Diagnosis::Unclear) => (
             "It is unclear whether the consumer or the returned messages are at fault.",
-            vec![inspect, after_fix, dismiss, send_others(CAUTIOUS_TOLERANCE)],
+            vec![inspect, after_fix, dismiss, send_others(Diagnosis::CAUTIOUS_TOLERANCE)],
         ),
     };
     Advice { finding, hints: hints.into_iter().flatten().collect() }

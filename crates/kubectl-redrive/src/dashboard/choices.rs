@@ -2,11 +2,11 @@
 
 use super::params::Params;
 use super::{actions, headline, view};
-use crate::api::{Diagnosis, Successor, status};
+use crate::api::{Successor, status};
 use crate::format::text::number;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
-use redrive_api::{Action, DLQReplay, Tolerance};
+use redrive_api::{Diagnosis, Action, DLQReplay, Tolerance};
 
 /// The tolerance to offer when the results do not suggest one.
 const FALLBACK_TOLERANCE: Tolerance = Tolerance::BasisPoints(2000);

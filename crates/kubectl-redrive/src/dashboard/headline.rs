@@ -1,11 +1,11 @@
 //! The title and the first sentences of a replay's page. No I/O.
 
 use super::view::{self, Tone};
-use crate::api::{Diagnosis, diagnose, status};
+use crate::api::{diagnose, status};
 use crate::format::summary;
 use crate::format::text::{duration, number};
 use jiff::Timestamp;
-use redrive_api::{Action, DLQReplay, Progress, Step, outcome::Reason};
+use redrive_api::{Diagnosis, Action, DLQReplay, Progress, Step, outcome::Reason};
 
 pub struct Headline {
     pub tone: Tone,

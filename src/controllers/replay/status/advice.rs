@@ -3,11 +3,8 @@
 //! Following the advice must never duplicate or lose a message, so it never suggests resending a message that a consumer may
 //! still receive. It names selection fields in prose, because YAML that is mistyped in flow style drops a filter silently.
 
-mod blame;
-
-use self::blame::{Blame, blame};
 use crate::api::outcome::Reason;
-use crate::api::{Action, DLQReplay, DLQReplayStatus, FIELD_MANAGER_FLAG, Progress, Watch, clip, conditions};
+use crate::api::{Action, DLQReplay, DLQReplayStatus, Diagnosis, FIELD_MANAGER_FLAG, Progress, Tolerance, Watch, clip, conditions};
 use crate::runtime::plural::pluralize;
 use kube::ResourceExt;
 
@@ -128,7 +125,7 @@ fn next_steps(reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> V
         _ if progress.sent + progress.uncertain == 0 && reason != Reason::Interrupted => return Vec::new(),
         Reason::DLQGone => "Recreate the ShareGroupDLQ, then replay the remaining messages",
         Reason::WithinTolerance => return handle_returned(object).into_iter().collect(),
-        _ if progress.returned > 0 => return after_returns(blame(&progress, status.step.as_ref()), &progress, object),
+        _ if progress.returned > 0 => return after_returns(Diagnosis::of(&object.spec, status), &progress, object),
         Reason::NoneSettled | Reason::Unsettled | Reason::Unconfirmed => {
             "Fix the cause, then replay the remaining messages"
         }
@@ -137,7 +134,7 @@ fn next_steps(reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> V
     replay_remainder(intro, &progress, object).into_iter().collect()
 }
 
-fn after_returns(blame: Blame, progress: &Progress, object: &DLQReplay) -> Vec<String> {
+fn after_returns(diagnosis: Diagnosis, progress: &Progress, object: &DLQReplay) -> Vec<String> {
     let returned_and = if has_target_topic(object) { "" } else { "returned and " };
     let fix_consumer = |prefix: &str| {
         replay_remainder(
@@ -147,17 +144,17 @@ fn after_returns(blame: Blame, progress: &Progress, object: &DLQReplay) -> Vec<S
         )
     };
     let mut sentences = Vec::new();
-    match blame {
-        Blame::Consumer => sentences.extend(fix_consumer("Fix")),
-        Blame::Messages => {
+    match diagnosis {
+        Diagnosis::Consumer => sentences.extend(fix_consumer("Fix")),
+        Diagnosis::Messages { tolerance } => {
             sentences.push("Nearly all messages settled, so the returned ones are probably at fault".into());
             sentences.extend(handle_returned(object));
-            sentences.extend(tolerate(progress, object));
+            sentences.extend(tolerate(tolerance, progress, object));
         }
-        Blame::Unclear => {
+        Diagnosis::Unclear => {
             sentences.push("Check whether the consumer or the returned messages are at fault".into());
             sentences.extend(handle_returned(object));
-            sentences.extend(tolerate(progress, object));
+            sentences.extend(tolerate(Diagnosis::CAUTIOUS_TOLERANCE, progress, object));
             sentences.extend(fix_consumer("Or fix"));
         }
     }
@@ -178,21 +175,15 @@ fn handle_returned(object: &DLQReplay) -> Option<String> {
     ))
 }
 
-fn tolerate(progress: &Progress, object: &DLQReplay) -> Option<String> {
+fn tolerate(tolerance: Tolerance, progress: &Progress, object: &DLQReplay) -> Option<String> {
     if progress.remaining <= 0 {
         return None;
     }
     let name = kubectl_args(object);
     let command = format!("kubectl redrive rest {name} --skip-returned --tolerate");
-    let percent = suggested_percent(progress);
     Some(format!(
-        "To send the others despite further returns: {command} {percent}% (in a DLQReplay: canary.maxReturned)"
+        "To send the others despite further returns: {command} {tolerance} (in a DLQReplay: canary.maxReturned)"
     ))
-}
-
-/// Twice the share that has returned, so that the next replay does not stop for the same reason.
-fn suggested_percent(progress: &Progress) -> i64 {
-    (progress.returned * 200 / progress.sent.max(100)).clamp(5, 100)
 }
 
 fn replay_remainder(intro: &str, progress: &Progress, object: &DLQReplay) -> Option<String> {
