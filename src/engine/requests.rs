@@ -9,7 +9,7 @@ pub enum DlqState {
     Ready,
     /// The ShareGroupDLQ is not ready, but nothing suggests that dead letters are being lost.
     Unknown,
-    /// A message that fails now would not become a dead letter.
+    /// A message that fails now may not become a dead letter.
     LosingDeadLetters,
     Deleted,
 }
@@ -49,11 +49,11 @@ pub fn dlq_state(dlq: Option<&ShareGroupDLQ>) -> DlqState {
     let conditions = dlq.conditions();
     let is_losing = |type_: &&str| {
         let failed = conditions::find(conditions, type_).filter(|condition| condition.status == "False");
-        failed.is_some_and(|condition| DlqReason::DATA_LOSS.iter().any(|reason| reason.to_string() == condition.reason))
+        failed.is_some_and(|condition| DlqReason::is_data_loss(&condition.reason))
     };
     if conditions::is_true(conditions, conditions::READY) {
         DlqState::Ready
-    } else if [conditions::SUPPORTED, conditions::TOPIC_READY].iter().any(is_losing) {
+    } else if [conditions::SUPPORTED, conditions::TOPIC_READY, conditions::GROUP_CONFIGURED].iter().any(is_losing) {
         DlqState::LosingDeadLetters
     } else {
         DlqState::Unknown
@@ -66,7 +66,7 @@ mod tests {
     use crate::api::{Condition, ShareGroupDLQSpec, ShareGroupDLQStatus, Time};
     use serde_json::json;
 
-    fn dlq(ready: &str, topic_reason: &str) -> ShareGroupDLQ {
+    fn dlq(type_: &str, ready: &str, reason: &str) -> ShareGroupDLQ {
         let kafka = Kafka { bootstrap_servers: Some("kafka:9092".into()), ..Kafka::default() };
         let spec: ShareGroupDLQSpec =
             serde_json::from_value(json!({"kafka": kafka, "groupId": "orders"})).expect("a spec");
@@ -79,7 +79,7 @@ mod tests {
             observed_generation: None,
             last_transition_time: Time(Default::default()),
         };
-        let conditions = vec![condition("Ready", ready, topic_reason), condition("TopicReady", ready, topic_reason)];
+        let conditions = vec![condition("Ready", ready, reason), condition(type_, ready, reason)];
         dlq.status = Some(ShareGroupDLQStatus { conditions, ..Default::default() });
         dlq
     }
@@ -90,11 +90,15 @@ mod tests {
             ("True", "Exists", DlqState::Ready),
             ("False", "TopicMissing", DlqState::LosingDeadLetters),
             ("False", "NotEnabledForGroups", DlqState::LosingDeadLetters),
+            ("False", "ConfigReverted", DlqState::LosingDeadLetters),
             ("False", "Changing", DlqState::Unknown),
             ("Unknown", "KafkaUnreachable", DlqState::Unknown),
         ];
         for (ready, reason, expected) in rows {
-            assert_eq!(dlq_state(Some(&dlq(ready, reason))), expected, "{reason}");
+            assert_eq!(dlq_state(Some(&dlq("TopicReady", ready, reason))), expected, "{reason}");
+        }
+        for (reason, expected) in [("ConfigReverted", DlqState::LosingDeadLetters), ("InvalidConfig", DlqState::Unknown)] {
+            assert_eq!(dlq_state(Some(&dlq("GroupConfigured", "False", reason))), expected, "{reason}");
         }
         assert_eq!(dlq_state(None), DlqState::Deleted);
     }
