@@ -150,7 +150,7 @@ impl Run {
             };
             let has_started = self.job.is_started || self.phase.has_started();
             if !has_started && let Some(message) = error.not_fenceable_message() {
-                self.phase.end(Ending { reason: Reason::Blocked, message, needs_ledger_entry: false });
+                self.phase.end_without_ledger_entry(Reason::Blocked, message);
                 continue;
             }
             let action = match error.action() {
