@@ -9,6 +9,7 @@ use crate::controllers::share_group_dlq;
 use crate::controllers::{query, replay};
 use crate::engine::ownership::registry::Ownerships;
 use crate::queue::corrections::Corrections;
+use crate::queue::handle::Observations;
 use crate::runtime::health::{self, Health};
 use crate::runtime::lease::{Candidate, Term};
 use crate::runtime::{Config, Events, Metrics, Shutdown};
@@ -238,7 +239,7 @@ impl Manager {
             connections: self.connections.clone(),
             corrections: self.corrections.clone(),
             histories: Default::default(),
-            observations: Default::default(),
+            observations: Observations::for_interval(self.config.resync()),
             backlogs: Backlogs::new(&self.config.ledger_topic),
             ownerships: self.ownerships.clone(),
         }

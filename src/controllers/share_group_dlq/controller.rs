@@ -8,7 +8,7 @@ use self::object_state::ObjectStates;
 use super::apply::{self, Applied};
 use super::observe::object_index::{Guarded, ObjectIndex, ObjectKey};
 use super::observe::open_counts::OpenCounts;
-use super::observe::snapshot::{KafkaObservation, Observed};
+use super::observe::snapshot::{KafkaObservation, Observed, RecentActivity};
 use super::observe::{self, Caches};
 use super::plan::{self, Plan, Requeue};
 use super::{CONTROLLER, status};
@@ -270,14 +270,12 @@ impl Controller {
     }
 
     async fn observe(&self, object: &ShareGroupDLQ) -> Observed {
-        let recent = self.states.recent(object);
+        let uid = object.metadata.uid.clone().unwrap_or_default();
+        let recent = RecentActivity { last_observed_at: self.context.observations.get(&uid), ..self.states.recent(object) };
         let started_at = jiff::Timestamp::now();
         let observed = observe::observe(&self.context, &self.caches, object, &self.index, recent).await;
         if matches!(observed.kafka, KafkaObservation::Reached(_)) {
-            self.states.record_observation(object, started_at.as_millisecond());
-            self.context
-                .observations
-                .insert(object.metadata.uid.clone().unwrap_or_default(), started_at.as_millisecond());
+            self.context.observations.insert(uid, started_at.as_millisecond());
         }
         observed
     }

@@ -33,9 +33,7 @@ struct ObjectState {
     group_changed: Option<ChangeTime>,
     /// The name of the topic whose creation Kafka did not confirm, and the time of the request.
     creation: Option<(String, Instant)>,
-    /// When Kafka was last observed, in milliseconds since the epoch.
-    last_observed_at: Option<i64>,
-    /// What matched the spec at that time, and the spec's generation. The conditions lose this while Kafka is unreachable.
+    /// What matched the spec when Kafka was last observed, and the spec's generation. The conditions lose this while Kafka is unreachable.
     in_sync: (InSync, Option<i64>),
     /// The configs that were restored, and the generation of the spec that they were restored to.
     restores: Option<(Restores, Option<i64>)>,
@@ -119,11 +117,6 @@ impl ObjectStates {
         });
     }
 
-    /// Records a successful observation of Kafka that began `at` milliseconds since the epoch.
-    pub fn record_observation(&self, object: &ShareGroupDLQ, at: i64) {
-        self.with_state(object, |state| state.last_observed_at = Some(at));
-    }
-
     /// Returns the recent activity for the object. Changes for an older generation are ignored, so a new spec applies at once.
     pub fn recent(&self, object: &ShareGroupDLQ) -> RecentActivity {
         let generation = object.metadata.generation;
@@ -138,9 +131,9 @@ impl ObjectStates {
                 topic_changed: is_recent(state.topic_changed),
                 group_changed: is_recent(state.group_changed),
                 unconfirmed_creation: creation.map(|(topic, _)| topic.clone()),
-                last_observed_at: state.last_observed_at,
                 in_sync: if in_sync_for == generation { in_sync } else { InSync::default() },
                 restores,
+                ..RecentActivity::default()
             }
         })
     }
