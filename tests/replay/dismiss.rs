@@ -111,3 +111,24 @@ async fn dismissal_waits_for_a_running_replay() {
     let (reason, status) = scenario.until_finished("second").await;
     assert_eq!(reason, "Dismissed", "{}", message(&status));
 }
+
+#[tokio::test]
+async fn dismissal_with_a_target_selects_only_open_messages() {
+    let scenario = Scenario::with_one_partition("dismiss-target", 6).await;
+    let target = json!({"topic": "dismiss-target-scratch"});
+    scenario.clients.create_topic("dismiss-target-scratch", 1, json!({})).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("sent", json!({"action": "Replay", "selection": {"limit": 2}})).await;
+    assert_eq!(scenario.until_finished("sent").await.0, "AllSettled");
+    let rows = [("with-closed", "0-2", "SelectionChanged"), ("only-open", "2", "Dismissed")];
+    for (name, ranges, expected) in rows {
+        let selection = json!({"offsets": [{"partition": 0, "ranges": ranges}]});
+        scenario.create_replay(name, json!({"target": target, "selection": selection})).await;
+        let token = scenario.until_previewed(name).await.token;
+        scenario.patch_replay(name, json!({"action": "Dismiss", "previewToken": token})).await;
+        let (reason, status) = scenario.until_finished(name).await;
+        assert_eq!(reason, expected, "{}", message(&status));
+    }
+    scenario.create_replay("others", json!({"action": "Dismiss", "target": target})).await;
+    assert_eq!(scenario.until_finished("others").await.1.progress.and_then(|progress| progress.dismissed), Some(3));
+}

@@ -150,7 +150,12 @@ fn reason_not_to_start(
 ) -> Option<(Reason, String)> {
     if planned.preview.token != referenced.preview.token {
         let prefix = referenced.name.as_ref().map(|name| format!("spec.previewToken belongs to DLQReplay {name}; "));
-        let message = explain_change(&referenced.preview, &planned.preview, observed);
+        let dismisses_other_set = spec.action == Action::Dismiss && plan::target_topic(spec).is_some();
+        let message = if dismisses_other_set {
+            "the preview selected messages for spec.target.topic, and they are not exactly the open ones that a dismissal selects. Nothing is dismissed; create a new DLQReplay without spec.target".into()
+        } else {
+            explain_change(&referenced.preview, &planned.preview, observed)
+        };
         return Some((Reason::SelectionChanged, prefix.unwrap_or_default() + &message));
     }
     if planned.preview.messages == 0 {

@@ -39,6 +39,8 @@ pub struct Request<'a> {
     pub bounds: Option<Vec<Span>>,
     /// The settling group, if the spec names one.
     pub settling_group: Option<&'a str>,
+    /// `spec.target.topic`. The token includes its ID even for a dismissal, whose scope has no target.
+    pub target: Option<&'a str>,
 }
 
 /// The state of Kafka that a preview is planned from.
@@ -112,7 +114,7 @@ impl GroupInfo {
 }
 
 pub async fn observe(request: Request<'_>, context: &Context, queue: &Queue) -> Result<Observed, ScanError> {
-    let Request { mut scope, matcher, bounds, settling_group } = request;
+    let Request { mut scope, matcher, bounds, target, settling_group } = request;
     let admin = scope.admin;
     let cluster = admin.cluster().await?;
     let dead_letter_topic = find_dead_letter_topic(&scope).await?;
@@ -130,7 +132,7 @@ pub async fn observe(request: Request<'_>, context: &Context, queue: &Queue) -> 
     if let Some(skipped) = &skipped {
         scanner.exclude(&skipped.dead_letters).await?;
     }
-    if let Some(target) = scope.target() {
+    if let Some(target) = target {
         scanner.classifier.topics.extend(look_up(admin, &BTreeSet::from([target.to_string()])).await?);
     }
     scanner.scan(spans).await?;

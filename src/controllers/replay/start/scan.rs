@@ -94,9 +94,11 @@ impl PreviewScan<'_> {
             Purpose::FirstPreview => None,
             Purpose::Refresh(preview) | Purpose::Verify(preview) => Some(preview),
         };
+        let target = plan::target_topic(spec).map(String::as_str);
         let send = SendOptions {
             replay: self.replay,
-            target: plan::target_topic(spec).map(String::as_str),
+            // A dismissal closes open messages, whatever was sent to other topics.
+            target: if spec.action == api::Action::Dismiss { None } else { target },
             forwards_error_headers: spec.target.as_ref().is_some_and(|target| target.keeps_error_headers()),
         };
         let span = |bounds: &api::Bounds| Span { partition: bounds.partition, from: bounds.from, until: bounds.until };
@@ -104,6 +106,7 @@ impl PreviewScan<'_> {
             scope: Scope { trusted_sources: &spec.trust_sources, send: Some(send), skipped, ..Scope::new(queue) },
             matcher: Matcher::new(spec.selection.as_ref()).map_err(ScanError::from)?,
             bounds: earlier.map(|preview| preview.bounds.iter().map(span).collect()),
+            target,
             settling_group: spec.target.as_ref().and_then(|target| target.settling_group()),
         };
         let observed = observe::observe(request, context, queue).await?;
