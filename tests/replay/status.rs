@@ -197,6 +197,10 @@ async fn mistyped_start_command_starts_nothing() {
     for mistake in mistakes {
         run(&mistake).await.expect_err(&mistake);
     }
+    for (index, _) in patch.match_indices(": ") {
+        let mistake = format!("{}{}", &patch[..=index], &patch[index + 2..]);
+        run(&mistake).await.expect_err(&mistake);
+    }
     run(patch).await.expect("the printed command succeeds");
     assert_eq!(scenario.replay("plan").await.spec.preview_token, Some(token));
 }
