@@ -1,9 +1,11 @@
 //! Objects and ledger entries that a released version stored are still read completely and with the same meaning.
 
 use super::{C4CC839, FE5CB2A, RELEASES, Release, assert_preserved};
+use crate::query::run_query;
 use crate::support::{Cluster, Kafka, Operator, Scenario, accept, base64, dead_letter_headers, message, reason, until};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use redrive::api::dlq_query::MessagesQuestion;
 use redrive::api::{DLQQuery, DLQReplay, ShareGroupDLQ};
 use redrive::kafka::TopicId;
 use redrive::kafka::admin::Admin;
@@ -244,4 +246,23 @@ async fn paused_replay_and_preview_of_c4cc839_continue() {
     let mut entries = records.iter().filter_map(|record| serde_json::from_slice::<Value>(record.value.as_ref()?).ok());
     let start = entries.find(|entry| entry["kind"] == "start" && entry["entry"]["name"] == "previewed");
     assert_eq!(start.expect("a start entry")["entry"]["spec_digest"], fixture["specDigest"]);
+
+    assert_return_is_traced_to_its_origin(&scenario).await;
+}
+
+/// The fixture's replay `returned` sent the message at source offset 0 to offset 100, where it failed again. Neither that
+/// record nor its ledger entry names the origin.
+async fn assert_return_is_traced_to_its_origin(scenario: &Scenario) {
+    let returned = run_query::<MessagesQuestion>(scenario, json!({"selection": {"returned": true}})).await.messages;
+    let origins: Vec<_> = returned.iter().map(|row| (row.offset, row.first_source.as_ref().map(|at| at.offset))).collect();
+    assert_eq!(origins, [(100, Some(0))]);
+
+    let selection = json!({"offsets": [{"partition": 0, "ranges": "35-36,100"}]});
+    scenario.create_replay("traced", json!({"action": "Replay", "selection": selection})).await;
+    assert_completes(scenario, "traced", 3, [(0, [35, 36, 100].into_iter().collect())].into()).await;
+    let records = scenario.clients.read(&scenario.name, "read_committed").await;
+    for (record, origin) in records[records.len() - 3..].iter().zip([0, 35, 36]) {
+        let header = record.header("redrive.origin").expect("an origin");
+        assert!(header.starts_with(&format!("{}-0@{origin}/", scenario.name)), "{header}");
+    }
 }

@@ -1,7 +1,8 @@
 //! Incidents in which the user does nothing but follow the plugin's output.
 
 use super::replaying::{replay_names, set_up, times_sent};
-use super::user::{assert_contains, contains_phrase, suggested_command};
+use crate::replay::messages::with_received_messages;
+use super::user::{User, assert_contains, contains_phrase, suggested_command};
 use crate::support::{Scenario, accept, base64, until};
 use serde_json::{Value, json};
 
@@ -119,4 +120,16 @@ async fn newer_and_lost_messages_are_counted() {
     assert_contains(&queue, &["7 open in kr-counts.", "may delete the first one from kr-counts", "copyRecords"]);
     user.expect_output(&format!("{} --yes", suggested_command(&queue, "dismiss")), 0, &["3 of 3 dismissed."]).await;
     assert_eq!(user.json("", 0).await["items"][0]["open"], 4);
+}
+
+#[tokio::test]
+async fn messages_received_through_another_group_are_offered_for_dismissal() {
+    let (_scenario, other) = with_received_messages("kr-received").await;
+    let user = User::in_namespace("kr-received").await;
+    let preview = user.run(&format!("preview {other} --allow-reader kr-received"), 0).await;
+    assert_contains(&preview, &["has received 2 of these messages", "kr-received/mail"]);
+    user.expect_output(&format!("{} --yes", suggested_command(&preview, "dismiss")), 0, &["2 of 2 dismissed."]).await;
+    let preview = user.run(&format!("preview {other} --allow-reader kr-received"), 0).await;
+    assert!(!contains_phrase(&preview, "has received"), "{preview}");
+    user.expect_output(&format!("show {other}"), 0, &[&format!("1 open in {other}.")]).await;
 }

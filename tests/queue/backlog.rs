@@ -2,7 +2,7 @@
 
 use super::world::World;
 use crate::support::proxy::{Gate, Side};
-use crate::support::{Cluster, Kafka, Operator, Scenario, WAIT_TIMEOUT, accept, base64, forged_dead_letter, until};
+use crate::support::{Cluster, Kafka, Operator, Scenario, WAIT_TIMEOUT, accept, base64, forged_dead_letter, reject, until};
 use redrive::api::{Backlog, conditions};
 use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
@@ -189,6 +189,22 @@ async fn backlog_times_follow_oldest_open_dead_letter() {
     until("the next dead letter's times", times, |times| *times == (Some(-3), Some(21), Some(1))).await;
     scenario.create_replay("rest", json!({"action": "Dismiss"})).await;
     until("the times to clear", times, |times| *times == (None, None, Some(1))).await;
+}
+
+#[tokio::test]
+async fn returned_message_keeps_the_age_of_its_first_failure() {
+    let scenario = Scenario::with_one_partition("dlq-aged", 1).await;
+    scenario.until_backlog(1, 1).await;
+    let first = scenario.backlog().await.oldest_open_time.expect("the first failure");
+    // The status has whole seconds.
+    until("a later second", async || jiff::Timestamp::now().as_second(), |now| *now > first.0.as_second()).await;
+    scenario.start_consumer(reject()).await;
+    for (replay, dead_letters) in [("once", 2), ("twice", 3)] {
+        scenario.create_replay(replay, json!({"action": "Replay"})).await;
+        assert_eq!(scenario.until_finished(replay).await.0, "MessagesReturned");
+        scenario.until_backlog(dead_letters, 1).await;
+        assert_eq!(scenario.backlog().await.oldest_open_time.as_ref(), Some(&first), "{replay}");
+    }
 }
 
 #[tokio::test]

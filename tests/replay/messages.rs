@@ -147,15 +147,21 @@ async fn another_groups_replay_is_the_same_message() {
     run(&scenario, "again", spec, "NothingSelected").await;
 }
 
-#[tokio::test]
-async fn preview_reports_messages_received_through_another_group() {
-    let name = "messages-received";
+/// Like [`with_second_group`], after the replay `mail` of the first group. The second group accepts two of its three records.
+pub async fn with_received_messages(name: &str) -> (Scenario, String) {
     let (scenario, other) = with_second_group(name).await;
-    // The second group fails again on one of the three replayed records, which follow the originals.
+    // The replayed records follow the originals.
     scenario.clients.change_rules(&other, crate::support::accept_except("4", "REJECT")).await;
     run(&scenario, "mail", json!({"allowOtherReaders": [other]}), "AllSettled").await;
     until_dead_letters(&scenario, &other, 4).await;
     until_caught_up(&scenario, &other).await;
+    (scenario, other)
+}
+
+#[tokio::test]
+async fn preview_reports_messages_received_through_another_group() {
+    let name = "messages-received";
+    let (scenario, other) = with_received_messages(name).await;
     scenario.create_replay("ship", json!({"dlqRef": {"name": other}})).await;
     let preview = scenario.until_previewed("ship").await;
     let received = preview.received.expect("received messages");
