@@ -102,7 +102,7 @@ async function rateCanBeChangedAndReplayPaused() {
 }
 
 async function secondBrowserShowsSameStateAfterFailover() {
-  const counts = await user.text("#figures");
+  const counts = await user.text("#counts");
   const { owner } = (await getReplay()).status;
   await request("stop operator");
   await request("start operator");

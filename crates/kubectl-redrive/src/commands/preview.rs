@@ -79,7 +79,7 @@ fn add_received(page: &mut Page, cluster: &Cluster, queue: &str, received: &Rece
     }
 }
 
-/// Reports the open messages that the preview does not select, and whether more are on their way.
+/// Reports the open messages that the preview does not select, and whether messages are still failing.
 pub fn add_others(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
     let Some(preview) = status::preview(replay) else { return };
     let queue = &replay.spec.dlq_ref.name;

@@ -1,5 +1,5 @@
 //! Reports unconfirmed messages, which were sent but may never have been processed. They count as open, but lists and
-//! replays skip them by default, so the user has to be told about them.
+//! replays skip them by default, so they have to be reported separately.
 
 use super::text::plural;
 use redrive_api::PartitionRanges;

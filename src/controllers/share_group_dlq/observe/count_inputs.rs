@@ -32,12 +32,12 @@ impl CountInputs {
     /// Whether a count that was made from these inputs still holds. A source that is no longer needed makes no difference.
     pub fn covers(&self, current: &Self) -> bool {
         self.spans == current.spans
-            && self.differs_at_most_in_offsets(current)
+            && self.matches_ignoring_offsets(current)
             && current.needed_sources.iter().all(|(name, log)| self.needed_sources.get(name) == Some(log))
     }
 
     /// Offsets move all the time on a busy queue. The other inputs change only when a user or a replay acts.
-    pub fn differs_at_most_in_offsets(&self, other: &Self) -> bool {
+    pub fn matches_ignoring_offsets(&self, other: &Self) -> bool {
         self.ledger_id == other.ledger_id
             && self.ledger_revision == other.ledger_revision
             && self.retention == other.retention

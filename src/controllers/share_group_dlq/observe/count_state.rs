@@ -82,7 +82,7 @@ impl CountState {
     /// Whether the last count has just finished. Only moved offsets can then wait for the next resync.
     fn is_fresh(&self, inputs: &CountInputs, now: Instant) -> bool {
         let Some(Finished { attempt, .. }) = &self.last else { return false };
-        self.is_unreported && now - attempt.started_at < FRESH_FOR && attempt.inputs.differs_at_most_in_offsets(inputs)
+        self.is_unreported && now - attempt.started_at < FRESH_FOR && attempt.inputs.matches_ignoring_offsets(inputs)
     }
 }
 
