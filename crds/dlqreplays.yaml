@@ -1813,8 +1813,8 @@ spec:
                     type: string
                   groupWasEmpty:
                     description: >-
-                      The group's start offset moved past messages while the group had no members, so
-                      they may have been skipped.
+                      The group's start offset moved past messages while the group may have had no
+                      members, so they may have been skipped.
                     type: boolean
                   idleGroupEpoch:
                     description: >-

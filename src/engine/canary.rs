@@ -105,7 +105,7 @@ pub struct Step {
     pub started_at: Millis,
     pub deadline: Option<Millis>,
     pub end: Option<StepVerdict>,
-    /// The step settled while the group had no members. That is weaker evidence, so the next step is no larger.
+    /// The step settled while the group may have been empty. That is weaker evidence, so the next step is no larger.
     pub group_was_empty: bool,
 }
 

@@ -132,7 +132,7 @@ pub struct Watch {
     #[schemars(length(max = 1024))]
     pub doubt: Option<String>,
 
-    /// The group's start offset moved past messages while the group had no members, so they may have been skipped.
+    /// The group's start offset moved past messages while the group may have had no members, so they may have been skipped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub group_was_empty: bool,
 
