@@ -97,7 +97,9 @@ mod tests {
         for (ready, reason, expected) in rows {
             assert_eq!(dlq_state(Some(&dlq("TopicReady", ready, reason))), expected, "{reason}");
         }
-        for (reason, expected) in [("ConfigReverted", DlqState::LosingDeadLetters), ("InvalidConfig", DlqState::Unknown)] {
+        for (reason, expected) in
+            [("ConfigReverted", DlqState::LosingDeadLetters), ("InvalidConfig", DlqState::Unknown)]
+        {
             assert_eq!(dlq_state(Some(&dlq("GroupConfigured", "False", reason))), expected, "{reason}");
         }
         assert_eq!(dlq_state(None), DlqState::Deleted);

@@ -254,7 +254,8 @@ async fn paused_replay_and_preview_of_c4cc839_continue() {
 /// record nor its ledger entry names the origin.
 async fn assert_return_is_traced_to_its_origin(scenario: &Scenario) {
     let returned = run_query::<MessagesQuestion>(scenario, json!({"selection": {"returned": true}})).await.messages;
-    let origins: Vec<_> = returned.iter().map(|row| (row.offset, row.first_source.as_ref().map(|at| at.offset))).collect();
+    let origins: Vec<_> =
+        returned.iter().map(|row| (row.offset, row.first_source.as_ref().map(|at| at.offset))).collect();
     assert_eq!(origins, [(100, Some(0))]);
 
     let selection = json!({"offsets": [{"partition": 0, "ranges": "35-36,100"}]});

@@ -1,8 +1,8 @@
 //! Incidents in which the user does nothing but follow the plugin's output.
 
 use super::replaying::{replay_names, set_up, times_sent};
-use crate::replay::messages::with_received_messages;
 use super::user::{User, assert_contains, contains_phrase, suggested_command};
+use crate::replay::messages::with_received_messages;
 use crate::support::{Scenario, accept, base64, until};
 use serde_json::{Value, json};
 

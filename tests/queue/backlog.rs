@@ -2,7 +2,9 @@
 
 use super::world::World;
 use crate::support::proxy::{Gate, Side};
-use crate::support::{Cluster, Kafka, Operator, Scenario, WAIT_TIMEOUT, accept, base64, forged_dead_letter, reject, until};
+use crate::support::{
+    Cluster, Kafka, Operator, Scenario, WAIT_TIMEOUT, accept, base64, forged_dead_letter, reject, until,
+};
 use redrive::api::{Backlog, conditions};
 use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};

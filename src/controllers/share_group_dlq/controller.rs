@@ -271,7 +271,8 @@ impl Controller {
 
     async fn observe(&self, object: &ShareGroupDLQ) -> Observed {
         let uid = object.metadata.uid.clone().unwrap_or_default();
-        let recent = RecentActivity { last_observed_at: self.context.observations.get(&uid), ..self.states.recent(object) };
+        let recent =
+            RecentActivity { last_observed_at: self.context.observations.get(&uid), ..self.states.recent(object) };
         let started_at = jiff::Timestamp::now();
         let observed = observe::observe(&self.context, &self.caches, object, &self.index, recent).await;
         if matches!(observed.kafka, KafkaObservation::Reached(_)) {

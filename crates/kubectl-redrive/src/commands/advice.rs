@@ -4,7 +4,7 @@ use super::hints::Hint;
 use crate::api::{diagnose, status};
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
-use redrive_api::{Diagnosis, Action, DLQReplay, Tolerance};
+use redrive_api::{Action, DLQReplay, Diagnosis, Tolerance};
 
 #[derive(Debug, Default)]
 pub struct Advice {

@@ -6,7 +6,7 @@ use crate::api::{Successor, status};
 use crate::format::text::number;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
-use redrive_api::{Diagnosis, Action, DLQReplay, Tolerance};
+use redrive_api::{Action, DLQReplay, Diagnosis, Tolerance};
 
 /// The tolerance to offer when the results do not suggest one.
 const FALLBACK_TOLERANCE: Tolerance = Tolerance::BasisPoints(2000);

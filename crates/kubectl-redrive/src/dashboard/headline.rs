@@ -5,7 +5,7 @@ use crate::api::{diagnose, status};
 use crate::format::summary;
 use crate::format::text::{duration, number};
 use jiff::Timestamp;
-use redrive_api::{Diagnosis, Action, DLQReplay, Progress, Step, outcome::Reason};
+use redrive_api::{Action, DLQReplay, Diagnosis, Progress, Step, outcome::Reason};
 
 pub struct Headline {
     pub tone: Tone,

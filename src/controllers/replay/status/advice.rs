@@ -4,7 +4,9 @@
 //! still receive. It names selection fields in prose, because YAML that is mistyped in flow style drops a filter silently.
 
 use crate::api::outcome::Reason;
-use crate::api::{Action, DLQReplay, DLQReplayStatus, Diagnosis, FIELD_MANAGER_FLAG, Progress, Tolerance, Watch, clip, conditions};
+use crate::api::{
+    Action, DLQReplay, DLQReplayStatus, Diagnosis, FIELD_MANAGER_FLAG, Progress, Tolerance, Watch, clip, conditions,
+};
 use crate::runtime::plural::pluralize;
 use kube::ResourceExt;
 
