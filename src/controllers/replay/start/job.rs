@@ -109,7 +109,9 @@ async fn find_start(queue: &Queue, ledger: Ledger, uid: &str) -> Result<Option<Q
         && let Some(topic) = queue.admin.topic(&queue.dead_letter_topic).await?.found()
     {
         let current = queue.bind(ledger.clone(), topic.id);
-        if current.history().await?.replays.contains_key(uid) {
+        // Both read the whole ledger after a takeover, so they run side by side and fill the cache.
+        let (history, _) = tokio::try_join!(current.history(), current.lineage())?;
+        if history.replays.contains_key(uid) {
             return Ok(Some(current));
         }
     }
