@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 /// Up to this many dead letters simply wait for the end of the pass. More are read twice, first only to learn their origins.
 const MAX_WITHOUT_SURVEY: u64 = 10_000;
-const MAX_WAITING_BYTES: usize = 32 << 20;
+const MAX_WAITING_BYTES: usize = 16 << 20;
 /// The approximate memory of a waiting dead letter, without its topic name and headers.
 const DEAD_LETTER_BYTES: usize = 300;
 
