@@ -70,6 +70,13 @@ impl Chunk {
         }
     }
 
+    /// A replay closes whole chunks, which then need not be read again.
+    pub fn clear_if_closed(&mut self, is_closed: impl Fn(i64) -> bool) {
+        if self.dead_letters.iter().all(is_closed) {
+            *self = Self { newest_failure: self.newest_failure, ..Self::new(self.span, self.scanned_at) };
+        }
+    }
+
     pub fn open_sets(&self) -> [&MessageSet; 3] {
         [&self.pending, &self.unconfirmed, &self.lost]
     }

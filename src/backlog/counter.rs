@@ -122,6 +122,7 @@ impl Counter {
         let changes = LedgerChanges::new(&past.history, &self.revisions, &revisions, lineage);
         let now = now();
         self.chunks.retain(|(partition, _), chunk| {
+            chunk.clear_if_closed(|offset| past.closed_by(*partition, offset).is_some());
             let Span { from, until, .. } = chunk.span;
             let log = log.get(partition);
             let is_deleted = log.is_some_and(|log| until <= log.start);

@@ -1,9 +1,10 @@
 //! Reads what is known about a queue before its dead letters are scanned: the ledger, and the IDs of its source topics.
 
+use super::message::state_after;
 use super::scope::{ScanError, Scope};
 use super::timeline::{self, Timeline};
 use crate::kafka::{TopicId, parse_topic_id};
-use crate::ledger::{History, HistoryCache, Ledger, Lineage, ReplayIndex};
+use crate::ledger::{Action, History, HistoryCache, Ledger, Lineage, ReplayIndex};
 use crate::runtime::now;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -54,6 +55,12 @@ impl Past {
         }
         let index = ReplayIndex::new(&history, dlq_id, scope.group, scope.target());
         Self { dlq_id, history, lineage, index, timelines }
+    }
+
+    /// Returns the action that sent or dismissed this exact dead letter. Nothing else needs to be looked up about it.
+    pub fn closed_by(&self, partition: i32, offset: i64) -> Option<&Action> {
+        let action = self.index.of_dead_letter(partition, offset)?;
+        (!state_after(action.kind).is_open() && !self.index.is_in_doubt(partition, offset)).then_some(action)
     }
 
     /// Handles topics that were recreated after the queue's last reconcile. Dead letters up to that reconcile come from the old

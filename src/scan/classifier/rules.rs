@@ -24,11 +24,8 @@ pub struct Rules<'a> {
 }
 
 impl<'a> Rules<'a> {
-    /// Returns the action that sent or dismissed this exact dead letter. Nothing else needs to be looked up about it.
     pub fn closed_by(&self, dead_letter: &DeadLetter) -> Option<&'a Action> {
-        let DeadLetter { partition, offset, .. } = *dead_letter;
-        let action = self.past.index.of_dead_letter(partition, offset)?;
-        (!state_after(action.kind).is_open() && !self.past.index.is_in_doubt(partition, offset)).then_some(action)
+        self.past.closed_by(dead_letter.partition, dead_letter.offset)
     }
 
     pub fn fetches(&self, dead_letter: &DeadLetter, fetch: Fetch) -> bool {

@@ -10,6 +10,10 @@ use tokio::time::{Duration, Instant};
 /// A count that started this recently is current, even if more dead letters have arrived. Without this, a busy queue would be
 /// counted in a loop and would always be provisional.
 const FRESH_FOR: Duration = Duration::from_secs(10);
+/// The pause between counts of a large queue. A running replay changes the ledger all the time, and counting without a pause
+/// would halve its speed. Ledger changes must still show within five seconds.
+const PAUSE: Duration = Duration::from_secs(2);
+const MAX_OFFSETS_WITHOUT_PAUSE: i64 = 10_000;
 
 #[derive(Default)]
 pub struct CountState {
@@ -52,8 +56,15 @@ impl CountState {
         may_be_compacted || !last.attempt.inputs.covers(inputs)
     }
 
-    pub fn start(&mut self, inputs: CountInputs, now: Instant) {
-        self.running = Some(Attempt { inputs, started_at: now });
+    /// Returns when the count may begin.
+    pub fn start(&mut self, inputs: CountInputs, now: Instant) -> Instant {
+        let offsets: i64 = inputs.spans.iter().map(|span| span.until - span.from).sum();
+        let started_at = match &self.last {
+            Some(last) if offsets > MAX_OFFSETS_WITHOUT_PAUSE => now.max(last.ended_at + PAUSE),
+            _ => now,
+        };
+        self.running = Some(Attempt { inputs, started_at });
+        started_at
     }
 
     /// `summary` is `None` if the count failed.
@@ -137,6 +148,16 @@ mod tests {
         assert!(state.is_due(&inputs(6, 0), now));
         state.start(inputs(6, 0), now);
         assert_eq!(state.report(&inputs(6, 0), now), count(5, true));
+    }
+
+    #[test]
+    fn only_large_queues_pause_between_counts() {
+        let now = Instant::now();
+        let large = inputs(1_000_000, 0);
+        assert_eq!(CountState::default().start(large.clone(), now), now);
+        assert_eq!(counted(&large, now).start(large.clone(), now), now + PAUSE);
+        assert_eq!(counted(&large, now).start(large, now + 3 * PAUSE), now + 3 * PAUSE);
+        assert_eq!(counted(&inputs(5, 0), now).start(inputs(6, 0), now), now);
     }
 
     #[test]

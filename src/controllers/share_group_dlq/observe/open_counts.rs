@@ -15,7 +15,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::sync::{Semaphore, mpsc, oneshot};
-use tokio::time::{Duration, Instant, timeout};
+use tokio::time::{Duration, Instant, sleep_until, timeout};
 use tracing::Instrument;
 
 const MAX_COUNTS: usize = 8;
@@ -183,7 +183,7 @@ impl OpenCounts {
     fn start(&self, context: &Context, entry: &mut Entry, queue: Queue, inputs: CountInputs) -> oneshot::Receiver<()> {
         let (mut result_sender, result) = oneshot::channel();
         let (done_sender, done) = oneshot::channel();
-        entry.state.start(inputs, Instant::now());
+        let start_at = entry.state.start(inputs, Instant::now());
         entry.result = Some(result);
         let name = entry.name.clone();
         let backlogs = context.backlogs.clone();
@@ -191,8 +191,12 @@ impl OpenCounts {
         let permits = self.permits.clone();
         let outdated = self.outdated.clone();
         let task = async move {
+            let count = async {
+                sleep_until(start_at).await;
+                count_in_turns(&backlogs, &queue, &permits).await
+            };
             let counted = tokio::select! {
-                counted = count_in_turns(&backlogs, &queue, &permits) => counted,
+                counted = count => counted,
                 () = result_sender.closed() => return,
             };
             if let Err(error) = &counted {
