@@ -13,7 +13,7 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::dead_letter::{Cause, DeadLetter};
 use crate::ledger::{Action, ReplayRef};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The number of sample messages in a preview.
@@ -168,7 +168,9 @@ pub struct ScanResult {
     pub implausible: u64,
     pub expires_soon: u64,
     pub keys: KeyedMessages,
-    groups: HashMap<BreakdownGroup, u64>,
+    /// Counts by source topic, cause and hour.
+    groups: BTreeMap<String, BTreeMap<(Cause, i64), u64>>,
+    group_count: usize,
     pub samples: Vec<Message>,
 }
 
@@ -265,7 +267,12 @@ impl ScanResult {
 
     /// Returns the most frequent groups first.
     pub fn breakdown(&self, max_rows: usize) -> Vec<(BreakdownGroup, u64)> {
-        let mut groups: Vec<_> = self.groups.iter().map(|(group, count)| (group.clone(), *count)).collect();
+        let mut groups = Vec::new();
+        for (topic, counts) in &self.groups {
+            for (&(cause, hour), &count) in counts {
+                groups.push((BreakdownGroup { source_topic: topic.clone(), cause, hour }, count));
+            }
+        }
         groups.sort_by(|(a, a_count), (b, b_count)| b_count.cmp(a_count).then_with(|| a.cmp(b)));
         groups.truncate(max_rows);
         groups
@@ -337,9 +344,13 @@ impl ScanResult {
 
     fn count_group(&mut self, dead_letter: &DeadLetter) {
         let hour = dead_letter.timestamp - dead_letter.timestamp.rem_euclid(HOUR);
-        let group = BreakdownGroup { source_topic: dead_letter.source.topic.clone(), cause: dead_letter.cause, hour };
-        if self.groups.len() < MAX_GROUPS || self.groups.contains_key(&group) {
-            *self.groups.entry(group).or_default() += 1;
+        let topic = &dead_letter.source.topic;
+        let key = (dead_letter.cause, hour);
+        if let Some(count) = self.groups.get_mut(topic).and_then(|counts| counts.get_mut(&key)) {
+            *count += 1;
+        } else if self.group_count < MAX_GROUPS {
+            self.group_count += 1;
+            self.groups.entry(topic.clone()).or_default().insert(key, 1);
         }
     }
 }

@@ -1,15 +1,19 @@
 //! Scans a dead-letter topic: selects messages, and inspects the record that would be sent for each.
 //!
-//! Memory is bounded by one fetch, because only a summary of each original record is kept.
+//! Memory is bounded by a few fetches, because only a summary of each original record is kept.
 
+mod batching;
 mod examine;
 pub mod incremental;
 mod limit;
+mod parsed_reader;
 mod remainder;
 #[cfg(test)]
 mod tests;
 
+use self::batching::{Batcher, read_groups};
 use self::limit::{Limit, LimitPlanner};
+use self::parsed_reader::{Parsed, ParsedReader};
 use self::remainder::Remainder;
 use super::classifier::{Classifier, Fetch, MAX_SOURCE_PARTITIONS, MAX_SOURCE_TOPICS, Originals};
 use super::format;
@@ -105,14 +109,23 @@ impl<'a> Scanner<'a> {
     }
 
     async fn scan_spans(&mut self, spans: Vec<Span>, order: Order) -> Result<(), ScanError> {
-        let mut reader = self.open(spans, order);
+        let mut reader = ParsedReader::start(self.open(spans, order));
+        let mut batcher = Batcher::default();
         while !self.is_full()
-            && let Some(records) = reader.next_batch().await
+            && let Some(batch) = reader.next_batch().await
         {
-            let candidates = records?.iter().filter_map(|record| self.prefilter(record)).collect();
-            let batch = self.classify(candidates, Fetch::All).await?;
-            self.add_batch(batch, 0)?;
+            let (records, parsed) = batch?;
+            let mut candidates = Vec::with_capacity(records.len());
+            for (record, parsed) in records.into_iter().zip(parsed) {
+                candidates.extend(self.prefilter_parsed(&record, parsed));
+            }
+            if let Some(candidates) = batcher.push(candidates) {
+                let batch = self.classify(candidates, Fetch::All).await?;
+                self.add_batch(batch, 0)?;
+            }
         }
+        let batch = self.classify(batcher.finish(), Fetch::All).await?;
+        self.add_batch(batch, 0)?;
         Ok(())
     }
 
@@ -207,9 +220,13 @@ impl<'a> Scanner<'a> {
         Ok(())
     }
 
-    /// Applies the filters that need only the context headers and the ledger, and counts what they reject.
     fn prefilter(&mut self, record: &Record) -> Option<Candidate> {
-        let dead_letter = match format::parse(record) {
+        self.prefilter_parsed(record, format::parse(record))
+    }
+
+    /// Applies the filters that need only the context headers and the ledger, and counts what they reject.
+    fn prefilter_parsed(&mut self, record: &Record, parsed: Parsed) -> Option<Candidate> {
+        let dead_letter = match parsed {
             Ok(dead_letter) if dead_letter.group == self.classifier.scope.group => dead_letter,
             Ok(_) => {
                 self.result.from_other_groups += 1;
@@ -297,6 +314,7 @@ impl<'a> Scanner<'a> {
         Batch { messages, originals, options }: Batch,
         max_priority: usize,
     ) -> Result<(), ScanError> {
+        let mut limits = self.source_limits("");
         for (message, content) in messages {
             let record = self.record_to_send(&message, &content, &originals, options);
             if !self.matches(&message, &content, record) {
@@ -310,7 +328,10 @@ impl<'a> Scanner<'a> {
                 self.result.add_duplicate(&message);
             } else if self.limit.as_mut().is_none_or(|limit| limit.take(&message)) {
                 self.deliveries.note_selected(&message);
-                let findings = self.examine(&message, &content, record, &originals);
+                if limits.topic != message.dead_letter.source.topic {
+                    limits = self.source_limits(&message.dead_letter.source.topic);
+                }
+                let findings = self.examine(&message, &content, record, &originals, &limits);
                 self.result.add(&message, findings);
             }
         }
@@ -376,15 +397,6 @@ impl<'a> Scanner<'a> {
             || message.resolution.payload == PayloadSource::Original
             || content.embedded.as_ref().is_some_and(|embedded| self.matcher.matches_embedded(embedded).is_some())
     }
-}
-
-/// Splits the spans so that only a few long ones are read at once. A reader of many partitions yields a few hundred dead letters
-/// of each at a time, and most of every fetch of their originals would be thrown away.
-fn read_groups(spans: Vec<Span>) -> Vec<Vec<Span>> {
-    const LONG_SPAN: i64 = 5000;
-    const MAX_LONG_SPANS: usize = 2;
-    let (long, short): (Vec<_>, Vec<_>) = spans.into_iter().partition(|span| span.until - span.from >= LONG_SPAN);
-    long.chunks(MAX_LONG_SPANS).map(<[Span]>::to_vec).chain([short]).collect()
 }
 
 /// Of several dead letters of one message, the one with the lowest number is selected. Those with 0 share a partition, so the

@@ -1,9 +1,7 @@
 //! Inspects the record that a replay would send for a selected message. Pure.
 
 use super::{Content, Scanner};
-use crate::kafka::Coordinates;
 use crate::kafka::record::{Header, Record};
-use crate::ledger::dead_letter::DeadLetter;
 use crate::runtime::Millis;
 use crate::scan::added_partitions::HashedKey;
 use crate::scan::classifier::Originals;
@@ -16,7 +14,40 @@ use crate::scan::result::Findings;
 use crate::scan::timeline::Age;
 use crate::scan::topics::TopicInfo;
 
+/// What the messages of one source topic are checked against. Parsing topic configs for each message would be slow.
+pub(super) struct SourceLimits {
+    pub topic: String,
+    partitions: u32,
+    retention: Option<Millis>,
+    /// `None` if the scan is not for a replay, or if the target's configs are unknown.
+    target: Option<TargetLimits>,
+}
+
+impl SourceLimits {
+    /// Whether an original record is in the last tenth of its retention time.
+    fn expires_soon(&self, timestamp: Millis, now: Millis) -> bool {
+        self.retention.is_some_and(|retention| timestamp >= 0 && now - timestamp >= retention - retention / 10)
+    }
+
+    /// `None` if the source has one partition, which every hash fits.
+    fn hashed_key(&self, hashes: [u32; 3]) -> Option<HashedKey> {
+        (self.partitions > 1).then_some(HashedKey { hashes, partitions: self.partitions })
+    }
+}
+
 impl Scanner<'_> {
+    pub(super) fn source_limits(&self, topic: &str) -> SourceLimits {
+        let topics = &self.classifier.topics;
+        let source = topics.get(topic);
+        let target = self.classifier.scope.send.and_then(|send| topics.get(send.target.unwrap_or(topic)));
+        SourceLimits {
+            topic: topic.to_owned(),
+            partitions: source.map_or(0, |source| source.log_ranges.len() as u32),
+            retention: source.and_then(TopicInfo::retention),
+            target: target.and_then(TopicInfo::target_limits),
+        }
+    }
+
     /// Collects the findings about the `record` that would be sent, or about its absence.
     pub(super) fn examine(
         &self,
@@ -24,6 +55,7 @@ impl Scanner<'_> {
         content: &Content,
         record: Option<RecordSummary>,
         originals: &Originals,
+        limits: &SourceLimits,
     ) -> Findings {
         let Message { dead_letter, resolution, .. } = message;
         let source = &dead_letter.source;
@@ -45,15 +77,15 @@ impl Scanner<'_> {
         if resolution.payload == PayloadSource::Original {
             let timestamp = record.info.timestamp;
             findings.original_timestamp = Some(timestamp);
-            findings.aborted = originals.committed.get(source).is_none() && rules.is_stable(source);
+            findings.aborted = originals.uncommitted.get(source).is_some() && rules.is_stable(source);
             findings.implausible |= is_implausible(timestamp, rules.now);
-            findings.expires_soon = self.expires_soon(source, timestamp, rules.now);
+            findings.expires_soon = limits.expires_soon(timestamp, rules.now);
         }
         if !resolution.replaced {
             findings.key = record.info.key;
         }
-        findings.hashed_key = record.hashes.and_then(|hashes| self.hashed_key(source, hashes));
-        if let Some(target) = self.target_limits(dead_letter) {
+        findings.hashed_key = record.hashes.and_then(|hashes| limits.hashed_key(hashes));
+        if let Some(target) = limits.target {
             let context = if findings.context_too_large { 0 } else { content.context_bytes };
             let overhead = self.overhead(source.topic.len(), message.origin().topic.len());
             findings.too_large = !record.fits(&target, overhead + context);
@@ -86,23 +118,5 @@ impl Scanner<'_> {
         let scope = self.classifier.scope;
         let replay_len = scope.send.map_or(0, |send| send.replay.len());
         prepare::max_overhead([scope.dead_letter_topic.len(), source_len, origin_len, replay_len])
-    }
-
-    /// `None` if the source has one partition, which every hash fits.
-    fn hashed_key(&self, source: &Coordinates, hashes: [u32; 3]) -> Option<HashedKey> {
-        let partitions = self.classifier.topics.get(&source.topic)?.log_ranges.len() as u32;
-        (partitions > 1).then_some(HashedKey { hashes, partitions })
-    }
-
-    /// `None` if the scan is not for a replay, or if the target's configs are unknown.
-    fn target_limits(&self, dead_letter: &DeadLetter) -> Option<TargetLimits> {
-        let target = self.classifier.scope.send?.target.unwrap_or(&dead_letter.source.topic);
-        self.classifier.topics.get(target)?.target_limits()
-    }
-
-    /// Whether the original record is in the last tenth of its retention time.
-    fn expires_soon(&self, source: &Coordinates, timestamp: Millis, now: Millis) -> bool {
-        let retention = self.classifier.topics.get(&source.topic).and_then(TopicInfo::retention);
-        retention.is_some_and(|retention| timestamp >= 0 && now - timestamp >= retention - retention / 10)
     }
 }

@@ -171,13 +171,15 @@ impl<T> Fetched<T> {
     }
 }
 
+/// Offsets ascend by at least one, so the distances to the first and the last record bound the index. After an outage, when
+/// offsets are nearly consecutive, that leaves few records to search.
 fn index_of<T>(records: &[(i64, T)], at: &Coordinates) -> Option<usize> {
-    // After an outage, dead letters have consecutive offsets, so try direct indexing first.
-    let guess = usize::try_from(at.offset - records.first()?.0).ok()?;
-    if records.get(guess).is_some_and(|(offset, _)| *offset == at.offset) {
-        return Some(guess);
-    }
-    records.binary_search_by_key(&at.offset, |(offset, _)| *offset).ok()
+    let after_first = usize::try_from(at.offset - records.first()?.0).ok()?;
+    let before_last = usize::try_from(records.last()?.0 - at.offset).ok()?;
+    let last = records.len() - 1;
+    let lowest = last.saturating_sub(before_last);
+    let candidates = records.get(lowest..=last.min(after_first))?;
+    Some(lowest + candidates.binary_search_by_key(&at.offset, |(offset, _)| *offset).ok()?)
 }
 
 impl<T> FromIterator<(Coordinates, T)> for Fetched<T> {
@@ -190,5 +192,23 @@ impl<T> FromIterator<(Coordinates, T)> for Fetched<T> {
             records.sort_by_key(|(offset, _)| *offset);
         }
         fetched
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::collection::btree_set;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn finds_exactly_the_fetched_offsets(offsets in btree_set(0..40i64, 0..40)) {
+            let at = |offset| Coordinates::new("orders", 0, offset);
+            let fetched: Fetched<i64> = offsets.iter().map(|offset| (at(*offset), *offset)).collect();
+            for offset in 0..41 {
+                prop_assert_eq!(fetched.get(&at(offset)), offsets.get(&offset));
+            }
+        }
     }
 }

@@ -1,0 +1,56 @@
+//! Reads and parses dead letters in a separate task, so that a scan can use a second core.
+
+use crate::kafka::reader::{ReadError, Reader};
+use crate::kafka::record::Record;
+use crate::ledger::dead_letter::DeadLetter;
+use crate::scan::format::{self, ParseDeadLetterError};
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+
+pub type Parsed = Result<DeadLetter, ParseDeadLetterError>;
+type ParsedBatch = Result<(Vec<Record>, Vec<Parsed>), ReadError>;
+
+/// Stays at most one batch ahead of its caller.
+pub struct ParsedReader {
+    batches: mpsc::Receiver<ParsedBatch>,
+    task: JoinHandle<()>,
+}
+
+impl ParsedReader {
+    pub fn start(mut reader: Reader) -> Self {
+        let (sender, batches) = mpsc::channel(1);
+        let task = tokio::spawn(async move {
+            while let Ok(slot) = sender.reserve().await
+                && let Some(records) = reader.next_batch().await
+            {
+                slot.send(records.map(|records| {
+                    let parsed = records.iter().map(format::parse).collect();
+                    (records, parsed)
+                }));
+            }
+        });
+        Self { batches, task }
+    }
+
+    /// Returns the records and what they parse to, in the same order. Don't call it again after `None`.
+    pub async fn next_batch(&mut self) -> Option<ParsedBatch> {
+        let batch = self.batches.recv().await;
+        // A task that died must not pass for the end of the topic.
+        if batch.is_none()
+            && let Err(error) = (&mut self.task).await
+        {
+            return match error.try_into_panic() {
+                Ok(panic) => std::panic::resume_unwind(panic),
+                // Only a runtime that is shutting down cancels the task, and it is about to drop the caller too.
+                Err(_) => std::future::pending().await,
+            };
+        }
+        batch
+    }
+}
+
+impl Drop for ParsedReader {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
