@@ -257,6 +257,7 @@ impl Run {
                 reason: reason.to_string(),
                 message: message.clone(),
                 counts: self.final_counts(),
+                returned: self.account.returned_offsets().clone(),
                 at: now(),
             };
             self.record_with_unconfirmed(vec![Entry::End(end)]).await?;

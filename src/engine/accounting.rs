@@ -68,6 +68,9 @@ impl Account {
         if let Some(settled) = recorded_settlement(history) {
             by_partition::add(&mut self.returned, &settled.returned);
         }
+        if let Some(end) = &history.end {
+            by_partition::add(&mut self.returned, &end.returned);
+        }
         new_moves
     }
 

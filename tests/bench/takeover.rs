@@ -42,7 +42,7 @@ fn earlier_replay(index: usize, source_id: TopicId) -> Vec<Entry> {
     };
     let start =
         Start { uid: uid.clone(), group: NAME.into(), selected: [(0, offsets(0, batches))].into(), ..Start::default() };
-    let end = End { uid: uid.clone(), reason: "AllSettled".into(), message: String::new(), counts: [].into(), at: 0 };
+    let end = End { uid: uid.clone(), reason: "AllSettled".into(), ..End::default() };
     [Entry::Start(start)].into_iter().chain((0..batches).map(outcome)).chain([Entry::End(end)]).collect()
 }
 

@@ -195,8 +195,7 @@ impl World {
     }
 
     fn end(&mut self) {
-        let end =
-            End { uid: UID.into(), reason: String::new(), message: String::new(), counts: BTreeMap::new(), at: 0 };
+        let end = End { uid: UID.into(), ..End::default() };
         self.ledger.push(Entry::End(end));
         self.finished = true;
     }

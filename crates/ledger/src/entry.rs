@@ -279,12 +279,15 @@ pub struct Release {
 }
 
 /// The replay has finished, and never sends again.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct End {
     pub uid: String,
     pub reason: String,
     pub message: String,
     pub counts: BTreeMap<String, u64>,
+    /// The dead letters whose messages had returned by then. Older versions neither write nor need this.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub returned: PartitionSets,
     pub at: i64,
 }
 

@@ -296,8 +296,7 @@ fn release_lasts_until_the_next_send() {
 
 #[test]
 fn finished_replay_merges_its_outcomes() {
-    let end =
-        End { uid: "u".into(), reason: "AllSettled".into(), message: String::new(), counts: BTreeMap::new(), at: 9 };
+    let end = End { uid: "u".into(), reason: "AllSettled".into(), at: 9, ..End::default() };
     let other_partition = Move { dlq_partition: 1, ..sent("5", "50", "104", 1) };
     let mut entries = vec![
         Entry::Start(start("u", "g")),
@@ -445,8 +444,9 @@ fn any_entry() -> impl Strategy<Value = Entry> {
             Entry::Uncertain(Uncertain { uid, step, number: 2, moves, unlocated, at: 3 })
         });
     let release = (text(), any::<i64>()).prop_map(|(uid, at)| Entry::Release(Release { uid, at }));
-    let end = (text(), text(), text(), btree_map(text(), any::<u64>(), 0..3), any::<i64>())
-        .prop_map(|(uid, reason, message, counts, at)| Entry::End(End { uid, reason, message, counts, at }));
+    let end = (text(), text(), text(), btree_map(text(), any::<u64>(), 0..3), any::<i64>()).prop_map(
+        |(uid, reason, message, counts, at)| Entry::End(End { uid, reason, message, counts, at, ..End::default() }),
+    );
     let unconfirmed = (text(), any_sets(), any_sets())
         .prop_map(|(uid, expired, skipped)| Entry::Unconfirmed(Unconfirmed { uid, expired, skipped, at: 3 }));
     prop_oneof![claim, start, intent, outcome, uncertain, unconfirmed, dismissed, release, end]

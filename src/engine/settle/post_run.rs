@@ -71,6 +71,7 @@ pub struct PostRunWatch {
     /// The target offsets of uncertain messages, which never settle but can return.
     uncertain: Offsets,
     returns: ReturnWatcher,
+    has_read_returns: bool,
     loss_detector: LossDetector,
     /// `None` until the first poll has taken a baseline.
     last_sample: Option<Sample>,
@@ -100,6 +101,7 @@ impl PostRunWatch {
             watched: WatchedMessages::new(index.offsets_of(&outstanding.unsettled), Sample::default()),
             uncertain: index.offsets_of(&account.uncertain),
             returns: restore_return_watcher(&job, history),
+            has_read_returns: false,
             loss_detector: LossDetector::new(),
             last_sample: None,
             unconfirmed: UnconfirmedMessages { expired: outstanding.expired.clone(), ..UnconfirmedMessages::default() },
@@ -166,7 +168,10 @@ impl PostRunWatch {
         self.checkpoint.outstanding.doubt = Some(cause);
         self.mark_unsettled_as_unconfirmed();
         self.record_unconfirmed().await?;
-        Ok(self.result(reason, false))
+        let result = self.result(reason, false);
+        // A watch that never read the dead-letter topic would count late returns as settled.
+        let max_settled = if self.has_read_returns { u64::MAX } else { self.checkpoint.settled };
+        Ok(PollResult { settled: result.settled.min(max_settled), ..result })
     }
 
     async fn read_returns(&mut self, current: &Sample) -> Result<(), WatchError> {
@@ -176,6 +181,7 @@ impl PostRunWatch {
             self.returns.read(&queue.admin, &queue.settings, &self.index, self.job.group_and_topic_id()).await?;
         returned.iter().for_each(|message| self.watched.forget(&message.dead_letter.source));
         self.account.add_returned(returned);
+        self.has_read_returns = true;
         Ok(())
     }
 

@@ -54,7 +54,7 @@ fn takeover_decisions() {
     let this = start("this", "replay");
     let started = &[Entry::Start(this.clone())];
     let released = &[Entry::Release(Release { uid: "this".into(), at: 0 })];
-    let end = End { uid: "this".into(), reason: "Failed".into(), message: String::new(), counts: [].into(), at: 0 };
+    let end = End { uid: "this".into(), reason: "Failed".into(), ..End::default() };
     let ended = &[Entry::End(end)];
     let other = |range| [Entry::Start(start("other", "other")), dismissed("other", 0, range)];
     let first_run = |token: &str| {
