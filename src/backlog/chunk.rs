@@ -5,7 +5,7 @@ use crate::kafka::offset_set::OffsetSet;
 use crate::ledger::PositionSet;
 use crate::runtime::Millis;
 use crate::scan::identity::MessageSet;
-use crate::scan::message::{Message, State};
+use crate::scan::message::{Message, State, state_after};
 use crate::scan::resolve::PayloadSource;
 
 #[derive(Debug)]
@@ -51,6 +51,10 @@ impl Chunk {
     pub fn add(&mut self, message: &Message) {
         let dead_letter = &message.dead_letter;
         match message.state {
+            // A replay to another topic can be sending a message that is closed.
+            State::InDoubt if message.action.as_ref().is_some_and(|action| !state_after(action.kind).is_open()) => {
+                return;
+            }
             State::Pending | State::InDoubt => self.pending.insert(message),
             State::Lost => self.lost.insert(message),
             State::Unconfirmed(_) => {
