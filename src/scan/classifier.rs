@@ -133,6 +133,7 @@ impl<'a> Classifier<'a> {
         for (index, trace) in traced.into_iter().zip(traces) {
             if let Some(replayed) = &mut messages[index].replayed {
                 replayed.origin = trace.origin;
+                replayed.is_origin_known = trace.is_origin_known;
                 replayed.first_failed_at = trace.first_failed_at;
             }
         }

@@ -52,6 +52,8 @@ pub struct Facts {
     pub was_redundant: bool,
     /// The source topic is unknown, and a message at the same coordinates was handled.
     pub has_collision: bool,
+    /// The record that failed may be a replayed one of an unknown message, which can have other dead letters.
+    pub is_untraceable: bool,
     pub is_payload_gone: bool,
 }
 
@@ -71,7 +73,10 @@ pub fn classify(facts: Facts) -> State {
         // Sending it could duplicate a message and closing it could lose one, so without evidence the user decides.
         return if facts.was_redundant { State::Duplicate } else { State::Unconfirmed(UnconfirmedCause::Ambiguous) };
     }
-    if facts.is_payload_gone { State::Lost } else { State::Pending }
+    if facts.is_payload_gone {
+        return State::Lost;
+    }
+    if facts.is_untraceable { State::Unconfirmed(UnconfirmedCause::Ambiguous) } else { State::Pending }
 }
 
 pub fn state_after(action: ActionKind) -> State {
@@ -106,6 +111,8 @@ pub struct Message {
 #[derive(Clone, Debug)]
 pub struct Replayed {
     pub origin: Origin,
+    /// If false, `origin` is only the earliest record that the message can be traced to.
+    pub is_origin_known: bool,
     pub replay: Arc<ReplayRef>,
     /// How often this group has replayed the message and seen it return. It is 0 if another group's replay wrote the record.
     pub returns: u32,
@@ -175,6 +182,9 @@ mod tests {
             (Facts { may_be_marker: true, was_redundant: true, ..none }, State::NotAMessage),
             (Facts { was_redundant: true, ..none }, State::Pending),
             (Facts { has_collision: true, ..none }, State::Unconfirmed(UnconfirmedCause::Ambiguous)),
+            (Facts { is_untraceable: true, ..none }, State::Unconfirmed(UnconfirmedCause::Ambiguous)),
+            (Facts { is_untraceable: true, is_payload_gone: true, ..none }, State::Lost),
+            (Facts { is_untraceable: true, ..after(ActionKind::Sent) }, State::Sent),
             (Facts { has_collision: true, was_redundant: true, ..none }, State::Duplicate),
         ];
         for (facts, state) in rows {

@@ -40,6 +40,7 @@ struct Write {
 pub struct Link<'a> {
     pub replay: &'a Arc<ReplayRef>,
     pub sent: &'a Move,
+    pub is_committed: bool,
     offset: i64,
 }
 
@@ -102,7 +103,12 @@ impl Lineage {
             return None;
         }
         let write = target.writes.iter().rfind(|write| write.sent.target_offsets.contains(offset))?;
-        Some(Link { replay: self.replays.get(&write.uid)?, sent: &write.sent, offset })
+        Some(Link {
+            replay: self.replays.get(&write.uid)?,
+            sent: &write.sent,
+            is_committed: write.is_committed,
+            offset,
+        })
     }
 
     /// Returns the offsets that replays wrote to this partition, in every topic that has had the name.

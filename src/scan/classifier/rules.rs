@@ -100,6 +100,7 @@ impl<'a> Rules<'a> {
             may_be_marker: may_be_marker(message),
             was_redundant: index.is_redundant(partition, offset),
             has_collision: self.has_collision(message),
+            is_untraceable: self.is_untraceable(message),
             is_payload_gone: is_unavailable && (message.resolution.replaced || !self.may_hide(source)),
         };
         message.state = classify(facts);
@@ -117,10 +118,11 @@ impl<'a> Rules<'a> {
     pub fn age(&self, dead_letter: &DeadLetter) -> Age {
         let source = &dead_letter.source;
         let is_past_end = self.topics.get(&source.topic).is_some_and(|topic| topic.ends_before(source));
-        if is_past_end || self.predates_replayed_record(dead_letter) {
+        if is_past_end {
             return Age::Earlier;
         }
-        self.timeline(source).map_or(Age::Unknown, |timeline| timeline.age(dead_letter.timestamp))
+        let by_time = || self.timeline(source).map_or(Age::Unknown, |timeline| timeline.age(dead_letter.timestamp));
+        self.age_by_ledger(dead_letter).unwrap_or_else(by_time)
     }
 
     /// Whether the record that failed may have been written by the replay with this UID, even in a topic that is gone.
@@ -180,27 +182,58 @@ impl<'a> Rules<'a> {
     fn replayed(&self, link: Link<'_>, record: Position<'_>) -> Replayed {
         Replayed {
             origin: link.origin().unwrap_or(record).into(),
+            is_origin_known: link.origin().is_some(),
             replay: link.replay.clone(),
             returns: if link.replay.group == self.group { link.sent.attempt } else { 0 },
             first_failed_at: None,
         }
     }
 
-    /// A replay can write to the offset that an existing dead letter names only if the topic was recreated.
-    fn predates_replayed_record(&self, dead_letter: &DeadLetter) -> bool {
+    /// Decides the age if a replay wrote to the dead letter's source offset in the current topic. That can happen after the dead
+    /// letter was written only if the topic was recreated. Offsets decide where they can, because clocks may be wrong.
+    fn age_by_ledger(&self, dead_letter: &DeadLetter) -> Option<Age> {
         let source = &dead_letter.source;
-        let link = self.current_id(source).and_then(|id| self.past.lineage.link(Position::new(source, id)));
-        link.is_some_and(|link| self.predates(dead_letter, link))
+        let link = self.past.lineage.link(Position::new(source, self.current_id(source)?))?;
+        if self.predates(dead_letter, link) {
+            return Some(Age::Earlier);
+        }
+        self.end_before_replay(dead_letter, link).map(|_| Age::Current)
     }
 
     fn predates(&self, dead_letter: &DeadLetter, link: Link<'_>) -> bool {
-        match link.replay.dlq_ends.get(&dead_letter.partition) {
-            Some(end) if link.replay.dlq_id == self.past.dlq_id => dead_letter.offset < *end,
-            _ => {
+        match self.end_before_replay(dead_letter, link) {
+            Some(end) => dead_letter.offset < end,
+            None => {
                 !resolve::is_too_early(dead_letter.timestamp)
                     && dead_letter.timestamp < link.replay.started_at - MAX_CLOCK_SKEW
             }
         }
+    }
+
+    /// The end offset of the dead letter's partition when the replay began, if it recorded that.
+    fn end_before_replay(&self, dead_letter: &DeadLetter, link: Link<'_>) -> Option<i64> {
+        let end = link.replay.dlq_ends.get(&dead_letter.partition)?;
+        (link.replay.dlq_id == self.past.dlq_id).then_some(*end)
+    }
+
+    /// Whether the record that failed may be a replayed one whose message can't be determined, so that sending it could duplicate
+    /// another dead letter. A committed replay to the source has closed this group's earlier dead letters, and so leaves no risk.
+    fn is_untraceable(&self, message: &Message) -> bool {
+        let is_traced =
+            message.replayed.as_ref().map_or(!message.source_id.is_nil(), |replayed| replayed.is_origin_known);
+        if is_traced {
+            return false;
+        }
+        let dead_letter = &message.dead_letter;
+        self.past.lineage.links_of_any_id(&dead_letter.source).any(|link| {
+            let has_closed_earlier = link.is_committed && link.replay.group == self.group && self.target.is_none();
+            let may_have_written = if message.source_id.is_nil() {
+                self.may_come_from(message, link.sent.target_id, link.replay.started_at)
+            } else {
+                message.source_id == link.sent.target_id
+            };
+            may_have_written && !has_closed_earlier && !self.predates(dead_letter, link)
+        })
     }
 
     fn last_action(&self, message: &Message) -> Option<&'a Action> {

@@ -19,6 +19,8 @@ const MAX_STEPS: usize = 32;
 pub struct Trace {
     pub origin: Origin,
     pub first_failed_at: Option<Millis>,
+    /// False if the way back ends at a dead letter that is gone, so that `origin` is a replayed record itself.
+    pub is_origin_known: bool,
     /// The ledger itself names the origin.
     is_origin_recorded: bool,
 }
@@ -50,7 +52,8 @@ impl Tracer {
         records: Vec<(Link<'l>, Origin)>,
     ) -> Result<Vec<Trace>, ScanError> {
         let mut pending: Vec<_> = records.iter().map(|(link, _)| *link).enumerate().collect();
-        let start = |(_, origin)| Trace { origin, first_failed_at: None, is_origin_recorded: false };
+        let start =
+            |(_, origin)| Trace { origin, first_failed_at: None, is_origin_known: false, is_origin_recorded: false };
         let mut traces: Vec<_> = records.into_iter().map(start).collect();
         for _ in 0..MAX_STEPS {
             if pending.is_empty() {
@@ -64,8 +67,10 @@ impl Tracer {
             for ((index, link), at) in pending.into_iter().zip(&wanted) {
                 let previous = at.as_ref().and_then(|at| fetched.get(at)?.as_ref());
                 let previous = previous.map(|dead_letter| (dead_letter.source.offset, dead_letter.timestamp));
-                if let Some(record) = traces[index].step(link, previous, group) {
-                    next.extend(lineage.link(record).map(|link| (index, link)));
+                match traces[index].step(link, previous, group).map(|record| lineage.link(record)) {
+                    Some(Some(earlier)) => next.push((index, earlier)),
+                    Some(None) => traces[index].is_origin_known = true,
+                    None => {}
                 }
             }
             pending = next;
@@ -105,6 +110,7 @@ impl Trace {
             && let Some(origin) = link.origin()
         {
             self.origin = origin.into();
+            self.is_origin_known = true;
             self.is_origin_recorded = true;
         }
         let sources = &link.sent.source_offsets;

@@ -288,6 +288,16 @@ fn collision_in_a_deleted_topic_is_left_to_the_user() {
 }
 
 #[test]
+fn untraceable_record_of_another_group_is_left_to_the_user() {
+    let dead_letters = vec![dead_letter(0, 7, REJECTED, Some("a")), dead_letter(1, 50, REJECTED, Some("a"))];
+    let topic = samples::topic_info("orders", 0..0, &[]);
+    let fixture =
+        Fixture { topic, ..fixture(dead_letters) }.replay_in(TopicId::from_u128(77), "first", "mail", "9", [9, 7, 50]);
+    assert_eq!(fixture.selects(json!({})), "0");
+    assert_eq!(fixture.selects(json!({"unconfirmed": true})), "1");
+}
+
+#[test]
 fn unsearchable_messages_are_counted_by_reason() {
     let keys = json!({"keys": ["k"]});
     let headers = json!({"headers": [{"name": "tenant", "value": "acme"}]});

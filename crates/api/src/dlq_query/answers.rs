@@ -108,7 +108,7 @@ pub enum UnconfirmedCause {
     Expired,
     /// The group's offsets passed the replayed record without showing that a consumer received it.
     Skipped,
-    /// Its source topic was recreated, and a message at the same offset was replayed or dismissed. It may be that message.
+    /// It may be the same message as another dead letter. A recreated topic or retention has removed the evidence.
     Ambiguous,
 }
 

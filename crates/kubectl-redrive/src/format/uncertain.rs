@@ -29,7 +29,7 @@ pub fn cause(cause: Option<UnconfirmedCause>) -> &'static str {
             "The group's offsets passed the replayed record, but nothing shows that a consumer received it."
         }
         Some(UnconfirmedCause::Ambiguous) => {
-            "The source topic was recreated, and a message at the same offset was already handled. It may be this one."
+            "This may be the same message as another dead letter. A recreated source topic or retention has removed the evidence."
         }
     }
 }
