@@ -142,12 +142,13 @@ impl World<Replays> {
         self.workload.user.stop_replaying();
         loop {
             let messages = Messages::new(&self.kafka, GROUP, &self.workload.earlier);
-            let lost = message_invariants::silently_lost(&messages, &self.api.replays.objects);
-            if lost.is_empty() && self.is_open_count_checked() {
+            let lost = message_invariants::silently_lost(&messages, &self.api.replays.objects, &self.workload.user);
+            // A deposed leader can still overwrite a final status, which the leader then restores.
+            if lost.is_empty() && self.is_open_count_checked() && self.workload.user.unfinished.is_empty() {
                 return;
             }
             assert!(now() < deadline || lost.is_empty(), "no silent loss: dead letters {lost:?} count as sent");
-            assert!(now() < deadline, "termination: the open count did not finish");
+            assert!(now() < deadline, "termination: the open count or a replay did not finish");
             if open_count::is_ledger_stable(&self.kafka) {
                 self.begin_open_count();
             }

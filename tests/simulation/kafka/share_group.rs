@@ -44,8 +44,8 @@ pub struct ShareGroup {
     /// The records that the consumer accepted. This is for the oracle; Kafka does not expose it.
     pub accepted: BTreeSet<RecordPosition>,
     pub failed: BTreeSet<RecordPosition>,
-    /// The records that an offset reset skipped, each with whether one operator was watching it all the while.
-    pub skipped: BTreeMap<RecordPosition, bool>,
+    /// The records that an offset reset skipped, each with the time since when one leader had been in charge, if any.
+    pub skipped: BTreeMap<RecordPosition, Option<Millis>>,
     pub dead_letters: Vec<DeadLetter>,
     partitions: BTreeMap<(Uuid, usize), SharePartition>,
 }

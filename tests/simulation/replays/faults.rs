@@ -48,17 +48,19 @@ impl World<Replays> {
     fn reset_offsets(&mut self, _: Millis) {
         self.kafka.group.set_empty(true);
         let before = self.observers();
+        let emptied_at = now();
         self.schedule(3000, move |world| {
             if !world.kafka.group.is_empty {
                 return;
             }
             trace("the group's offsets are reset to the end");
             let skipped = world.kafka.reset_offsets();
-            world.kafka.group.skipped.extend(skipped.iter().map(|position| (*position, false)));
+            world.kafka.group.skipped.extend(skipped.iter().map(|position| (*position, None)));
             world.schedule(3000, move |world| {
                 let is_observed = before.is_some() && world.observers() == before;
                 trace(format!("the consumer is back; one operator watched throughout: {is_observed}"));
-                world.kafka.group.skipped.extend(skipped.into_iter().map(|position| (position, is_observed)));
+                let observed_since = is_observed.then_some(emptied_at);
+                world.kafka.group.skipped.extend(skipped.into_iter().map(|position| (position, observed_since)));
                 world.kafka.group.set_empty(false);
             });
         });

@@ -41,14 +41,14 @@ pub fn check_no_duplicates(messages: &Messages<'_>, user: &User) {
                 && dead_letter.written_at <= again.at
                 && messages.has_returned_since(dead_letter, previous.at)
         });
-        // A dead letter that cannot be linked to the others of its message can be unconfirmed on its own.
-        let may_be_unconfirmed = !previous.is_committed
-            || unconfirmed.iter().any(|entry| previous.is_listed_in(&entry.value))
-            || kafka.was_recreated(SOURCE)
-            || !messages.is_traceable(again.value);
+        // A dead letter that cannot be linked to the others of its message is unconfirmed on its own.
+        let may_be_ambiguous = kafka.was_recreated(SOURCE) || !messages.is_traceable(again.value);
+        let is_unconfirmed =
+            !previous.is_committed || unconfirmed.iter().any(|entry| previous.is_listed_in(&entry.value));
         let was_requested = again.replay.as_ref().is_some_and(|name| user.selecting_unconfirmed.contains(name));
+        let is_due_again = previous.replay != again.replay && (has_returned || (is_unconfirmed && was_requested));
         assert!(
-            previous.replay != again.replay && (has_returned || (may_be_unconfirmed && was_requested)),
+            is_due_again || (may_be_ambiguous && was_requested),
             "no duplicates: {:?} was written at {} ms and again at {} ms",
             again.value,
             previous.at,
@@ -64,7 +64,7 @@ pub fn check_no_duplicates(messages: &Messages<'_>, user: &User) {
 
 /// Returns the dead letters of watched messages that count as sent, although the group has neither accepted nor
 /// dead-lettered them and no longer can.
-pub fn silently_lost(messages: &Messages<'_>, replays: &BTreeMap<String, DLQReplay>) -> DeadLetters {
+pub fn silently_lost(messages: &Messages<'_>, replays: &BTreeMap<String, DLQReplay>, user: &User) -> DeadLetters {
     let kafka = messages.kafka;
     let group = &kafka.group;
     // Without its ledger or its dead letter, a message cannot be reopened.
@@ -81,7 +81,11 @@ pub fn silently_lost(messages: &Messages<'_>, replays: &BTreeMap<String, DLQRepl
         let has_result = group.accepted.contains(&position)
             || group.dead_letters.iter().any(|dead_letter| dead_letter.source == position);
         let is_out_of_reach = match group.skipped.get(&position) {
-            Some(is_observed) => *is_observed && !status.watch.as_ref().is_some_and(|watch| watch.group_was_empty),
+            Some(observed_since) => {
+                // A leader that is still recovering the replay is not watching it yet.
+                let is_observed = observed_since.is_some() && user.last_recoveries.get(name).copied() < *observed_since;
+                is_observed && !status.watch.as_ref().is_some_and(|watch| watch.group_was_empty)
+            }
             None => messages.is_deleted(position) || group.failed.contains(&position),
         };
         is_watched && !has_result && is_out_of_reach && !unconfirmed.iter().any(|entry| sent.is_listed_in(entry))

@@ -4,13 +4,13 @@ use super::Replays;
 use super::invariants::reason;
 use crate::simulation::kafka::{ARCHIVE, GROUP, OTHER_GROUP};
 use crate::simulation::rng::Rng;
-use crate::simulation::system::{Millis, trace};
+use crate::simulation::system::{Millis, now, trace};
 use crate::simulation::world::World;
 use kube::ResourceExt;
 use redrive::api::outcome::Reason;
 use redrive::api::{Action, DLQReplay, conditions};
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub struct User {
     /// The replays that are still running, or that were canceled and have not yet listed what they sent.
@@ -18,6 +18,8 @@ pub struct User {
     /// The replays in which the user asked for unconfirmed messages.
     pub selecting_unconfirmed: BTreeSet<String>,
     pub pauses: u32,
+    /// When each replay last reported `Recovering`.
+    pub last_recoveries: BTreeMap<String, Millis>,
     started: BTreeSet<String>,
     has_seen_unconfirmed: bool,
     created: u32,
@@ -33,6 +35,7 @@ impl User {
             unfinished: BTreeSet::new(),
             selecting_unconfirmed: BTreeSet::new(),
             pauses: 0,
+            last_recoveries: BTreeMap::new(),
             started: BTreeSet::new(),
             has_seen_unconfirmed: false,
             created: 0,
@@ -116,6 +119,9 @@ impl World<Replays> {
             let delay = self.rng.within(0..2000);
             let name = name.clone();
             self.schedule(delay, move |world| world.handle_unconfirmed(&name));
+        }
+        if reason(status) == Reason::Recovering {
+            self.workload.user.last_recoveries.insert(name.clone(), now());
         }
         match reason(status) {
             Reason::AwaitingReplay if self.workload.user.started.insert(name.clone()) => {
