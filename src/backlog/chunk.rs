@@ -74,6 +74,22 @@ impl Chunk {
         }
     }
 
+    /// Adds the chunk that begins where this one ends.
+    pub fn append(&mut self, next: &Self) {
+        let oldest = |a: Option<Millis>, b: Option<Millis>| a.into_iter().chain(b).min();
+        self.span.until = next.span.until;
+        self.scanned_at = self.scanned_at.min(next.scanned_at);
+        self.pending.add(&next.pending);
+        self.unconfirmed.add(&next.unconfirmed);
+        self.lost.add(&next.lost);
+        self.dead_letters.union_with(&next.dead_letters);
+        self.unconfirmed_dead_letters.union_with(&next.unconfirmed_dead_letters);
+        next.needed_originals.iter().for_each(|(at, offsets)| self.needed_originals.add(at, offsets));
+        self.oldest_failure = oldest(self.oldest_failure, next.oldest_failure);
+        self.oldest_sendable = oldest(self.oldest_sendable, next.oldest_sendable);
+        self.newest_failure = self.newest_failure.max(next.newest_failure);
+    }
+
     /// A replay closes whole chunks, which then need not be read again.
     pub fn clear_if_closed(&mut self, is_closed: impl Fn(i64) -> bool) {
         if self.dead_letters.iter().all(is_closed) {

@@ -24,7 +24,7 @@ use tokio::sync::Semaphore;
 
 /// A chunk covers at most this many offsets, and starts at a multiple of it or at the log start.
 const CHUNK_OFFSETS: i64 = 50_000;
-/// A smaller last chunk is read again with the dead letters after it, so that a trickle of failures does not pile up chunks.
+/// A smaller last chunk is simply read again with the dead letters after it.
 const MIN_CHUNK_OFFSETS: i64 = 1000;
 /// One read covers at most this many offsets, after which other queues get a turn.
 const OFFSETS_PER_READ: i64 = 200_000;
@@ -91,9 +91,21 @@ impl Counter {
                 break;
             }
             let _permit = readers.acquire().await;
-            self.chunks.extend(read(&mut classifier, spans).await?);
+            read(&mut classifier, spans).await?.into_values().for_each(|chunk| self.add_chunk(chunk));
         }
         self.add_up(queue, &classifier.topics).await.map(Arc::new)
+    }
+
+    /// Extends the previous chunk where possible. A queue that grows steadily would otherwise gain a chunk with every count, and
+    /// small chunks take several times more memory for each message.
+    fn add_chunk(&mut self, chunk: Chunk) {
+        let Span { partition, from, .. } = chunk.span;
+        match chunk_at(&mut self.chunks, partition, from) {
+            Some(previous) if previous.span.until == from && from % CHUNK_OFFSETS != 0 => previous.append(&chunk),
+            _ => {
+                self.chunks.insert((partition, from), chunk);
+            }
+        }
     }
 
     fn source_names(&self, queue: &Queue) -> BTreeSet<String> {
@@ -260,6 +272,19 @@ fn chunk_at(chunks: &mut BTreeMap<(i32, i64), Chunk>, partition: i32, offset: i6
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn growing_queue_keeps_one_chunk_for_each_range() {
+        let mut counter = Counter::default();
+        for from in (0..60_000).step_by(2000) {
+            let mut chunk = Chunk::new(Span { partition: 0, from, until: from + 2000 }, 0);
+            chunk.dead_letters.insert(from);
+            counter.add_chunk(chunk);
+        }
+        let chunks: Vec<_> =
+            counter.chunks.values().map(|chunk| (chunk.span.until, chunk.dead_letters.len())).collect();
+        assert_eq!(chunks, [(50_000, 25), (60_000, 5)]);
+    }
 
     #[test]
     fn only_uncounted_ranges_are_read() {
