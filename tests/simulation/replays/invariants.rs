@@ -47,7 +47,7 @@ impl Invariants {
         let listed = parse_ranges(&status.sent);
         let sent = committed(&messages);
         assert!(listed.is_subset(&sent), "accurate sent list: {name} lists {listed:?} but sent {sent:?}");
-        check_consistent_counts(status, &progress);
+        check_consistent_counts(kafka, status, &progress);
         check_settled_and_returned(kafka, &messages, &progress, reason(status), replay.spec.canary.max_returned);
         self.check_preview_token(replay, status, &messages);
         if reason(status).is_final() && has_complete_lists(status) {
@@ -180,7 +180,7 @@ fn check_no_writes_after_fencing(kafka: &Kafka) {
     }
 }
 
-fn check_consistent_counts(status: &DLQReplayStatus, progress: &Progress) {
+fn check_consistent_counts(kafka: &Kafka, status: &DLQReplayStatus, progress: &Progress) {
     let written = progress.sent + progress.uncertain;
     let total = written + progress.in_doubt + progress.skipped + progress.dismissed.unwrap_or(0) + progress.remaining;
     assert_eq!(progress.selected, total, "consistent counts: the parts do not add up to selected in {progress:?}");
@@ -197,7 +197,12 @@ fn check_consistent_counts(status: &DLQReplayStatus, progress: &Progress) {
         progress.settled + unsettled + progress.expired <= progress.sent && results <= written,
         "consistent counts: too many results in {progress:?}"
     );
-    assert!(progress.unsettled.is_none() || results == written, "consistent counts: too few results in {progress:?}");
+    // Only the ledger can make an expired message unconfirmed.
+    let unrecorded = if kafka.was_recreated(LEDGER) { progress.expired } else { 0 };
+    assert!(
+        progress.unsettled.is_none() || results + unrecorded >= written,
+        "consistent counts: too few results in {progress:?}"
+    );
 }
 
 fn check_settled_and_returned(
