@@ -10,6 +10,7 @@ use crate::controllers::{query, replay};
 use crate::engine::ownership::registry::Ownerships;
 use crate::payload::SchemaStore;
 use crate::queue::corrections::Corrections;
+use crate::queue::handle::Observations;
 use crate::runtime::health::{self, Health};
 use crate::runtime::lease::{Candidate, Term};
 use crate::runtime::{Config, Events, Metrics, Shutdown};
@@ -239,8 +240,8 @@ impl Manager {
             connections: self.connections.clone(),
             corrections: self.corrections.clone(),
             histories: Default::default(),
-            observations: Default::default(),
             schemas: SchemaStore::new(self.client.clone(), self.connections.clone(), self.metrics.clone()),
+            observations: Observations::for_interval(self.config.resync()),
             backlogs: Backlogs::new(&self.config.ledger_topic),
             ownerships: self.ownerships.clone(),
         }

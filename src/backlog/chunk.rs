@@ -5,7 +5,7 @@ use crate::kafka::offset_set::OffsetSet;
 use crate::ledger::PositionSet;
 use crate::runtime::Millis;
 use crate::scan::identity::MessageSet;
-use crate::scan::message::{Message, State};
+use crate::scan::message::{Message, State, state_after};
 use crate::scan::resolve::PayloadSource;
 
 #[derive(Debug)]
@@ -51,6 +51,10 @@ impl Chunk {
     pub fn add(&mut self, message: &Message) {
         let dead_letter = &message.dead_letter;
         match message.state {
+            // A replay to another topic can be sending a message that is closed.
+            State::InDoubt if message.action.as_ref().is_some_and(|action| !state_after(action.kind).is_open()) => {
+                return;
+            }
             State::Pending | State::InDoubt => self.pending.insert(message),
             State::Lost => self.lost.insert(message),
             State::Unconfirmed(_) => {
@@ -67,6 +71,29 @@ impl Chunk {
         }
         if payload == PayloadSource::Original && !dead_letter.has_payload {
             self.needed_originals.insert(message.source());
+        }
+    }
+
+    /// Adds the chunk that begins where this one ends.
+    pub fn append(&mut self, next: &Self) {
+        let oldest = |a: Option<Millis>, b: Option<Millis>| a.into_iter().chain(b).min();
+        self.span.until = next.span.until;
+        self.scanned_at = self.scanned_at.min(next.scanned_at);
+        self.pending.add(&next.pending);
+        self.unconfirmed.add(&next.unconfirmed);
+        self.lost.add(&next.lost);
+        self.dead_letters.union_with(&next.dead_letters);
+        self.unconfirmed_dead_letters.union_with(&next.unconfirmed_dead_letters);
+        next.needed_originals.iter().for_each(|(at, offsets)| self.needed_originals.add(at, offsets));
+        self.oldest_failure = oldest(self.oldest_failure, next.oldest_failure);
+        self.oldest_sendable = oldest(self.oldest_sendable, next.oldest_sendable);
+        self.newest_failure = self.newest_failure.max(next.newest_failure);
+    }
+
+    /// A replay closes whole chunks, which then need not be read again.
+    pub fn clear_if_closed(&mut self, is_closed: impl Fn(i64) -> bool) {
+        if self.dead_letters.iter().all(is_closed) {
+            *self = Self { newest_failure: self.newest_failure, ..Self::new(self.span, self.scanned_at) };
         }
     }
 

@@ -65,7 +65,17 @@ async fn decide_first_start(
     let purpose = Purpose::Verify(&referenced.preview);
     let scan =
         PreviewScan { context, queue, replay: &qualified_name(object), spec: &spec, purpose, running_replay: None };
-    let (observed, planned) = scan.with_recovery().await?;
+    let (observed, planned) = match scan.with_recovery().await {
+        Err(error) if error.is_terminal() => {
+            // The preview succeeded, so the ledger may have lost the replay that `remainderOf` names.
+            let ledger = Ledger::find(&queue.admin, &context.config.ledger_topic).await?;
+            return Ok(match find_ledger_loss(queue, object, ledger.as_ref()).await? {
+                Some(message) => Decision::Finish(Reason::LedgerLost, message),
+                None => Decision::Finish(Reason::Blocked, error.to_string()),
+            });
+        }
+        result => result?,
+    };
     if let Some(message) = find_ledger_loss(queue, object, observed.ledger.as_ref()).await? {
         return Ok(Decision::Finish(Reason::LedgerLost, message));
     }
@@ -140,7 +150,12 @@ fn reason_not_to_start(
 ) -> Option<(Reason, String)> {
     if planned.preview.token != referenced.preview.token {
         let prefix = referenced.name.as_ref().map(|name| format!("spec.previewToken belongs to DLQReplay {name}; "));
-        let message = explain_change(&referenced.preview, &planned.preview, observed);
+        let dismisses_other_set = spec.action == Action::Dismiss && plan::target_topic(spec).is_some();
+        let message = if dismisses_other_set {
+            "the preview selected messages for spec.target.topic, and they are not exactly the open ones that a dismissal selects. Nothing is dismissed; create a new DLQReplay without spec.target".into()
+        } else {
+            explain_change(&referenced.preview, &planned.preview, observed)
+        };
         return Some((Reason::SelectionChanged, prefix.unwrap_or_default() + &message));
     }
     if planned.preview.messages == 0 {

@@ -1,5 +1,6 @@
 //! DLQReplay: previews a replay of dead letters, then runs it at most once.
 
+mod diagnosis;
 mod filter_report;
 mod preview;
 mod problem;
@@ -7,6 +8,7 @@ mod selection;
 mod status;
 mod tolerance;
 
+pub use diagnosis::*;
 pub use filter_report::*;
 pub use preview::*;
 pub use problem::*;

@@ -51,7 +51,7 @@ pub async fn new_job(
     let settling_group = if is_dismissal { None } else { planned.settling_group };
     // With another target, or when replayed messages are sent again, a redundant dead letter may still be open.
     let includes_replayed = spec.selection.as_ref().is_some_and(|selection| selection.include_replayed);
-    let closes_redundant = target.is_none() && (!includes_replayed || is_dismissal);
+    let closes_redundant = is_dismissal || (target.is_none() && !includes_replayed);
     let start = Start {
         selected: observed.scan.selected.clone(),
         skipped: planned.skipped,
@@ -109,7 +109,9 @@ async fn find_start(queue: &Queue, ledger: Ledger, uid: &str) -> Result<Option<Q
         && let Some(topic) = queue.admin.topic(&queue.dead_letter_topic).await?.found()
     {
         let current = queue.bind(ledger.clone(), topic.id);
-        if current.history().await?.replays.contains_key(uid) {
+        // Both read the whole ledger after a takeover, so they run side by side and fill the cache.
+        let (history, _) = tokio::try_join!(current.history(), current.lineage())?;
+        if history.replays.contains_key(uid) {
             return Ok(Some(current));
         }
     }
