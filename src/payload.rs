@@ -97,11 +97,6 @@ impl Payloads {
         failure.map_or_else(|| Ok(Decoder::new(loader.settings(), schemas)), Err)
     }
 
-    /// Never fails. A record whose schema could not be loaded decodes to an error that gives the reason.
-    pub fn decoder_for_display<'a>(&self, records: impl IntoIterator<Item = RecordRef<'a>>) -> BoxFuture<'a, Decoder> {
-        self.load(records).map(|(decoder, _)| decoder).boxed()
-    }
-
     /// Returns a decoder with the schemas that could be loaded, and the first failure.
     pub fn load<'a>(
         &self,

@@ -18,7 +18,7 @@ pub struct ExportQuestion {
 
     /// Fields to return instead of the value and the headers. Example: [.orderId, .total.currency].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(min = 1, max = super::MAX_COLUMNS), inner(length(min = 1, max = 1024)))]
+    #[schemars(length(min = 1, max = super::MAX_COLUMNS), inner(length(min = 1, max = 1024)), extend("x-kubernetes-list-type" = "atomic"))]
     pub columns: Vec<String>,
 
     /// Also return the exact bytes of keys and values that could be decoded.

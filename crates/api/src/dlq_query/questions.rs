@@ -45,7 +45,7 @@ pub struct MessagesQuestion {
 
     /// Fields to return for each message. Example: [.orderId, .total.currency]. Defaults to the fields in selection.where.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(min = 1, max = MAX_COLUMNS), inner(length(min = 1, max = 1024)))]
+    #[schemars(length(min = 1, max = MAX_COLUMNS), inner(length(min = 1, max = 1024)), extend("x-kubernetes-list-type" = "atomic"))]
     pub columns: Vec<String>,
 
     /// The status.cursor of the previous page.
@@ -74,7 +74,7 @@ pub struct MessageQuestion {
 
     /// Fields to return in addition to the whole message. Example: [.orderId, .total.currency].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(min = 1, max = MAX_COLUMNS), inner(length(min = 1, max = 1024)))]
+    #[schemars(length(min = 1, max = MAX_COLUMNS), inner(length(min = 1, max = 1024)), extend("x-kubernetes-list-type" = "atomic"))]
     pub columns: Vec<String>,
 
     /// The status.cursor of the previous page, for a message that spans several pages.
