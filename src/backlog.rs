@@ -12,6 +12,7 @@ pub use self::changes::COMPACTION_CHECK_INTERVAL;
 use self::counter::Counter;
 pub use self::deadline::{Deadline, UNLIMITED_RETENTION};
 use crate::kafka::offset_set::PartitionSets;
+use crate::ledger::PositionSet;
 use crate::queue::Queue;
 use crate::runtime::{IdleCache, Millis};
 use crate::scan::identity::MessageSet;
@@ -36,6 +37,8 @@ pub struct OpenMessages {
     /// The dead letters of the open messages. A message may have several.
     pub dead_letters: PartitionSets,
     pub unconfirmed_dead_letters: PartitionSets,
+    /// The source records that have a dead letter, open or not. Topic IDs are nil, and stand for the current topic.
+    pub failed: PositionSet,
     /// When the oldest open message first failed.
     pub oldest_failure: Option<Millis>,
     /// When the group's newest dead letter was written, open or not.

@@ -1,8 +1,8 @@
 //! What is open in one range of a dead-letter partition. Pure.
 
-use crate::kafka::Span;
 use crate::kafka::offset_set::OffsetSet;
-use crate::ledger::PositionSet;
+use crate::kafka::{Coordinates, Span, TopicId};
+use crate::ledger::{Position, PositionSet};
 use crate::runtime::Millis;
 use crate::scan::identity::MessageSet;
 use crate::scan::message::{Message, State};
@@ -20,6 +20,8 @@ pub struct Chunk {
     pub unconfirmed_dead_letters: OffsetSet,
     /// The records without which an open message can't be sent.
     pub needed_originals: PositionSet,
+    /// The source records of all dead letters, open or not. See [`super::OpenMessages::failed`].
+    pub failed: PositionSet,
     pub oldest_failure: Option<Millis>,
     /// The time of the oldest open dead letter whose message can still be sent.
     pub oldest_sendable: Option<Millis>,
@@ -37,6 +39,7 @@ impl Chunk {
             dead_letters: OffsetSet::new(),
             unconfirmed_dead_letters: OffsetSet::new(),
             needed_originals: PositionSet::default(),
+            failed: PositionSet::default(),
             oldest_failure: None,
             oldest_sendable: None,
             newest_failure: None,
@@ -48,8 +51,16 @@ impl Chunk {
         self.newest_failure = self.newest_failure.max(Some(time));
     }
 
+    /// Must see every dead letter of the group whose source topic has not been recreated since.
+    pub fn note_failed_record(&mut self, source: &Coordinates) {
+        self.failed.insert(Position::new(source, TopicId::nil()));
+    }
+
     pub fn add(&mut self, message: &Message) {
         let dead_letter = &message.dead_letter;
+        if !message.resolution.replaced {
+            self.note_failed_record(&dead_letter.source);
+        }
         match message.state {
             State::Pending | State::InDoubt => self.pending.insert(message),
             State::Lost => self.lost.insert(message),

@@ -17,6 +17,7 @@ use crate::scan::past::Past;
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
 use crate::scan::resolve::fingerprint;
 use crate::scan::scope::{ScanError, Scope};
+use crate::scan::timeline::Age;
 use crate::scan::topics::{LogRange, TopicInfo, look_up};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -172,6 +173,7 @@ impl Counter {
             }
             chunk.needed_originals.iter().for_each(|(at, offsets)| needed.add(at, offsets));
         }
+        chunks().flat_map(|chunk| chunk.failed.iter()).for_each(|(at, offsets)| open.failed.add(at, offsets));
         open.unconfirmed = add_counting(&mut open.messages, chunks().map(|chunk| &chunk.unconfirmed));
         open.lost = add_counting(&mut open.messages, chunks().map(|chunk| &chunk.lost));
         open.count = open.messages.count();
@@ -224,10 +226,14 @@ async fn read(classifier: &mut Classifier<'_>, spans: Vec<Span>) -> Result<BTree
             else {
                 continue;
             };
+            let is_closed = classifier.rules().closed_by(&dead_letter).is_some();
             if let Some(chunk) = chunk_at(&mut chunks, record.partition, record.offset) {
                 chunk.note_failure(record.timestamp);
+                if is_closed && classifier.rules().age(&dead_letter) != Age::Earlier {
+                    chunk.note_failed_record(&dead_letter.source);
+                }
             }
-            if classifier.rules().closed_by(&dead_letter).is_none() {
+            if !is_closed {
                 dead_letters.push(dead_letter);
                 open_records.push(record);
             }

@@ -1,7 +1,7 @@
 //! The DLQQuery controller. It only reads from Kafka, and a page needs no state but its cursor.
 //!
 //! - `controller` reconciles an object, `limits` decides when it may run, and `status` builds its status.
-//! - `messages`, `message`, `export`, `groups`, `activity` and `sent` each answer one type of query.
+//! - `messages`, `message`, `export`, `groups`, `why`, `activity` and `sent` each answer one type of query.
 //! - Every query starts from a `snapshot` of the queue and returns a `page`.
 //! - `ordered_scan` yields the selected dead letters in time order, starting at a `cursor`.
 //! - `rows` reads and decodes the records of a page, and `view` turns each into a row.
@@ -24,6 +24,7 @@ mod snapshot;
 mod status;
 mod superseded;
 mod view;
+mod why;
 
 use crate::api::Time;
 use jiff::Timestamp;

@@ -3,6 +3,7 @@
 
 mod concurrent;
 mod declaring;
+mod explaining;
 mod filtering;
 mod painting;
 mod querying;

@@ -102,6 +102,12 @@ impl OffsetSet {
         Self(within)
     }
 
+    /// Counts the members in `from..until`.
+    pub fn len_within(&self, from: i64, until: i64) -> u64 {
+        let below = |offset: i64| u64::try_from(offset.saturating_sub(1)).map_or(0, |last| self.0.rank(last));
+        below(until).saturating_sub(below(from))
+    }
+
     /// Counts the members that are not in `other`.
     pub fn len_without(&self, other: &Self) -> u64 {
         self.0.difference_len(&other.0)

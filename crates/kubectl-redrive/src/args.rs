@@ -7,6 +7,7 @@ mod dashboard;
 mod filters;
 mod replay;
 mod values;
+mod why;
 
 pub use address::{Address, OffsetRange, by_partition, resolve_dead_letter_topic};
 pub use columns::ColumnsFlag;
@@ -15,6 +16,7 @@ pub use dashboard::{DashboardOptions, host_name};
 pub use filters::Filters;
 pub use replay::{Overrides, StepFlags, TargetFlags};
 pub use values::distinct;
+pub use why::{TypedFilters, WhyArgs};
 
 use clap::{Args, Parser, Subcommand, ValueEnum, value_parser};
 use std::path::PathBuf;
@@ -23,6 +25,7 @@ use values::seconds;
 const AFTER_HELP: &str = "\
 Examples:
   kubectl redrive -A
+  kubectl redrive why payments -n shop
   kubectl redrive messages payments -n shop
   kubectl redrive replay payments -n shop --reason 'fixed in 2.4.1'
 
@@ -67,6 +70,8 @@ pub enum Command {
     Queues,
     /// Show a queue's open messages by cause, and its replays
     Show(QueueArg),
+    /// Show what failed messages have in common, compared with neighbors that did not fail
+    Why(WhyArgs),
     /// List a queue's open messages, newest first
     Messages(MessagesArgs),
     /// Show a message's headers, payload and earlier replays

@@ -21,6 +21,7 @@ mod replay;
 mod sample;
 mod show;
 mod stale;
+mod why;
 
 use crate::api::{Cluster, Control, Liveness, Scope, status};
 use crate::args::{Cli, Command, ConnectionFlags, Output};
@@ -86,6 +87,7 @@ pub async fn run(cli: Cli) -> Result<Exit, Failure> {
     match command {
         Command::Queues => queues::list(&session.await?).await,
         Command::Show(queue) => show::show(&session.await?, &queue.name).await,
+        Command::Why(args) => why::why(&session.await?, &args).await,
         Command::Messages(args) => messages::list(&session.await?, &args).await,
         Command::Message(args) => message::show(&session.await?, &args).await,
         Command::Export(args) => export::export(&session.await?, &args).await,
@@ -119,7 +121,7 @@ fn validate_global_flags(command: &Command, all_namespaces: bool, output: Option
     if all_namespaces && !matches!(command, Queues | Log { queue: None, .. } | Report { .. } | Dashboard(_)) {
         return Err(Failure::new("This command does not support -A. Specify the namespace with -n."));
     }
-    if output == Some(Output::Name) && matches!(command, Check { .. } | Version { .. }) {
+    if output == Some(Output::Name) && matches!(command, Why(_) | Check { .. } | Version { .. }) {
         return Err(Failure::new("This command does not support -o name. Use -o json or -o yaml."));
     }
     match (command, output) {

@@ -5,7 +5,7 @@ use super::limits::{Limits, QueueLimits};
 use super::page::Page;
 use super::snapshot::{Snapshot, resolve_queue};
 use super::superseded::SupersededCache;
-use super::{activity, export, groups, message, messages, sent, status};
+use super::{activity, export, groups, message, messages, sent, status, why};
 use crate::api::dlq_query::{DLQQuerySpec, DLQQueryStatus, QueryReason, Recipient};
 use crate::api::{DLQQuery, ShareGroupDLQ};
 use crate::controllers::context::Context;
@@ -25,7 +25,7 @@ use tokio::time::{Duration, sleep, timeout};
 
 /// The controller's name in metrics.
 const CONTROLLER: &str = "dlqquery";
-const QUERY_TYPES: [&str; 6] = ["messages", "message", "export", "groups", "activity", "sent"];
+const QUERY_TYPES: [&str; 7] = ["messages", "message", "export", "groups", "why", "activity", "sent"];
 /// A shorter wait is not worth a status write.
 const SHORT_WAIT: Duration = Duration::from_millis(500);
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -200,6 +200,7 @@ async fn read(
         (DLQQuerySpec { export: Some(request), .. }, Some(recipient)) => {
             export::answer(snapshot, request, recipient).await
         }
+        (DLQQuerySpec { why: Some(request), .. }, Some(recipient)) => why::answer(snapshot, request, recipient).await,
         (DLQQuerySpec { groups: Some(request), .. }, recipient) => groups::answer(snapshot, request, recipient).await,
         (DLQQuerySpec { activity: Some(request), .. }, recipient) => activity::answer(snapshot, request, recipient),
         (DLQQuerySpec { sent: Some(request), .. }, recipient) => sent::answer(snapshot, request, recipient),

@@ -46,7 +46,7 @@ pub enum QueryError {
     ReplayNotFound(String),
     #[error("cannot read from Kafka: {0}")]
     ReadFailed(#[source] ScanError),
-    #[error("cannot load the schemas that the filters need: {0}")]
+    #[error("cannot load the schemas that this query needs: {0}")]
     SchemasUnavailable(PayloadError),
     #[error("Kafka did not respond within {0} s. Check the conditions of the ShareGroupDLQ, and retry")]
     ReadTimeout(u64),

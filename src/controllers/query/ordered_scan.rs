@@ -79,7 +79,7 @@ impl<'a> OrderedScan<'a> {
         if selection.skip_superseded {
             scanner.exclude(&superseded::find(snapshot, selection, cursor.is_none()).await?.messages);
         }
-        let cursor = Cursor::new(order, spans(snapshot, selection).await?, cursor)?;
+        let cursor = Cursor::new(order, selected_spans(snapshot, selection).await?, cursor)?;
         scanner.load_exclusions(&snapshot.spans).await?;
         let buffers = cursor.spans.iter().map(|_| VecDeque::new()).collect();
         let unread = cursor.clone();
@@ -222,7 +222,7 @@ impl<'a> OrderedScan<'a> {
 }
 
 /// Narrows each partition to the offsets in which the selection can match.
-async fn spans(snapshot: &Snapshot<'_>, selection: &Selection) -> Result<Vec<Span>, ScanError> {
+pub async fn selected_spans(snapshot: &Snapshot<'_>, selection: &Selection) -> Result<Vec<Span>, ScanError> {
     // A message that sourceOffsets names can be anywhere.
     let offsets = if selection.source_offsets.is_empty() { selection.offsets.as_slice() } else { &[] };
     let mut spans: Vec<_> = snapshot.spans.iter().map(|span| narrow(offsets, *span)).collect();

@@ -7,7 +7,7 @@ use super::time;
 use super::view::Decoding;
 use crate::api::dlq_query::{OpenCount, Uncertain};
 use crate::api::{ShareGroupDLQ, Time, conditions};
-use crate::backlog::Backlogs;
+use crate::backlog::{Backlogs, OpenMessages};
 use crate::controllers::context::Context;
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
@@ -22,6 +22,7 @@ use crate::scan::topics::{find_dead_letter_topic, full_spans, log_ranges};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The count runs alongside the query, and normally takes a few requests.
@@ -104,6 +105,11 @@ impl<'a> Snapshot<'a> {
     pub fn replays(&self) -> impl Iterator<Item = (&Start, &ReplayHistory)> {
         let replays = self.past.history.replays.values().filter(|replay| replay.is_for_group(self.scope.group));
         replays.filter_map(|replay| Some((replay.start.as_ref()?, replay)))
+    }
+
+    /// Waits for the open count, however long it takes.
+    pub async fn open_messages(&self) -> Result<Arc<OpenMessages>, ScanError> {
+        self.backlogs.count(self.queue).await
     }
 
     /// Counts the open and the unconfirmed messages. Both are `None` if that would hold up the query.

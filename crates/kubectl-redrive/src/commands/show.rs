@@ -1,6 +1,6 @@
-//! The `show` command: a queue's open messages by cause, and its replays.
+//! The `show` command: a queue's open messages by cause, what they have in common, and its replays.
 
-use super::{Exit, Session, hints, lost, or_dash};
+use super::{Exit, Session, hints, lost, or_dash, why};
 use crate::api::{Cluster, OpenSummary, QueueView, Scope, object_json, status};
 use crate::failure::{Failure, FailureKind};
 use crate::format::terminal::{Column::*, LiveView, Page, Stream, Table, Tone};
@@ -8,12 +8,15 @@ use crate::format::text::{self, ago, number};
 use crate::format::{open, summary};
 use jiff::Timestamp;
 use kube::ResourceExt;
-use redrive_api::dlq_query::{Group, GroupsAnswer, GroupsQuestion};
+use redrive_api::dlq_query::{Group, GroupsAnswer, GroupsQuestion, WhyAnswer};
 use redrive_api::{Cause, DLQReplay};
 use serde_json::{Value, json};
+use std::time::Duration;
+use tokio::time::timeout;
 
 const MAX_CAUSES: usize = 20;
 const MAX_REPLAYS: usize = 10;
+const WHY_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
     let cluster = &session.cluster;
@@ -30,7 +33,12 @@ pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
         live.show(Page::new().text("Counting the open messages."))?;
     }
     let result = session.query(name, GroupsQuestion::default()).await;
+    let has_messages = result.as_ref().is_ok_and(|(answer, _)| answer.messages > 0);
+    let explanation = if has_messages { explain(cluster, name).await } else { Ok(None) };
     live.clear()?;
+    let answer = explanation.as_ref().ok().and_then(Option::as_ref);
+    let summary = answer.filter(|answer| why::has_summary(answer));
+    let max_causes = if summary.is_some() { MAX_CAUSES - why::SUMMARY_LINES } else { MAX_CAUSES };
     let open = open_summary(&queue, &result);
     let is_truncated = matches!(result, Ok((_, Some(_))));
     let uncertain = result.as_ref().ok().and_then(|(answer, _)| answer.uncertain.clone());
@@ -40,9 +48,18 @@ pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
     page.text(heading(name, open.as_ref(), now));
     match &groups {
         Ok(groups) if groups.is_empty() => &mut page,
-        Ok(groups) => page.blank_line().table(causes(groups, now, is_wide)).text(truncation_note(groups, is_truncated)),
+        Ok(groups) => {
+            page.blank_line().table(causes(&groups[..groups.len().min(max_causes)], now, is_wide));
+            page.text(truncation_note(groups, max_causes, is_truncated))
+        }
         Err(failure) => page.blank_line().text(format!("Could not count the causes. {failure}")),
     };
+    if let Some(answer) = summary {
+        why::add_summary(&mut page, cluster, name, answer);
+    }
+    if let Err(failure) = &explanation {
+        page.text(format!("Could not compare the messages. {failure}"));
+    }
     if !replays.is_empty() {
         page.blank_line().table(history(&replays, now, is_wide));
     }
@@ -60,10 +77,18 @@ pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
         "groupsTruncated": is_truncated,
         "groupsError": groups.as_ref().err().map(|failure| &failure.message),
         "uncertain": uncertain,
+        "why": answer,
+        "whyError": explanation.as_ref().err().map(|failure| &failure.message),
         "replays": replays.into_iter().map(object_json).collect::<Value>(),
     });
     session.printer.print(&page, &data, [queue.qualified_name()])?;
     Ok(if groups.is_err_and(|failure| failure.kind == FailureKind::Unavailable) { Exit::Error } else { Exit::Success })
+}
+
+/// Returns `None` if the operator is too old for this. A user who may count the causes may run this query too.
+async fn explain(cluster: &Cluster, queue: &str) -> Result<Option<WhyAnswer>, Failure> {
+    let too_slow = |_| Failure::new(format!("It takes too long. Run:   {}", cluster.command(&format!("why {queue}"))));
+    timeout(WHY_TIMEOUT, cluster.why(queue, None)).await.map_err(too_slow)?
 }
 
 fn open_summary(queue: &QueueView, result: &Result<(GroupsAnswer, Option<String>), Failure>) -> Option<OpenSummary> {
@@ -102,15 +127,14 @@ fn causes(groups: &[Group], now: Timestamp, is_wide: bool) -> Table {
         let [first, last] = [&group.first, &group.last].map(|time| ago(time.0, now));
         [count, text::cause(group.cause).into(), group.source_topic.clone(), first, last, returned, group.error.clone()]
     };
-    Table::new(columns, groups.iter().take(MAX_CAUSES).map(row), is_wide)
+    Table::new(columns, groups.iter().map(row), is_wide)
 }
 
-fn truncation_note(groups: &[Group], is_truncated: bool) -> String {
-    if !is_truncated && groups.len() <= MAX_CAUSES {
+fn truncation_note(groups: &[Group], shown: usize, is_truncated: bool) -> String {
+    if !is_truncated && groups.len() <= shown {
         return String::new();
     }
-    let note =
-        format!("Showing the {MAX_CAUSES} largest of {} rows. Use -o json to see all.", number(groups.len() as i64));
+    let note = format!("Showing the {shown} largest of {} rows. Use -o json to see all.", number(groups.len() as i64));
     if !is_truncated {
         return note;
     }

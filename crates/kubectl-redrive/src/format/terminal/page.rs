@@ -53,6 +53,12 @@ impl Page {
         self
     }
 
+    /// Returns the text as a pipe would receive it.
+    #[cfg(test)]
+    pub fn plain(&self) -> String {
+        self.lines(usize::MAX).into_iter().map(|(_, line)| line).collect::<Vec<_>>().join("\n")
+    }
+
     pub(super) fn lines(&self, width: usize) -> Vec<(Tone, String)> {
         let lines = |block: &Block| {
             let (tone, lines) = match block {

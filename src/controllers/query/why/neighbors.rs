@@ -1,0 +1,159 @@
+//! Finds the offsets around failed records that the group processed without failing. Pure.
+
+use crate::kafka::admin::share_groups::ShareOffsets;
+use crate::kafka::offset_set::OffsetSet;
+use crate::kafka::{Coordinates, TopicPartition};
+use crate::ledger::PositionSet;
+use crate::scan::classifier::Rules;
+use crate::scan::message::Message;
+use redrive_payload::explain::Position;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+/// The source partitions of the chosen messages. [`Position::partition`] is an index into `logs`.
+pub struct SourceLogs {
+    logs: Vec<SourceLog>,
+    indexes: BTreeMap<LogKey, usize>,
+}
+
+/// A partition, and whether its topic has been recreated since the message failed.
+type LogKey = (TopicPartition, bool);
+
+struct SourceLog {
+    partition: TopicPartition,
+    failed: OffsetSet,
+    /// The failed records and those that replays wrote, which are old messages in a new place.
+    ineligible: OffsetSet,
+    /// The offsets that can be read and that the group has finished with.
+    processed: Range<i64>,
+}
+
+/// The nearest eligible offset on one side of a run of failures, and the direction that leads away from the run.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Side {
+    nearest: Position,
+    step: i64,
+}
+
+impl SourceLogs {
+    pub fn new(messages: &[Message], rules: Rules<'_>, failed: &PositionSet, progress: &ShareOffsets) -> Self {
+        let keys: BTreeSet<_> = messages.iter().map(key).collect();
+        let logs = keys.iter().map(|(partition, is_replaced)| {
+            let mut log = SourceLog {
+                partition: partition.clone(),
+                failed: OffsetSet::new(),
+                ineligible: OffsetSet::new(),
+                processed: 0..0,
+            };
+            if !is_replaced {
+                let TopicPartition { topic, partition: number } = partition;
+                failed.of_any_id(topic, *number).for_each(|(_, offsets)| log.failed.union_with(offsets));
+                log.ineligible = log.failed.clone();
+                rules.past.lineage.offsets_of_any_id(topic, *number).for_each(|sent| log.ineligible.union_with(sent));
+                log.processed = processed(partition, rules, progress).unwrap_or_default();
+            }
+            log
+        });
+        Self { logs: logs.collect(), indexes: keys.into_iter().zip(0..).collect() }
+    }
+
+    /// The message must be one of those that the logs were made for.
+    pub fn position(&self, message: &Message) -> Position {
+        Position { partition: self.indexes[&key(message)], offset: first_failure(message).offset }
+    }
+
+    pub fn coordinates(&self, position: Position) -> Coordinates {
+        let partition = &self.logs[position.partition].partition;
+        Coordinates::new(&partition.topic, partition.partition, position.offset)
+    }
+
+    pub fn is_processed(&self, position: Position) -> bool {
+        self.logs[position.partition].processed.contains(&position.offset)
+    }
+
+    pub fn count_failures(&self, partition: usize, offsets: Range<i64>) -> u64 {
+        self.logs[partition].failed.len_within(offsets.start, offsets.end)
+    }
+
+    /// All failures of one run have the same sides.
+    pub fn sides(&self, failure: Position) -> [Side; 2] {
+        [-1, 1].map(|step| Side { nearest: self.next_eligible(failure, step), step })
+    }
+
+    /// Yields the eligible offsets of a side, nearest first. It never ends, even where the log does.
+    pub fn walk(&self, side: Side) -> impl Iterator<Item = Position> {
+        std::iter::successors(Some(side.nearest), move |last| Some(self.next_eligible(*last, side.step)))
+    }
+
+    fn next_eligible(&self, from: Position, step: i64) -> Position {
+        Position { offset: next_outside(&self.logs[from.partition].ineligible, from.offset, step), ..from }
+    }
+}
+
+/// A message that returned from a replay is compared with the neighbors of the record that failed first.
+fn first_failure(message: &Message) -> &Coordinates {
+    let source = &message.dead_letter.source;
+    match &message.replayed {
+        Some(replayed)
+            if replayed.returns > 0
+                && replayed.origin.id == message.source_id
+                && replayed.origin.at.topic == source.topic =>
+        {
+            &replayed.origin.at
+        }
+        _ => source,
+    }
+}
+
+fn key(message: &Message) -> LogKey {
+    let at = first_failure(message);
+    (TopicPartition::new(&at.topic, at.partition), message.resolution.replaced)
+}
+
+fn processed(partition: &TopicPartition, rules: Rules<'_>, progress: &ShareOffsets) -> Option<Range<i64>> {
+    let topic = rules.topics.get(&partition.topic).filter(|topic| topic.is_readable())?;
+    let log = topic.log_ranges.get(&partition.partition)?;
+    let group = progress.get(partition)?;
+    let start = group.start?;
+    // The reported start offset trails by one state write, which the lag does not.
+    let passed = if group.lag == Some(0) { log.end } else { start };
+    Some(log.start..passed.min(log.stable))
+}
+
+/// Returns the nearest offset beyond `from` that is not in the set. `step` is 1 or -1. A run may hold millions of offsets,
+/// so this doubles its stride while it stays inside one.
+fn next_outside(set: &OffsetSet, from: i64, step: i64) -> i64 {
+    let mut last_inside = from;
+    let mut stride = 1;
+    while set.contains(last_inside.saturating_add(step)) && last_inside < i64::MAX {
+        let target = last_inside.saturating_add(step * stride);
+        let (low, high) = if step > 0 { (last_inside + 1, target) } else { (target, last_inside - 1) };
+        if stride == 1 || set.len_within(low, high.saturating_add(1)) == stride.cast_unsigned() {
+            last_inside = target;
+            stride *= 2;
+        } else {
+            stride /= 2;
+        }
+    }
+    last_inside.saturating_add(step)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn next_outside_matches_a_linear_search(runs in prop::collection::vec((0..300i64, 0..90i64), 0..6), from in 0..400i64) {
+            let mut set = OffsetSet::new();
+            for (first, length) in runs {
+                set.insert_range(first..=first + length);
+            }
+            for step in [-1, 1] {
+                let expected = (1..).map(|distance| from + step * distance).find(|offset| !set.contains(*offset));
+                prop_assert_eq!(Some(next_outside(&set, from, step)), expected);
+            }
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Measures `why` on a large queue, in which half of all orders fail for a combination of two fields.
+
+use super::{FILL_BATCH_SIZE, TIMEOUT, dead_letter, env_number, print_comparison, start_scenario};
+use crate::query::run_query;
+use crate::support::{Scenario, until_within};
+use redrive::api::dlq_query::WhyQuestion;
+use redrive::kafka::TopicPartition;
+use redrive::kafka::sender::{OutgoingRecord, Sender};
+use serde_json::json;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+const PARTITIONS: usize = 2;
+const ROUNDS: usize = 5;
+const TARGET: Duration = Duration::from_secs(3);
+
+fn is_chf(id: usize) -> bool {
+    !id.is_multiple_of(3)
+}
+
+fn lacks_iban(id: usize) -> bool {
+    !(id / PARTITIONS).is_multiple_of(4)
+}
+
+fn has_cause(id: usize) -> bool {
+    is_chf(id) && lacks_iban(id)
+}
+
+/// Returns about 1 KiB of JSON.
+fn order(id: usize) -> Vec<u8> {
+    let item = |index: usize| json!({"sku": format!("sku-{}", (id * 31 + index) % 997), "qty": 1 + index, "title": "An item with a name of an ordinary length"});
+    let order = json!({
+        "orderId": format!("o-{id}"),
+        "total": {"currency": if is_chf(id) { "CHF" } else { "EUR" }, "cents": id * 7919 % 100_003},
+        "payment": {"iban": (!lacks_iban(id)).then(|| format!("CH{id:019}"))},
+        "items": Vec::from_iter((0..11).map(item)),
+    });
+    order.to_string().into_bytes()
+}
+
+/// Produces twice `count` orders and the dead letters of those that fail, and moves the group past all of them.
+async fn fill(scenario: &Scenario, count: usize) {
+    let mut sender = Sender::take_over(&scenario.kafka.settings(), "filling").await.expect("a producer");
+    let partitions: Vec<_> =
+        (0..PARTITIONS).map(|partition| Arc::new(TopicPartition::new(&scenario.name, partition as i32))).collect();
+    let mut ends = [0; PARTITIONS];
+    for first in (0..2 * count).step_by(FILL_BATCH_SIZE) {
+        let ids = first..first + FILL_BATCH_SIZE;
+        let record = |id: usize| OutgoingRecord::new(partitions[id % PARTITIONS].clone(), None, Some(order(id).into()));
+        let records = ids.clone().map(record).collect();
+        let (next_sender, positions, _) = sender.transact(records, |_| Vec::new()).await.expect("the orders are sent");
+        let mut dead_letters = Vec::new();
+        for (id, position) in ids.zip(&positions) {
+            ends[id % PARTITIONS] = position.offset + 1;
+            if has_cause(id) {
+                dead_letters.push(dead_letter(scenario, position.to.partition, position.offset, 1));
+            }
+        }
+        sender = next_sender.transact(dead_letters, |_| Vec::new()).await.expect("the dead letters are sent").0;
+    }
+    for (partition, end) in ends.into_iter().enumerate() {
+        let offset = json!({"group": scenario.name, "topic": scenario.name, "partition": partition, "offset": end});
+        scenario.clients.request("alterShareOffsets", offset).await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "benchmark: run with make bench"]
+async fn why_on_a_large_queue() {
+    let count = env_number("BENCH_LETTERS", 1_000_000);
+    let scenario = start_scenario("bench-explaining", PARTITIONS, 1).await;
+    fill(&scenario, count).await;
+    // The operator counts new dead letters as they arrive, and `why` builds on that count.
+    let counted = || async {
+        let dlq = scenario.dlqs().get(&scenario.name).await.expect("the queue");
+        json!(dlq.status)["backlog"]["notReplayed"].as_u64().unwrap_or_default()
+    };
+    until_within(TIMEOUT, "the open count", counted, |open| *open >= count as u64).await;
+
+    for (label, question) in
+        [("why", json!({})), ("why --where", json!({"selection": {"where": [".total.cents > 50000"]}}))]
+    {
+        let mut slowest = Duration::ZERO;
+        for _ in 0..ROUNDS {
+            let start = Instant::now();
+            let answer = run_query::<WhyQuestion>(&scenario, question.clone()).await;
+            slowest = slowest.max(start.elapsed());
+            assert_eq!(answer.findings[0].expression, r#".total.currency == "CHF" and .payment.iban == null"#);
+        }
+        print_comparison(
+            &format!("{label} on {count} dead letters, slowest of {ROUNDS}, vs. the target"),
+            slowest,
+            TARGET,
+        );
+    }
+    println!("peak memory of the operator: {} MiB", scenario.operator.peak_memory() >> 20);
+}

@@ -1,0 +1,83 @@
+//! `why` on a real incident, and the commands that it prints.
+
+use super::user::{User, assert_contains, suggested_command};
+use crate::support::registry::{Framing, Registry, Schema};
+use crate::support::{Kafka, Scenario, accept, accept_except, base64, until};
+use serde_json::{Value, json};
+
+const NAME: &str = "kr-why";
+const ORDERS: usize = 3000;
+const CAUSE: &str = r#".total.currency == "CHF" and .iban == null"#;
+
+/// One order in five is in CHF, and one in three has no IBAN.
+fn order(id: usize) -> Value {
+    let currency = ["EUR", "USD", "CHF", "EUR", "GBP"][id % 5];
+    let iban = (!id.is_multiple_of(3)).then(|| format!("CH{:019}", id * 7919));
+    json!({"id": id, "total": {"currency": currency, "cents": id * 31 % 9973}, "iban": iban})
+}
+
+fn has_cause(id: &usize) -> bool {
+    let order = order(*id);
+    order["total"]["currency"] == "CHF" && order["iban"].is_null()
+}
+
+#[tokio::test]
+async fn why_names_the_cause_and_replay_sends_exactly_those() {
+    let (registry, kafka) = tokio::join!(Registry::shared(), Kafka::shared());
+    kafka.clients().create_topic(NAME, 1, json!({})).await;
+    let scenario = Scenario::start_with_topic(kafka, NAME, 1).await;
+    scenario.apply_dlq(json!({"payload": {"schemaRegistry": {"url": registry.confluent_url()}}})).await;
+    let orders: Vec<_> = (0..ORDERS).map(order).collect();
+    let mut records = registry.serialize(NAME, &Schema::avro_order(), Framing::Confluent, &orders).await;
+    // The last record is cut off after its prefix, and two other orders fail for no reason.
+    let mut truncated = records[0].clone();
+    truncated["value"] = truncated["value"].as_str().expect("base64")[..8].into();
+    records.push(truncated);
+    for (id, record) in records.iter_mut().enumerate() {
+        record["key"] = base64(&format!("k{id}")).into();
+    }
+    let affected: Vec<_> = (0..ORDERS).filter(has_cause).collect();
+    let failing: Vec<_> = affected.iter().chain(&[100, 2001, ORDERS]).map(usize::to_string).collect();
+    scenario.until_dlq("Ready", "True").await;
+    scenario.clients.request("produce", json!({"topic": NAME, "records": records})).await;
+    scenario.start_consumer(accept_except(&failing.join(","), "REJECT")).await;
+    until("the dead letters", || scenario.dead_letters(), |all| all.len() == failing.len()).await;
+    let offsets = || scenario.clients.request("shareOffsets", json!({"group": NAME}));
+    until("the group to finish", offsets, |offsets| offsets[0]["lag"] == 0).await;
+
+    let user = User::in_namespace(NAME).await;
+    let answer = user.json("why kr-why", 0).await;
+    assert_eq!(answer["findings"][0], json!({"where": CAUSE, "failed": 200, "others": 0}));
+    assert_eq!([&answer["findings"][1]["where"], &answer["findings"][1]["failed"]], [&json!("$malformed"), &json!(1)]);
+    assert_eq!(
+        [&answer["sampled"], &answer["unexplained"], &answer["outages"]],
+        [&json!(false), &json!(2), &json!([])]
+    );
+    assert_contains(&user.run("show kr-why", 0).await, &[&format!("200 0 {CAUSE}")]);
+    // A filter applies to the neighbors too, so it is not itself a finding.
+    let narrowed = user.json(r#"why kr-why --where '.total.currency == "CHF"'"#, 0).await;
+    assert_eq!(narrowed["findings"], json!([{"where": ".iban == null", "failed": 200, "others": 0}]));
+    assert!(!scenario.operator.log().contains("CHF"));
+
+    let output = user.run("why kr-why", 0).await;
+    scenario.clients.change_rules(NAME, accept()).await;
+    user.run(&format!("{} --yes --first-step 200 --rate 1000", suggested_command(&output, "replay")), 0).await;
+    let replayed = scenario.clients.read(NAME, "read_committed").await.split_off(records.len());
+    let keys: Vec<_> = replayed.into_iter().map(|record| record.key.expect("a key")).collect();
+    assert_eq!(keys, Vec::from_iter(affected.iter().map(|id| format!("k{id}").into_bytes())));
+    assert_eq!(user.json("why kr-why", 0).await["messages"], 3);
+}
+
+#[tokio::test]
+async fn unbroken_failures_in_a_large_queue_are_a_sampled_outage() {
+    let _scenario = Scenario::with_dead_letters("kr-outage", 1500).await;
+    let user = User::in_namespace("kr-outage").await;
+    let answer = user.json("why kr-outage", 0).await;
+    assert_eq!(
+        [&answer["messages"], &answer["sampled"], &answer["findings"]],
+        [&json!(1500), &json!(true), &json!([])]
+    );
+    assert_eq!(answer["outages"][0]["failed"], answer["failed"]);
+    let output = user.run("why kr-outage --source-partition 1", 0).await;
+    assert_eq!(user.json(suggested_command(&output, "messages"), 0).await["matching"], 750);
+}
