@@ -10,6 +10,7 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Random;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.Future;
@@ -28,13 +29,14 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * The demo's application. It produces orders, and its share group "orders" ships them, or rejects them while it is broken.
+ * The demo's application. It produces orders, and its share group "orders" ships them. While it is broken, it rejects
+ * the orders in Swiss francs that have no IBAN, which is one order in ten.
  *
  * <p>{@code Shop BOOTSTRAP} runs the commands on stdin, and ends each response with a line "." on stdout:
  * <pre>
  * topic         creates the topic "orders" with 3 partitions
  * produce N     writes N orders to it
- * start broken  starts a consumer that rejects every order
+ * start broken  starts a consumer that has the bug
  * start fixed   starts a consumer that ships every order
  * stop          stops it
  * topics        lists the topics with their end offsets, which include transaction markers
@@ -114,7 +116,7 @@ public final class Shop {
             List<Future<?>> sent = new ArrayList<>();
             for (int i = 0; i < count; i++, produced++) {
                 String order = "order-" + produced;
-                var record = new ProducerRecord<>(TOPIC, produced % PARTITIONS, order, "{\"item\": " + produced + "}");
+                var record = new ProducerRecord<>(TOPIC, produced % PARTITIONS, order, orderJson(produced));
                 record.headers().add("tenant", "acme".getBytes(StandardCharsets.UTF_8));
                 sent.add(producer.send(record));
             }
@@ -123,6 +125,18 @@ public final class Shop {
             }
         }
         return count + " orders produced";
+    }
+
+    /** Returns the same order in every run. Exactly one of every ten hits the bug; others have only one of its two causes. */
+    private static String orderJson(int number) {
+        Random random = new Random(number * 0x9E3779B97F4A7C15L);
+        boolean hitsBug = number % 10 == new Random(number / 10 * 0x9E3779B97F4A7C15L).nextInt(10);
+        String currency = hitsBug ? "CHF" : List.of("CHF", "EUR", "EUR", "USD").get(random.nextInt(4));
+        boolean hasIban = !hitsBug && (currency.equals("CHF") || random.nextBoolean());
+        String iban = hasIban ? "\"CH%019d\"".formatted(random.nextLong(1L << 62)) : "null";
+        return """
+            {"orderId": %d, "total": {"currency": "%s", "cents": %d}, "payment": {"iban": %s}}"""
+            .formatted(number, currency, 500 + random.nextInt(20_000), iban);
     }
 
     private String start(boolean fixed) throws Exception {
@@ -160,8 +174,10 @@ public final class Shop {
                 consumer.subscribe(List.of(TOPIC));
                 while (!stopping) {
                     for (var record : consumer.poll(Duration.ofMillis(200))) {
-                        consumer.acknowledge(record, fixed ? AcknowledgeType.ACCEPT : AcknowledgeType.REJECT);
-                        if (fixed) {
+                        boolean hitsBug = record.value().contains("\"CHF\"") && record.value().contains("\"iban\": null");
+                        boolean succeeds = fixed || !hitsBug;
+                        consumer.acknowledge(record, succeeds ? AcknowledgeType.ACCEPT : AcknowledgeType.REJECT);
+                        if (succeeds) {
                             ship(record.key());
                         }
                     }

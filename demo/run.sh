@@ -54,14 +54,17 @@ show "sed s/kafka.shop.svc:9092/$bootstrap/ manifests/examples/sharegroupdlq.yam
 until_condition sharegroupdlq/orders Ready
 show kubectl -n shop get sharegroupdlq
 
-chapter "3. An incident: a consumer with a bug rejects all 120 orders"
-shop produce 120
+chapter "3. An incident: a consumer with a bug rejects 120 of 1,200 orders"
+shop produce 1200
 shop start broken
 until_backlog 120
 say "The on-call engineer stops the consumer and inspects the queue:"
 shop stop
 show kubectl redrive -A
-show kubectl redrive messages orders -n shop --limit 3
+say "The broker only says that they were rejected. Redrive compares them with the orders that succeeded:"
+show kubectl redrive why orders -n shop | tee "$work/why"
+expect "$(awk '$1 == 120 && $2 == 0 { $1 = $2 = ""; print substr($0, 3) }' "$work/why")" '.total.currency == "CHF" and .payment.iban == null'
+show "$(grep -o 'kubectl redrive messages .*' "$work/why") --limit 3"
 show kubectl redrive message orders "$(kubectl redrive messages orders -n shop --limit 1 -o name)" -n shop
 
 chapter "4. What would a replay do? A preview changes nothing"
@@ -82,7 +85,7 @@ show "kubectl redrive rest orders -n shop --reason 'fixed in 1.4.2' --yes"
 
 chapter "7. What an independent consumer finds on the topic"
 shop report | tee "$work/report"
-expect "$(tail -n 1 "$work/report")" "shipped: 120 of 120 orders, 0 of them twice"
+expect "$(tail -n 1 "$work/report")" "shipped: 1200 of 1200 orders, 0 of them twice"
 say "Every order was shipped exactly once. The ten in the first canary returned, and were sent again after the fix."
 
 chapter "8. The audit log and the Events"
@@ -98,7 +101,7 @@ Everything is still running. To explore:
     export KUBECONFIG=$KUBECONFIG PATH=$cache/cluster/bin:$programs:\$PATH
     kubectl redrive show orders -n shop
     kubectl redrive dashboard
-    demo/shop.sh $work start broken; demo/shop.sh $work produce 50; kubectl -n shop get sharegroupdlq --watch
+    demo/shop.sh $work start broken; demo/shop.sh $work produce 500; kubectl -n shop get sharegroupdlq --watch
     demo/shop.sh $work start fixed; kubectl redrive replay orders -n shop
     demo/shop.sh $work report
 Kafka is at $bootstrap. Its command-line tools are available as Java classes (also ConfigCommand, consumer.ConsoleShareConsumer and

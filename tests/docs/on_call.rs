@@ -19,7 +19,7 @@ pub const AFTER_REPLAY: &[&str] = &[
     "text: kubectl redrive rest ",
     "text: kubectl redrive replay ",
     "text: kubectl redrive dismiss ",
-    "docs/how-to/(selection|poison-messages|unconfirmed-messages).md: kubectl redrive ",
+    "docs/how-to/(selection|why|poison-messages|unconfirmed-messages).md: kubectl redrive ",
     "text: kubectl (-n shop )?(get|describe|explain|edit) ",
     "text: kubectl -n shop annotate .*/orphan=",
 ];
