@@ -133,7 +133,7 @@ lint: test-build helm
 	ruff check --no-cache --line-length 120 --extend-select ANN,B,E,I,UP tests
 	ruff format --no-cache --line-length 120 --check $(shell find tests -name '*.py')
 	$(tools)/node_modules/.bin/tsc --allowJs --checkJs --strict --noEmit --target es2022 --lib es2022,dom,dom.iterable \
-	  crates/kubectl-redrive/assets/live.js
+	  crates/kubectl-redrive/assets/*.js
 	@generated=$$(mktemp -d); trap 'rm -rf "$$generated"' EXIT; \
 	$(target)/debug/redrive crds --write "$$generated"; \
 	for crds in crds charts/redrive/files/crds; do \

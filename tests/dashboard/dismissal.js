@@ -15,13 +15,14 @@ async function dismissesOnlySelectedMessages() {
   await grant(NAME, "admin", `--user ${NAME}`);
   user = await BrowserUser.visit(await (await startDashboard(["dashboard", "-n", NAME, "--as", NAME])).loginUrl(0));
   await user.open(QUEUE);
-  await user.sees("all 11 open", "order-3010");
+  await user.sees("Dismiss 11…", "order-3010");
   await request("stop reader", NAME);
   await user.check("Select order-3004");
+  assert.ok(await user.button("Dismiss 11…").isDisabled());
   await user.press("order-3003");
   await user.sees('"order": 3003');
   await user.check("Select order-3003");
-  assert.equal(await user.button("all 11 open").count(), 0);
+  assert.equal(await user.button("Dismiss 11…").count(), 0);
   await user.audit("selected");
   await user.press("Dismiss 2 selected");
   await user.type("Reason", "Test tenant");
@@ -37,7 +38,7 @@ async function dismissesOnlySelectedMessages() {
 async function reportsUnknownFilterAndDeletedPreview() {
   await user.open(`${QUEUE}?kee=order-3005`);
   await user.sees("Not filtered by kee");
-  await user.press("Dismiss all 9 open");
+  await user.press("Dismiss 9…");
   await user.sees("Nothing is dismissed yet");
   await kubectl(`delete dlqreplay ${user.name} -n ${NAME}`);
   await until("the Deleted indicator", async () => (await user.text("#live")) === "Deleted");
@@ -52,7 +53,7 @@ async function previewWarnsThatQueueIsNotReady() {
     await kubectl(`wait sharegroupdlq ${NAME} -n ${NAME} --for=condition=Ready=${ready} --timeout=60s`);
   };
   await setSegmentTime("soon", false);
-  await user.press("Preview replay of all 9 open");
+  await user.press("Replay 9…");
   await user.sees("is not ready. A replay waits until it is", "segment.ms");
   await kubectl(`delete dlqreplay ${user.name} -n ${NAME}`);
   await setSegmentTime(null, true);
@@ -62,7 +63,7 @@ async function previewWarnsThatQueueIsNotReady() {
 async function replayToAnotherTopicLeavesMessagesOpen() {
   const topic = `${NAME}-scratch`;
   await request("kafka", "createTopic", { topic, partitions: 1, configs: {} });
-  await user.press("Preview replay of all 9 open");
+  await user.press("Replay 9…");
   await user.press("Replay settings");
   await user.type("Target topic", topic);
   await user.type("Message limit", "3");
@@ -79,17 +80,17 @@ async function replayToAnotherTopicLeavesMessagesOpen() {
 }
 
 async function shownCommandMatchesButton() {
-  await user.press("Dismiss all 9 open");
+  await user.press("Dismiss 9…");
   await user.sees("Nothing is dismissed yet");
   await runCommand(await user.command("start"));
   await user.sees("Dismissed 9 messages");
   await user.open(QUEUE);
-  await user.sees("No messages are open", "appear here");
+  await user.sees(`${NAME} 0 open`, "appear here");
   await user.audit("queue-empty");
 }
 
 async function activityIncludesDeletedReplays() {
-  await user.press("All activity of this queue");
+  await user.press("Activity of this queue");
   await user.sees("Dismissal of 9 messages", "Dismissal of 2 messages from the ledger Test tenant");
   await user.audit("activity");
   await user.type("Find in activity", "TENANT", "Enter");
@@ -105,7 +106,7 @@ async function suspectSourceCanBeTrusted() {
   const headers = Object.entries(context).map(([name, text]) => [`__dlq.errors.${name}`, base64(text)]);
   await request("kafka", "produce", { topic: `dlq.${NAME}`, records: [{ headers, timestamp: timestamp - 300_000 }] });
   await user.open(QUEUE);
-  await user.press("Preview replay of all 1 open");
+  await user.press("Replay 1…");
   await user.sees("Source recreated", "1 record is newer than its dead letter");
   await Promise.all([user.page.waitForEvent("load"), user.press(`${NAME} is the same topic`)]);
   await user.sees(`Replay 1 message to ${NAME}?`);
@@ -138,10 +139,10 @@ async function unconfirmedMessageCanBeDismissedAfterCrash() {
   await request("start operator");
   await kubectl(`wait dlqreplay cut -n ${NAME} --for=condition=Succeeded=False --timeout=60s`);
   await user.open(QUEUE);
-  await user.sees("1 message is open. 1 unconfirmed");
+  await user.sees(" 1 open including 1 unconfirmed");
   await user.audit("interrupted");
   await user.press("Show them, to send or dismiss");
-  await user.sees("0@11", "all 1 that match", "may never have been processed");
+  await user.sees("0@11", "1 of 1", "may never have been processed");
   await user.open(`/replays/${NAME}/cut`);
   await user.sees("Send the unconfirmed message again", "No other messages are open");
   await user.audit("unconfirmed");

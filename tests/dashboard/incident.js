@@ -22,25 +22,29 @@ async function failuresAppearWithoutReload() {
   user = await BrowserUser.visit(await server.loginUrl(0));
   await user.sees("Nothing needs attention", "Live");
   await produce(NAME, orders(1000, 6, "voucher"));
-  await user.sees("1 queue needs attention", "6 +6");
+  await user.sees("1 queue needs attention", /checkout 6 \d+ \w+ ago 6 in the last hour/);
   await produce(NAME, orders(2000, 630, "sepa"));
-  await user.sees("636 +636");
+  await user.sees(/checkout 636 \d+ \w+ ago 636 in the last hour/);
   await user.press(NAME);
-  await user.sees("636 messages are open", /Rejected by the consumer.* 630 Delivery limit reached.* 6 /);
+  await user.sees("checkout 636 open", "Rejected by the consumer 630 Delivery limit reached 6 ");
 }
 
 async function messagesCanBeSearchedAndRead() {
   await user.press("Older");
   await user.sees("Newest", "order-2604");
+  await user.press("More filters");
   await user.type("Failed since", "lately", "Enter");
   await user.sees("expected a duration");
+  await user.press("More filters");
   await user.type("Failed since", "2020-01-01 08:00");
-  await user.type("Find in key, headers or value", "VOUCHER", "Enter");
-  await user.sees("all 6 that match", "--since=2020-01-01T08:00:00Z");
+  await user.type("Filter", "VOUCHER", "Enter");
+  await user.sees("6 of 636", "Replay 6…");
+  assert.match(await user.command("messages"), /--since=2020-01-01T08:00:00Z/);
   assert.match(await runCommand(await user.command("messages")), /order-1005/);
   await user.press(/^Clear$/);
+  await user.sees("Replay 636…");
   await user.press("order-2628");
-  await user.sees('"iban": null', "method sepa", "all 636 open", "Live");
+  await user.sees('"iban": null', "method sepa", "636 open", "Live");
   await user.audit("queue");
   assert.match(await runCommand(await user.command("message")), /"order": 2628/);
   await user.press("Hex");
@@ -53,7 +57,7 @@ async function messagesCanBeSearchedAndRead() {
 
 async function replayBeforeFixStopsAtFirstStep() {
   await user.press("Rejected by the consumer");
-  await user.press("Preview replay of this group of 630");
+  await user.press("Replay 630…");
   await user.sees(`Replay 630 messages to ${NAME}?`, "order-2000");
   await user.type("Reason", "Restarted the consumers", "Enter");
   await produce(NAME, orders(3000, 5, "sepa"));
@@ -136,7 +140,7 @@ async function restIsSentOnceAfterCancel() {
   await user.open(`/replays/${NAME}/${canceled}`);
   await user.sees("Nothing is left to do here", `${later} took over what was left`);
   await user.open(`/queues/${NAME}/${NAME}`);
-  await user.press("Dismiss all 11 open");
+  await user.press("Dismiss 11…");
   await user.press("Dismiss 11 messages");
   await user.sees("Dismissed 11 messages");
   await user.close();

@@ -77,9 +77,9 @@ async function listsMostUrgentQueuesFirst() {
     replayOfAMillion(),
   ]);
   await createWithStatus(objects);
-  await user.sees("3 queues need attention", /payouts.*invoices.*in 9 h.*orders.*Being replayed payments.*refunds.*Quiet emails.*loyalty/);
-  const trend = user.page.getByRole("img", { name: "up to 1,204" }).locator("polyline");
-  assert.match(await trend.getAttribute("points"), /^0,23.0 .* 88,23.0 92,2.0 96,2.0 $/);
+  await user.sees("3 queues need attention", /loyalty.*payouts.*invoices.*in 9 h.*orders.*Being replayed payments.*refunds.*Quiet No open messages emails/);
+  const trend = user.page.getByRole("img", { name: "up to 1,204" }).locator("path");
+  assert.match(await trend.getAttribute("d"), /^M3 28v-1M.*M135 28v-1M141 28v-28M147 28v-28$/);
   await user.audit("queues");
 }
 
@@ -101,10 +101,10 @@ async function queueQualifiesItsCountAndDeadline() {
   Object.assign(returns.status.backlog, { unconfirmed: 2, lost: 3, provisional: true, sizeLimitedTopic: "dlq.returns" });
   await createWithStatus(returns);
   await user.open("/?find=returns");
-  await user.sees("1 queue needs attention", "9 provisional 2 unconfirmed 3 lost", "returns retention.bytes may come first");
+  await user.sees("1 queue needs attention", "9 provisional 2 unconfirmed 3 lost", "in 6 days or sooner returns retention, dlq.returns retention.bytes");
   await user.audit("queue-parts");
   await user.press("returns");
-  await user.sees("9 messages are open. 2 unconfirmed 3 lost This number is provisional", "from returns in 6 days, or sooner if dlq.returns");
+  await user.sees("9 open including 2 unconfirmed 3 lost This number is provisional", "in 6 days or sooner returns retention, dlq.returns retention.bytes");
 }
 
 async function previewOffersDismissalAndPartitioningFix() {

@@ -25,6 +25,11 @@ async fn dismissals_take_effect_and_stay_in_the_activity_log() {
     BrowserHarness::with_chart("dashboard-dismissal").await.run("dismissal").await;
 }
 
+#[tokio::test]
+async fn findings_select_exactly_the_messages_that_they_explain() {
+    BrowserHarness::with_chart("dashboard-payloads").await.run("payloads").await;
+}
+
 // tests/run.sh skips the dashboard tests with "shared" in their name if nginx is missing.
 #[tokio::test]
 async fn shared_mode_uses_user_permissions_and_escapes_messages() {

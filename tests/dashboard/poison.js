@@ -24,13 +24,13 @@ async function previewNamesOtherAndCurrentFailures() {
   await until("all dead letters", async () => {
     await user.open(QUEUE);
     await user.page.locator("#open-count[data-filled-by]").waitFor();
-    return (await user.text()).includes("all 63 open");
+    return (await user.text()).includes("Replay 63…");
   });
-  assert.match(await user.text("#open-count"), /^63 messages are open/);
+  assert.match(await user.text("h1"), / 63 open$/);
   await request("rules", { default: "ACCEPT", rules: [{ then: "REJECT", header: ["shape", base64("malformed")] }] });
   await user.press("More filters");
   await user.type("Message", `${NAME}-0@0-59`, "Enter");
-  await user.press("Preview replay of all 60 that match");
+  await user.press("Replay 60…");
   await user.sees("Messages are failing right now", "3 other messages are still open", "Tolerance No returns");
 }
 
@@ -38,10 +38,9 @@ async function stoppedReplayBlamesTheMessage() {
   await user.press("Replay 60 messages");
   await user.sees("Replay stopped: 1 message returned", "probably this message, not the consumer");
   await user.sees("order-29 returned", `${NAME}-0@29`, "3 other messages are still open", `Show all 34 open in ${NAME}`);
-  // Late results do not rebuild the form, which may hold the user's input.
-  await user.sees("processed 29 others");
-  await user.page.reload();
-  await user.sees("Send the rest");
+  // The choices follow results that arrive after the replay has stopped.
+  await user.sees("processed 29 others", "Send the rest");
+  await until("the suggested tolerance", async () => (await user.page.getByLabel("Tolerate").inputValue()) === "10%");
   await user.audit("stopped-by-message");
   stopped = user.name;
   assert.equal((await user.command("rest")).split(" -n ")[0], `kubectl redrive rest ${stopped} --skip-returned --tolerate 10%`);
@@ -74,11 +73,11 @@ async function stoppedReplayKeepsOnlyChoicesThatApply() {
 
 async function returnedMessageIsFoundByItsSource() {
   await user.open(`${QUEUE}?open=${NAME}-0@45`);
-  await user.sees(`Source ${NAME}-0@45 First failed`, "Failed again");
+  await user.sees(`Source ${NAME}-0@45 Dead letter`, /First failed .* It returned\. .* Failed again/);
   await user.press("More filters");
   await user.check("Only returned messages");
-  await user.press(/^Find$/);
-  await user.sees("all 1 that match", "order-45 returned");
+  await user.press("Apply filters");
+  await user.sees("1 of 4", "order-45 returned");
   assert.match(await runCommand(await user.command("messages")), /order-45/);
 }
 
@@ -86,7 +85,7 @@ async function lostMessagesCanBeDismissed() {
   await request("stop reader", NAME);
   await request("kafka", "deleteRecords", { topic: NAME, partition: 0, before: 62 });
   await user.open(QUEUE);
-  await user.sees("4 messages are open. 2 lost", `from ${NAME}`);
+  await user.sees(" 4 open including 2 lost", ` ${NAME} retention`);
   await user.audit("lost");
   await user.press("Dismiss lost messages");
   await user.sees("Dismiss 2 messages", `${NAME}-0@60`, `${NAME}-0@61`);

@@ -50,9 +50,9 @@ async function viewerSeesCountsButNoMessages() {
   await user.sees("rejected your credentials");
   await user.audit("sign-in");
   await signIn("viewer");
-  await user.sees("6 messages are open", `the verb preview on sharegroupdlqs/${NAME}`, "Connected staging");
+  await user.sees(`${NAME} 6 open`, `the verb preview on sharegroupdlqs/${NAME}`, "Connected staging");
   assert.equal(await httpStatus(port, `/operator?namespace=${NAME}`, { authorization: `Bearer ${tokens.viewer}` }), 204);
-  assert.ok(await user.button("Preview replay").isDisabled());
+  assert.ok(await user.button("Replay…").isDisabled());
   assert.equal(await user.page.evaluate(() => document.cookie), "");
   assert.equal(await httpStatus(port, `${QUEUE}/value?open=0@0`, { authorization: `Bearer ${tokens.viewer}` }), 403);
   await user.press("Sign out");
@@ -72,13 +72,13 @@ async function messageContentsAreEscaped() {
   await user.sees("The first 16,384 of 1,000,000 bytes");
   await user.audit("large-message");
   assert.ok(LARGE.equals(await user.download("Download")));
-  await user.type("Find in key, headers or value", MARKUP, "Enter");
-  await user.sees("all 2 that match");
+  await user.type("Filter", MARKUP, "Enter");
+  await user.sees("2 of 6");
 }
 
 async function previewerCannotStartReplay() {
-  await user.press(/^Clear$/);
-  await user.press("Preview replay of all 6 open");
+  await user.press("Remove the filter");
+  await user.press("Replay 6…");
   await user.sees("the verb replay on sharegroupdlqs");
   assert.ok(await user.button("Replay 6 messages").isDisabled());
   await user.button("Replay 6 messages").evaluate((button) => button.form.requestSubmit());
@@ -98,7 +98,7 @@ async function replayerSignsInThroughProxy() {
   await request("kafka", "deleteRecords", { topic: NAME, partition: 0, before: 1 });
   const other = await BrowserUser.visit(`http://redrive.localhost:${await startLoginProxy(port, tokens.replayer)}/`);
   await other.press(NAME);
-  await other.press("Preview replay of all 6 open");
+  await other.press("Replay 6…");
   await other.sees("Replay 5 messages");
   const preview = other.name;
   await other.press("Replay settings");
@@ -112,7 +112,7 @@ async function replayerSignsInThroughProxy() {
   for (const viewer of [user, other]) await viewer.sees("Done. No messages returned.", "Skipped 1", `Reason ${MARKUP}`);
   assert.equal((await request("replayed", NAME, preview)).length, 5);
   await other.open(`${QUEUE}?include-replayed=on&key=bidi`);
-  await other.press("Preview replay of all 1 that match");
+  await other.press("Replay 1…");
   await other.sees("Send 1 message already replayed or dismissed");
   await other.close();
 }

@@ -1,4 +1,4 @@
-// Types for checking live.js with tsc. They cover only what it uses of the vendored libraries.
+// Types for checking the scripts with tsc. They cover only what those use of the vendored libraries.
 
 declare const htmx: {
   ajax(
@@ -10,7 +10,11 @@ declare const htmx: {
 
 declare const Idiomorph: { defaults: { callbacks: object } };
 
+/** A change of the URL that only refreshes the page. `focus` is the ID of the element to focus afterwards. */
+type Visit = { url: string; focus: string; replace?: boolean };
+
 interface DocumentEventMap {
+  visit: CustomEvent<Visit>;
   "htmx:beforeSwap": CustomEvent<{
     xhr: XMLHttpRequest;
     requestConfig: { elt: HTMLElement };

@@ -7,6 +7,9 @@
 // A [data-part] fragment costs a query to the operator, so it is refetched only when its URL or data-version changes.
 // A fragment can also replace an element elsewhere on the page with live counts. It names itself in that element's
 // data-filled-by, and the page's own, older counts then leave the element alone.
+// A [data-lazy] fragment also waits until it is on the screen. [data-scripted] elements belong to the other scripts.
+
+export {};
 
 /**
  * An element that makes htmx requests, with the outcome of its last one.
@@ -24,6 +27,7 @@ const RETRY_MS = 5000;
 const SLOW_REFRESH_MS = 10000;
 // A fragment that took one second to load waits ten before the next load, so an open page never saturates the operator.
 const COOLDOWN_FACTOR = 10;
+const LAZY_COOLDOWN_MS = 30000;
 // The server sends an event at least every 15 s.
 const STREAM_TIMEOUT_MS = 40000;
 const OPERATOR_CHECK_MS = 30000;
@@ -50,8 +54,11 @@ Object.assign(Idiomorph.defaults.callbacks, {
    * @param {string} name
    * @param {Element} element
    */
-  beforeAttributeUpdated: (name, element) =>
-    !["open", "checked", "selected"].includes(name) && !(name === "value" && element.matches("[type=text], [type=search]")),
+  beforeAttributeUpdated(name, element) {
+    const isText = element instanceof HTMLInputElement && element.matches("[type=text], [type=search]");
+    const isEdited = isText && element.value !== element.defaultValue;
+    return !["open", "checked", "selected"].includes(name) && !(name === "value" && isEdited);
+  },
   /**
    * The nodes can be of any kind, so input properties may be missing.
    * @param {Partial<HTMLInputElement>} old
@@ -60,6 +67,7 @@ Object.assign(Idiomorph.defaults.callbacks, {
   beforeNodeMorphed(old, fresh) {
     // A checked box must not stay checked when its element is reused for something else.
     if (old.type === "checkbox" && (old.name !== fresh.name || old.value !== fresh.value)) old.checked = false;
+    if (old.dataset?.scripted !== undefined && old.id === fresh.id) return false;
     if (old.dataset?.filledBy && old.id === fresh.id && !fresh.dataset?.filledBy) return false;
     if (!old.dataset?.part || old.id !== fresh.id) return true;
     Object.assign(old.dataset, fresh.dataset);
@@ -84,18 +92,29 @@ async function loadFragment(fragment) {
   const last = fragment.lastLoad;
   const urlChanged = last?.url !== url;
   const isDue = urlChanged || ((last.version !== version || !last.ok) && Date.now() > last.nextLoadAt);
-  const isInUse = fragment.matches("[data-holds-still]:has(tr:hover, :checked)");
-  if (fragment.loading || !isDue || isInUse) return;
+  const isInUse = !urlChanged && fragment.matches("[data-holds-still]:is(.reading *, :has(tr:hover, :checked))");
+  const isLazy = "lazy" in fragment.dataset;
+  if (fragment.loading || !isDue || isInUse || (isLazy && !mayLoadLazily(fragment))) return;
   const started = Date.now();
   fragment.loading = true;
   fragment.ariaBusy = String(urlChanged);
   const ok = await fetchInto(fragment, url);
   if (!ok) for (const filled of findAll(`[data-filled-by="${fragment.id}"]`)) delete filled.dataset.filledBy;
   const delay = ok ? COOLDOWN_FACTOR * (Date.now() - started) : RETRY_MS;
-  fragment.lastLoad = { url, version, ok, nextLoadAt: Date.now() + delay };
+  fragment.lastLoad = { url, version, ok, nextLoadAt: Date.now() + Math.max(delay, isLazy ? LAZY_COOLDOWN_MS : 0) };
   fragment.loading = false;
   fragment.ariaBusy = "false";
   loadFragments();
+}
+
+/**
+ * Lazy fragments load one at a time, and only while an operator responds, so that their queries never pile up.
+ * @param {Fragment} fragment
+ */
+function mayLoadLazily(fragment) {
+  const { top, bottom } = fragment.getBoundingClientRect();
+  const isAnotherLoading = [...findAll("[data-lazy]")].some((/** @type {Fragment} */ other) => other.loading);
+  return operatorResponds && !isAnotherLoading && fragment.offsetParent !== null && bottom >= 0 && top <= innerHeight;
 }
 
 /**
@@ -108,8 +127,6 @@ function findAll(selector) {
 
 function loadFragments() {
   if (!document.hidden) findAll("[data-part]").forEach(loadFragment);
-  const openMessage = findAll("#message")[0]?.dataset.message;
-  for (const row of findAll("tr[data-message]")) row.ariaCurrent = row.dataset.message === openMessage ? "true" : null;
 }
 
 /** @param {boolean} connected */
@@ -124,7 +141,7 @@ function showLiveness() {
   const disconnectedText = main.notFound ? "Deleted" : `Not live since ${lastLive.toISOString().slice(11, 16)} UTC`;
   const text = isConnected ? connectedText : disconnectedText;
   if (live.textContent !== text) live.textContent = text;
-  live.className = isConnected && !operator.textContent ? "" : "needs";
+  live.className = !isConnected || operator.textContent ? "needs" : operatorResponds ? "is-live" : "";
 }
 
 /**
@@ -208,6 +225,17 @@ function targetOf(event) {
   return /** @type {HTMLElement & { form?: HTMLFormElement | null }} */ (event.target);
 }
 
+/**
+ * Returns whether the page would put another queue under the pointer, just before a click.
+ * @param {string} html
+ */
+function wouldMoveHoveredQueue(html) {
+  const hovered = findAll("#queues tr.link:hover")[0];
+  if (!hovered) return false;
+  const rowsOf = (/** @type {ParentNode} */ root) => [...root.querySelectorAll("#queues tr")].map((row) => row.id);
+  return rowsOf(new DOMParser().parseFromString(html, "text/html")).indexOf(hovered.id) !== rowsOf(main).indexOf(hovered.id);
+}
+
 document.addEventListener("htmx:beforeSwap", ({ detail }) => {
   const { xhr } = detail;
   /** @type {Requester} */
@@ -226,6 +254,7 @@ document.addEventListener("htmx:beforeSwap", ({ detail }) => {
     detail.shouldSwap = false;
     return;
   }
+  if (requester === main && !requester.failed && wouldMoveHoveredQueue(xhr.responseText)) detail.shouldSwap = false;
   if (!requester.failed) return;
   detail.shouldSwap = false;
   detail.isError = false;
@@ -250,24 +279,23 @@ for (const type of ["htmx:sendError", "htmx:timeout"]) {
   });
 }
 
-// Opening or closing a message does not reload the page, so the list keeps its selection and scroll position.
-document.addEventListener("click", async (event) => {
+/**
+ * Opens or closes a message without reloading the page, so that the list keeps its selection and scroll position.
+ * @param {Visit} visit
+ */
+async function visit({ url, focus, replace }) {
+  history[replace ? "replaceState" : "pushState"](null, "", url);
+  await refresh();
+  (document.getElementById(focus) ?? main).focus();
+}
+
+document.addEventListener("visit", ({ detail }) => visit(detail));
+document.addEventListener("click", (event) => {
   /** @type {HTMLAnchorElement | null} */
   const link = targetOf(event).closest("a[data-focus]");
   if (!link || event.ctrlKey || event.metaKey || event.shiftKey) return;
   event.preventDefault();
-  history.pushState(null, "", link.href);
-  await refresh();
-  document.getElementById(link.dataset.focus ?? "")?.focus();
-});
-
-document.addEventListener("keydown", ({ key }) => {
-  if (key === "Escape") document.getElementById("close")?.click();
-});
-document.addEventListener("change", (event) => {
-  const { form } = targetOf(event);
-  if (!form) return;
-  for (const count of form.querySelectorAll(".count")) count.textContent = String(form.querySelectorAll(":checked").length);
+  visit({ url: link.href, focus: link.dataset.focus ?? "" });
 });
 // The second click of a double click on Pause would land on Resume.
 document.addEventListener("click", (event) => {

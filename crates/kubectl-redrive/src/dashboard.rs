@@ -1,5 +1,5 @@
-//! The dashboard: server-rendered pages, built with the viewing user's own permissions. Its only state is a login
-//! cache.
+//! The dashboard: server-rendered pages, built with the viewing user's own permissions. Its only state is a short-lived
+//! cache for each login.
 //!
 //! A page uses only Kubernetes objects, so it loads immediately. Content that needs a query to the operator is a
 //! fragment with its own URL. `assets/live.js` refetches both when `events` reports a change.
@@ -11,9 +11,15 @@ mod auth;
 mod charts;
 mod check;
 mod choices;
+mod columns;
 mod context;
 mod ending;
 mod events;
+mod explanations;
+mod export;
+mod fact;
+mod filter_bar;
+mod findings;
 mod flags;
 mod groups;
 mod headline;
@@ -32,6 +38,9 @@ mod queues;
 mod replay;
 mod routes;
 mod security;
+mod syntax;
+mod timeline;
+mod value;
 mod view;
 
 use crate::args::DashboardOptions;

@@ -1,7 +1,7 @@
 //! The `export` command, which streams whole messages to stdout. It holds one page, or one large message, at a time.
 
 mod csv;
-mod json_lines;
+pub mod json_lines;
 mod progress;
 
 use super::messages::name;

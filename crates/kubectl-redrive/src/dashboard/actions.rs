@@ -20,13 +20,18 @@ type ActionResult = Result<Response, Failure>;
 /// Creates a preview from the filters in the URL and the selected messages in the form.
 pub async fn preview(context: RequestContext, form: String) -> ActionResult {
     let form = Params::parse(&form);
-    let filters = match (context.params.has("ticked"), form.has("message")) {
-        (true, true) => context.params.with("message", form.all("message").join(",")),
-        (true, false) => return Err(Failure::new("No messages are selected.")),
-        (false, _) => context.params.clone(),
-    };
+    let filters = selected_filters(&context.params, &form)?;
     let spec = DLQReplaySpec { selection: flags::selection(&filters)?, ..DLQReplaySpec::preview_of(&context.name) };
     show_preview(&context, spec, intent(&form)).await
+}
+
+/// Returns the filters in the URL, narrowed to the selected rows if the request comes from a button for those.
+pub fn selected_filters(url: &Params, form: &Params) -> Result<Params, Failure> {
+    match (url.has("ticked"), form.has("message")) {
+        (true, true) => Ok(url.with("message", form.all("message").join(","))),
+        (true, false) => Err(Failure::new("No messages are selected.")),
+        (false, _) => Ok(url.clone()),
+    }
 }
 
 /// Previews the dismissal of lost messages. No filter selects them, so this lists their offsets.

@@ -1,6 +1,7 @@
 //! Authentication. A local dashboard admits whoever has the one-time key, and uses the kubeconfig's credentials.
 //! A shared dashboard uses each user's own token, which the API server must accept.
 
+use super::explanations::Explanations;
 use super::params::Params;
 use super::security::header;
 use crate::api::Cluster;
@@ -37,6 +38,7 @@ pub struct Login {
     pub user: String,
     /// Cached permission checks: when each was made, and the denial message if it was denied.
     pub permissions: Mutex<HashMap<String, (Instant, Option<String>)>>,
+    pub explanations: Explanations,
 }
 
 impl Auth {
@@ -109,7 +111,12 @@ impl Auth {
         }
         let client = Client::try_from(config).map_err(|error| Failure::from_kube("log in", &error))?;
         let cluster = Cluster::new(client, &self.config.default_namespace, &self.options.flags);
-        Ok(Login { user: cluster.whoami().await?, cluster, permissions: Mutex::default() })
+        Ok(Login {
+            user: cluster.whoami().await?,
+            cluster,
+            permissions: Mutex::default(),
+            explanations: Explanations::default(),
+        })
     }
 
     fn has_session(&self, headers: &HeaderMap) -> bool {

@@ -30,7 +30,7 @@ pub struct RequestContext {
     /// The name of the queue or replay in the URL.
     pub name: String,
     pub params: Params,
-    login: Arc<Login>,
+    pub login: Arc<Login>,
     auth: Arc<Auth>,
 }
 

@@ -74,7 +74,8 @@ pub async fn from_objects(context: &RequestContext, replay: &DLQReplay) -> Resul
     let later = successor(replay, &neighbors.replays);
     let live = match &neighbors.queue {
         Some(queue) if read_denial.is_none() && is_countable(replay) => {
-            let version = format!("{} {:?}", queue::version(queue, &neighbors.replays), Leftovers::at_end(replay));
+            // Results that arrive after the end change the diagnosis, and with it the choices.
+            let version = format!("{} {:?}", queue::version(queue, &neighbors.replays), status::progress(replay));
             Some((format!("{}/ending", view::replay_path(replay)), version))
         }
         _ => None,

@@ -9,11 +9,10 @@ use clap::{Arg, Args, Command};
 use jiff::{Timestamp, civil};
 use redrive_api::Selection;
 
-/// The filters that identify one row of the causes table.
-pub const GROUP_FILTERS: [&str; 3] = ["cause", "source-topic", "error-contains"];
-
 /// The label of the form field for each flag that an error can name. Other flags appear as their URL parameters.
-const FIELD_LABELS: [(&str, &str); 14] = [
+const FIELD_LABELS: [(&str, &str); 16] = [
+    ("--where", "Filter"),
+    ("--contains", "Search"),
     ("--since", "Failed since"),
     ("--until", "Failed before"),
     ("--header", "Header"),
@@ -34,19 +33,34 @@ fn command<T: Args>() -> Command {
     T::augment_args(Command::new("").no_binary_name(true).args_override_self(true))
 }
 
-/// Converts the parameters that are flags of `T` to command-line arguments.
-fn to_args<T: Args>(params: &Params) -> Vec<String> {
+/// A parameter that takes effect as a flag.
+pub struct Flag<'a> {
+    /// The flag's long name. The parameter may use an alias.
+    pub name: String,
+    /// `None` for a switch.
+    pub value: Option<String>,
+    pub parameter: &'a (String, String),
+}
+
+/// Returns the parameters that are flags of `T`.
+pub fn known<T: Args>(params: &Params) -> Vec<Flag<'_>> {
     let command = command::<T>();
-    let arg = |(name, value): &(String, String)| {
-        let flag = command.get_arguments().find(|flag| has_name(flag, name))?;
-        let name = flag.get_long()?;
-        if flag.get_action().takes_values() {
-            Some(format!("--{name}={}", in_utc(name, value).as_ref().unwrap_or(value)))
-        } else {
-            matches!(value.as_str(), "on" | "true").then(|| format!("--{name}"))
+    let mut flags = Vec::new();
+    for parameter @ (name, value) in params.pairs() {
+        let Some(arg) = command.get_arguments().find(|arg| has_name(arg, name)) else { continue };
+        let name = arg.get_long().unwrap_or(name).to_owned();
+        if arg.get_action().takes_values() {
+            flags.push(Flag { value: Some(in_utc(&name, value).unwrap_or(value.clone())), name, parameter });
+        } else if matches!(value.as_str(), "on" | "true") {
+            flags.push(Flag { value: None, name, parameter });
         }
-    };
-    params.pairs().iter().filter_map(arg).collect()
+    }
+    flags
+}
+
+fn to_args<T: Args>(params: &Params) -> Vec<String> {
+    let arg = |Flag { name, value, .. }| value.map_or(format!("--{name}"), |value| format!("--{name}={value}"));
+    known::<T>(params).into_iter().map(arg).collect()
 }
 
 fn has_name(flag: &Arg, name: &str) -> bool {
@@ -85,7 +99,7 @@ fn with_field_labels(message: &str) -> String {
         let quote = if labeled.ends_with('\'') { "" } else { "'" };
         labeled.extend([quote, label, quote, rest]);
     }
-    labeled.replace("the MESSAGE column", "the column Dead letter")
+    labeled.replace("the MESSAGE column", "the column Source")
 }
 
 /// Returns `None` if `name` is not a flag, but part of what the user typed.

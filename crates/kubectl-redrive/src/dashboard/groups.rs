@@ -1,158 +1,289 @@
-//! The queue page fragment that shows when and why messages failed, with the bulk actions.
+//! The queue page fragment that counts the matching messages: the timeline, the causes and the bulk actions.
 
-use super::charts::Histogram;
 use super::context::RequestContext;
-use super::flags::{self, GROUP_FILTERS};
 use super::open::OpenHeadline;
 use super::page::{Fragment, render};
 use super::params::Params;
-use super::view;
-use crate::api::{OpenSummary, Permission};
+use super::timeline::{Series, Timeline, Window};
+use super::{export, flags, view};
+use crate::api::{OpenSummary, Permission, QueueView, Scope, status};
 use crate::args::Filters;
-use crate::format::{open, text, uncertain};
+use crate::failure::{Failure, unless_forbidden};
+use crate::format::{open, summary, text, uncertain};
 use askama::Template;
 use jiff::Timestamp;
-use redrive_api::dlq_query::{Group, GroupsQuestion};
+use redrive_api::dlq_query::{Bucket, Group, GroupsAnswer, GroupsQuestion};
+use redrive_api::{DLQReplay, Selection};
 
-const MAX_ROWS: usize = 20;
+const MAX_CAUSES: usize = 20;
+/// The filters that identify one cause.
+const CAUSE_FILTERS: [&str; 3] = ["cause", "source-topic", "error-contains"];
+/// The timeline draws the messages that do not match only if the topic has at most this many, because each kind costs
+/// another scan.
+const MAX_BACKGROUND_MESSAGES: i64 = 100_000;
 
 #[derive(Template)]
 #[template(path = "groups.html")]
 struct Groups {
-    histogram: Option<Histogram>,
-    rows: Vec<Row>,
-    notes: Vec<String>,
     open: OpenHeadline,
+    timeline: Option<Timeline>,
+    causes: Vec<CauseLink>,
+    notes: Vec<String>,
     /// A warning about unconfirmed messages, and the URL that lists them.
     unconfirmed: Option<(String, String)>,
     lists_unconfirmed: bool,
     /// A warning about lost messages, and the URL that previews their dismissal.
     lost: Option<(String, String)>,
-    /// Acts on the chosen group, or else on all matching messages.
-    chosen: BulkAction,
-    /// Acts on all matching messages. Set only if a group is chosen.
-    all: Option<BulkAction>,
+    /// The count in the filter bar.
+    matching: String,
+    filter_notes: Vec<String>,
+    bulk: BulkActions,
     preview_denial: Option<String>,
     dismiss_denial: Option<String>,
-    commands: Vec<String>,
 }
 
-struct Row {
+struct CauseLink {
     link: String,
     is_chosen: bool,
-    cause: &'static str,
-    error: String,
-    returned: Option<String>,
-    topic: String,
-    first: String,
-    last: String,
+    label: &'static str,
+    /// What distinguishes it from the other causes with this label.
+    detail: String,
     count: String,
+    returned: Option<String>,
 }
 
-struct BulkAction {
-    url: String,
-    label: String,
+/// The buttons that act on all matching messages.
+struct BulkActions {
+    count: String,
+    is_empty: bool,
+    preview_url: String,
+    export_url: String,
+    /// Why there is no export.
+    export_obstacle: Option<String>,
+}
+
+struct Counts {
+    answer: GroupsAnswer,
+    /// How many records were left when counting stopped. `None` if it finished.
+    uncounted: Option<i64>,
+}
+
+/// The failures that the timeline draws behind the matching ones. Each is empty if it is not needed or too costly.
+#[derive(Default)]
+struct Background {
+    open: Vec<Bucket>,
+    all: Vec<Bucket>,
 }
 
 pub async fn fragment(context: RequestContext) -> Fragment {
     let RequestContext { cluster, name, .. } = &context;
     let params = context.params.without(&["before"]);
     let now = Timestamp::now();
-    let filters: Filters = flags::parse(&params)?;
-    let (queue, preview_denial, dismiss_denial) = tokio::try_join!(
+    let (queue, replays, preview_denial, dismiss_denial) = tokio::try_join!(
         cluster.queue(name),
+        async { unless_forbidden(cluster.replays(Scope::Namespace).await) },
         context.missing_permission(Permission::Preview, name),
         context.missing_permission(Permission::Dismiss, name)
     )?;
-    let oldest = queue.backlog().and_then(|backlog| backlog.oldest_open_time.as_ref().or(backlog.oldest_time.as_ref()));
-    let bucket_seconds = Histogram::bucket_seconds(oldest.map_or(now, |time| time.0), now);
-    let selection = queue.resolve(flags::selection(&params.without(&GROUP_FILTERS))?)?;
-    let is_filtered = selection.is_some();
-    let is_unknown = queue.backlog().is_some_and(|backlog| backlog.not_replayed.is_none());
-    let search =
-        context.search(name, GroupsQuestion { selection, bucket_seconds: Some(bucket_seconds), cursor: None }).await?;
-    let answer = search.answer.unwrap_or_default();
-    let mut open = queue.open(answer.open.as_ref(), false);
-    // While the operator is still counting, its answer does not report the unconfirmed messages.
-    let knows_unconfirmed =
-        answer.open.is_some() || answer.uncertain.is_some() || open.as_ref().is_none_or(|open| open.unconfirmed == 0);
-    if !is_filtered && !is_unknown && knows_unconfirmed && search.cursor.is_none() {
-        open = Some(OpenSummary::agreeing_with(open, &answer));
-    }
-    let unconfirmed = match (&answer.uncertain, &open) {
-        _ if filters.include_replayed || filters.unconfirmed => None,
-        (Some(uncertain), _) => Some(uncertain::warning(uncertain)),
-        (None, Some(open)) if open.unconfirmed > 0 => Some(uncertain::describe(open.unconfirmed)),
-        (None, _) => None,
-    };
+    let selection = queue.resolve(flags::selection(&params)?)?.unwrap_or_default();
+    let period = selection.dead_lettered.as_ref();
+    let window = Window::choose(params.text("range"), period, oldest_time(&queue, &selection), now);
+    let (counts, background) = count_with_background(&context, &queue, &selection, &window).await?;
+    let answer = &counts.answer;
+    let open = open_summary(&queue, &selection, &counts);
     let lost = open.as_ref().map_or(0, |open| open.lost);
-
     let path = view::queue_path(&cluster.namespace, name);
-    let count = |count: u64| text::number(count.cast_signed()) + if search.cursor.is_some() { " or more" } else { "" };
-    let bulk_action = |params: &Params, label| BulkAction { url: params.url(&format!("{path}/preview")), label };
-    let matching = count(answer.messages);
-    let label = if is_filtered {
-        format!("all {matching} that match")
-    } else if is_unknown {
-        format!("all {matching} that may be open")
-    } else if unconfirmed.is_some() {
-        format!("the other {matching}")
-    } else {
-        format!("all {matching} open")
-    };
-    let all = bulk_action(&params.without(&GROUP_FILTERS), label);
-    let in_group = answer.groups.iter().filter(|group| is_chosen(group, &filters)).map(|group| group.count).sum();
-    let (chosen, all) = if GROUP_FILTERS.iter().any(|name| params.has(name)) {
-        (bulk_action(&params, format!("this group of {}", count(in_group))), Some(all))
-    } else {
-        (all, None)
-    };
-    let row = |group| row(group, &answer.groups, all.is_some() && is_chosen(group, &filters), &params, &path);
-    let command = |verb| cluster.command(&format!("{verb} {name}{}", flags::to_shell_args::<Filters>(&params)));
+    let series = series(&selection, answer, &background, open.as_ref());
+    let events = events(&queue, &replays.unwrap_or_default());
+    let has_failures = series.iter().any(|series| !series.buckets.is_empty());
     render(&Groups {
-        histogram: Histogram::new(&answer.buckets, bucket_seconds, now),
-        rows: answer.groups.iter().take(MAX_ROWS).map(row).collect(),
-        notes: notes(answer.groups.len(), search.cursor.map(|_| search.remaining)),
-        open: OpenHeadline::for_fragment(&queue, open.as_ref(), now),
-        unconfirmed: unconfirmed.map(|warning| (warning, Params::default().with("unconfirmed", "on").url(&path))),
-        lists_unconfirmed: filters.unconfirmed && answer.messages > 0,
+        open: OpenHeadline::for_fragment(&queue, open.as_ref()),
+        timeline: has_failures.then(|| Timeline::new(window, &series, events, period, &params, &path)),
+        causes: causes(&answer.groups, &flags::parse(&params)?, &params, &path),
+        notes: notes(&counts, open.is_none()),
+        unconfirmed: unconfirmed_warning(&selection, answer, open.as_ref())
+            .map(|warning| (warning, Params::default().with("unconfirmed", "on").url(&path))),
+        lists_unconfirmed: selection.unconfirmed && answer.messages > 0,
         lost: (lost > 0).then(|| (open::lost(lost), format!("{path}/lost"))),
-        chosen,
-        all,
+        matching: matching(&selection, &counts, open.as_ref()),
+        filter_notes: view::filter_notes(answer.filters.as_ref()),
+        bulk: bulk_actions(&counts, &params, &path),
         preview_denial,
         dismiss_denial,
-        commands: ["messages", "replay", "dismiss"].map(command).into(),
     })
 }
 
-fn is_chosen(group: &Group, filters: &Filters) -> bool {
-    (filters.cause.is_empty() || filters.cause.contains(&group.cause))
-        && (filters.source_topic.is_empty() || filters.source_topic.contains(&group.source_topic))
-        && filters.error_contains.as_ref().is_none_or(|text| group.error.contains(text))
+/// Returns the time that the timeline should reach back to.
+fn oldest_time(queue: &QueueView, selection: &Selection) -> Option<Timestamp> {
+    let oldest = queue.backlog()?.oldest_time.as_ref().map(|time| time.0);
+    if selection.include_replayed { oldest } else { queue.oldest_open_time().or(oldest) }
 }
 
-/// Builds a row whose link selects its group, or deselects it if it is already chosen.
-fn row(group: &Group, all: &[Group], is_chosen: bool, params: &Params, path: &str) -> Row {
-    let similar = all.iter().filter(|other| (other.cause, &other.source_topic) == (group.cause, &group.source_topic));
-    let error = if similar.count() > 1 { group.error.trim_end_matches('…') } else { "" };
-    let group_params = params.with("cause", text::cause(group.cause)).with("source-topic", &group.source_topic);
-    Row {
-        link: if is_chosen { params.without(&GROUP_FILTERS) } else { group_params.with("error-contains", error) }
-            .url(path),
-        is_chosen,
-        cause: view::cause(group.cause),
-        error: group.error.clone(),
-        returned: (group.returned > 0).then(|| text::number(group.returned.cast_signed())),
-        topic: group.source_topic.clone(),
-        first: view::utc_time(group.first.0),
-        last: view::utc_time(group.last.0),
-        count: text::number(group.count.cast_signed()),
+async fn count(context: &RequestContext, selection: &Selection, window: &Window) -> Result<Counts, Failure> {
+    let question = GroupsQuestion {
+        selection: is_filtered(selection).then(|| selection.clone()),
+        bucket_seconds: Some(window.bucket_seconds()),
+        cursor: None,
+    };
+    let search = context.search(&context.name, question).await?;
+    Ok(Counts { uncounted: search.cursor.map(|_| search.remaining), answer: search.answer.unwrap_or_default() })
+}
+
+async fn count_with_background(
+    context: &RequestContext,
+    queue: &QueueView,
+    selection: &Selection,
+    window: &Window,
+) -> Result<(Counts, Background), Failure> {
+    let total = queue.backlog().map_or(0, |backlog| backlog.messages);
+    let is_affordable = total <= MAX_BACKGROUND_MESSAGES;
+    let needs_open = is_affordable && is_filtered(selection) && !selection.may_resend();
+    let needs_all = is_affordable && (selection.may_resend() || queue.open_count().is_some_and(|open| open < total));
+    let (counts, open, all) = tokio::try_join!(
+        count(context, selection, window),
+        buckets(context, needs_open.then(Selection::default), window),
+        buckets(context, needs_all.then(|| Selection { include_replayed: true, ..Selection::default() }), window)
+    )?;
+    // Each series shows what the ones before it lack, so after an incomplete one it would have the wrong label.
+    let background = match (counts.uncounted, open) {
+        (None, Some(open)) => Background { open, all: all.unwrap_or_default() },
+        _ => Background::default(),
+    };
+    Ok((counts, background))
+}
+
+/// Returns no buckets without a selection, and `None` if counting did not finish.
+async fn buckets(
+    context: &RequestContext,
+    selection: Option<Selection>,
+    window: &Window,
+) -> Result<Option<Vec<Bucket>>, Failure> {
+    let Some(selection) = selection else { return Ok(Some(Vec::new())) };
+    let counts = count(context, &selection, window).await?;
+    Ok(counts.uncounted.is_none().then_some(counts.answer.buckets))
+}
+
+fn is_filtered(selection: &Selection) -> bool {
+    *selection != Selection::default()
+}
+
+fn series<'a>(
+    selection: &Selection,
+    answer: &'a GroupsAnswer,
+    background: &'a Background,
+    open: Option<&OpenSummary>,
+) -> [Series<'a>; 3] {
+    let rest = if selection.may_resend() {
+        "Others"
+    } else if open.is_some_and(|open| open.unconfirmed > 0) {
+        "Handled or unconfirmed"
+    } else {
+        "Handled"
+    };
+    [
+        Series {
+            class: "open",
+            label: if is_filtered(selection) { "Matching" } else { "Open" },
+            buckets: &answer.buckets,
+        },
+        Series { class: "open-other", label: "Other open", buckets: &background.open },
+        Series { class: "ahead", label: rest, buckets: &background.all },
+    ]
+}
+
+fn events(queue: &QueueView, replays: &[DLQReplay]) -> Vec<(Timestamp, String)> {
+    let event = |replay| Some((status::start_time(replay)?, view::capitalize(&summary::brief(replay))));
+    queue.replays(replays).into_iter().filter_map(event).collect()
+}
+
+/// Returns the queue's open count, made to agree with the counts on this screen if they cover the whole queue.
+fn open_summary(queue: &QueueView, selection: &Selection, counts: &Counts) -> Option<OpenSummary> {
+    let answer = &counts.answer;
+    let open = queue.open(answer.open.as_ref(), false);
+    let is_unknown = queue.backlog().is_some_and(|backlog| backlog.not_replayed.is_none());
+    // While the operator is still counting, its answer does not report the unconfirmed messages.
+    let knows_unconfirmed =
+        answer.open.is_some() || answer.uncertain.is_some() || open.as_ref().is_none_or(|open| open.unconfirmed == 0);
+    if is_filtered(selection) || is_unknown || !knows_unconfirmed || counts.uncounted.is_some() {
+        return open;
+    }
+    Some(OpenSummary::agreeing_with(open, answer))
+}
+
+fn unconfirmed_warning(selection: &Selection, answer: &GroupsAnswer, open: Option<&OpenSummary>) -> Option<String> {
+    match (&answer.uncertain, open) {
+        _ if selection.may_resend() => None,
+        (Some(uncertain), _) => Some(uncertain::warning(uncertain)),
+        (None, Some(open)) if open.unconfirmed > 0 => Some(uncertain::describe(open.unconfirmed)),
+        (None, _) => None,
     }
 }
 
-fn notes(groups: usize, uncounted: Option<i64>) -> Vec<String> {
-    let truncated = (groups > MAX_ROWS).then(|| format!("Showing the {MAX_ROWS} largest of {groups} groups."));
-    let uncounted =
-        uncounted.map(|left| format!("{} are not counted here. A preview counts all.", view::messages(left)));
-    truncated.into_iter().chain(uncounted).collect()
+impl Counts {
+    fn label(&self) -> String {
+        text::number(self.answer.messages.cast_signed()) + if self.uncounted.is_some() { " or more" } else { "" }
+    }
+}
+
+fn matching(selection: &Selection, counts: &Counts, open: Option<&OpenSummary>) -> String {
+    match open {
+        _ if !is_filtered(selection) => String::new(),
+        Some(open) if !selection.include_replayed && open.messages >= counts.answer.messages.cast_signed() => {
+            format!("{} of {}", counts.label(), text::number(open.messages))
+        }
+        _ => format!("{} matching", counts.label()),
+    }
+}
+
+fn bulk_actions(counts: &Counts, params: &Params, path: &str) -> BulkActions {
+    let filters = params.without(&["range", "columns"]);
+    BulkActions {
+        count: counts.label(),
+        is_empty: counts.answer.messages == 0 && counts.uncounted.is_none(),
+        preview_url: filters.url(&format!("{path}/preview")),
+        export_url: filters.url(&format!("{path}/export")),
+        export_obstacle: (counts.answer.messages > export::MAX_MESSAGES as u64).then(export::too_large),
+    }
+}
+
+/// Builds a link for each cause that filters by it, or removes that filter if it is applied.
+fn causes(groups: &[Group], filters: &Filters, params: &Params, path: &str) -> Vec<CauseLink> {
+    let has_several_topics = groups.iter().any(|group| group.source_topic != groups[0].source_topic);
+    let link = |group: &Group| {
+        let similar =
+            groups.iter().filter(|other| (other.cause, &other.source_topic) == (group.cause, &group.source_topic));
+        let error = if similar.count() > 1 { group.error.trim_end_matches('…') } else { "" };
+        let topic = if has_several_topics { group.source_topic.as_str() } else { "" };
+        let is_chosen = groups.len() == 1 && filters.cause == [group.cause];
+        let mut target = params.with("cause", text::cause(group.cause));
+        for (name, value) in [("source-topic", topic), ("error-contains", error)] {
+            if !value.is_empty() {
+                target = target.with(name, value);
+            }
+        }
+        CauseLink {
+            link: if is_chosen { params.without(&CAUSE_FILTERS) } else { target }.url(path),
+            is_chosen,
+            label: view::cause(group.cause),
+            detail: format!("{topic} {error}").trim().into(),
+            count: text::number(group.count.cast_signed()),
+            returned: (group.returned > 0).then(|| text::number(group.returned.cast_signed())),
+        }
+    };
+    groups.iter().take(MAX_CAUSES).map(link).collect()
+}
+
+fn notes(counts: &Counts, is_open_unknown: bool) -> Vec<String> {
+    let mut notes = Vec::new();
+    if counts.answer.groups.len() > MAX_CAUSES {
+        notes.push(format!("Showing the {MAX_CAUSES} largest of {} causes.", counts.answer.groups.len()));
+    }
+    if let Some(left) = counts.uncounted {
+        let left = view::messages(left);
+        notes.push(format!("The oldest {left} are not in these counts or the timeline. A preview counts all."));
+    }
+    if is_open_unknown {
+        notes.push("It is not known which of these messages were already replayed or dismissed.".into());
+    }
+    notes
 }

@@ -2,12 +2,13 @@
 
 use super::view::{self, Tone};
 use crate::api::{QueueView, status};
-use crate::format::{open, summary, text};
+use crate::format::{open, summary};
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::DLQReplay;
 
 const RECENT: SignedDuration = SignedDuration::from_hours(1);
-const EXPIRY_WARNING: SignedDuration = SignedDuration::from_hours(24);
+pub const FAILING_NOW: SignedDuration = SignedDuration::from_secs(60);
+pub const EXPIRY_WARNING: SignedDuration = SignedDuration::from_hours(24);
 
 /// Ordered from most to least urgent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,6 +19,7 @@ pub enum Health {
     ReplayFailed,
     Unconfirmed,
     Lost,
+    FailingNow,
     Failing,
     Replaying,
     Open,
@@ -31,7 +33,7 @@ impl Health {
         let is_stuck = replay.is_some_and(|replay| Tone::for_reason(status::reason(replay)) == Tone::Attention);
         let is_open = queue.open_count() != Some(0);
         let open = queue.open(None, false);
-        let has_recent_failure = queue.newest_time().is_some_and(|time| now.duration_since(time) < RECENT);
+        let has_failed_within = |period| queue.newest_time().is_some_and(|time| now.duration_since(time) < period);
         let rules = [
             (queue.problem().is_some(), Self::Unhealthy),
             (is_running && is_stuck, Self::ReplayStalled),
@@ -40,7 +42,8 @@ impl Health {
             (is_open && is_stuck, Self::ReplayFailed),
             (open.as_ref().is_some_and(|open| open.unconfirmed > 0), Self::Unconfirmed),
             (open.as_ref().is_some_and(|open| open.lost > 0), Self::Lost),
-            (is_open && has_recent_failure, Self::Failing),
+            (is_open && has_failed_within(FAILING_NOW), Self::FailingNow),
+            (is_open && has_failed_within(RECENT), Self::Failing),
             (is_open, Self::Open),
         ];
         rules.into_iter().find(|(applies, _)| *applies).map_or(Self::Empty, |(_, health)| health)
@@ -49,33 +52,35 @@ impl Health {
     /// Returns the section of the queue list that the queue belongs in.
     pub fn heading(self) -> (Tone, &'static str) {
         match self {
+            Self::FailingNow => (Tone::Attention, "Failing now"),
+            Self::Failing => (Tone::Attention, "Failed in the last hour"),
             Self::Replaying => (Tone::Running, "Being replayed"),
-            Self::Open => (Tone::Plain, "Open, nothing new"),
+            Self::Open => (Tone::Plain, "Failed earlier"),
             Self::Empty => (Tone::Plain, "Quiet"),
             _ => (Tone::Attention, "Needs attention"),
         }
     }
 
     /// Returns a headline and its explanation.
-    pub fn describe(self, queue: &QueueView, replay: Option<&DLQReplay>, now: Timestamp) -> (String, String) {
+    pub fn describe(self, queue: &QueueView, replay: Option<&DLQReplay>) -> (String, String) {
         let brief = replay.map(|replay| format!("{}.", view::capitalize(&summary::brief(replay)))).unwrap_or_default();
         let sentence = |message: Option<&str>| view::sentence(message.unwrap_or_default());
         let open = queue.open(None, false);
-        let deadline = open.as_ref().and_then(|open| open::deadline(open, now)).unwrap_or_default();
         let (unconfirmed, lost) = open.map_or((0, 0), |open| (open.unconfirmed, open.lost));
         match self {
             Self::Unhealthy => (format!("{}.", problem_title(queue)), sentence(queue.problem())),
             Self::ReplayStalled => ("A replay is paused or waiting.".into(), brief),
-            Self::Expiring => (deadline, "Replay or dismiss them first.".into()),
+            Self::Expiring => {
+                ("Kafka may soon delete open messages.".into(), "Replay or dismiss them before the deadline.".into())
+            }
             Self::Unconfirmed => (
                 format!("{} may never have been processed.", view::messages(unconfirmed)),
                 "Send or dismiss the unconfirmed messages.".into(),
             ),
             Self::Lost => ("Retention has deleted originals.".into(), open::lost(lost)),
             Self::ReplayFailed => ("The last replay failed.".into(), brief),
-            Self::Failing => ("New failures.".into(), last_failure(queue)),
             Self::Replaying => (String::new(), brief),
-            Self::Open | Self::Empty => (String::new(), sentence(queue.warning())),
+            Self::FailingNow | Self::Failing | Self::Open | Self::Empty => (String::new(), sentence(queue.warning())),
         }
     }
 }
@@ -86,17 +91,4 @@ fn time_left(queue: &QueueView, now: Timestamp) -> Option<SignedDuration> {
 
 pub fn problem_title(queue: &QueueView) -> &'static str {
     if queue.not_ready_message().is_some() { "Not ready" } else { "Ready, with a warning" }
-}
-
-/// Formats when the first open message can no longer be replayed, such as `in 9 h`. Empty if it never expires.
-pub fn expiry(queue: &QueueView, now: Timestamp) -> String {
-    match time_left(queue, now) {
-        Some(left) if left.is_positive() => format!("in {}", text::duration(left)),
-        Some(_) => "now".into(),
-        None => String::new(),
-    }
-}
-
-pub fn last_failure(queue: &QueueView) -> String {
-    queue.newest_time().map(|time| format!("The last one failed {}.", view::ago(time))).unwrap_or_default()
 }

@@ -1,33 +1,109 @@
 //! The detail view of one message.
 
 use super::context::RequestContext;
-use super::messages::line;
+use super::findings::FindingView;
 use super::page::{Fragment, render};
-use super::view;
-use crate::args::Address;
+use super::params::Params;
+use super::value::{self, Highlights, ValueView, View};
+use super::{columns, messages, view};
+use crate::api::Permission;
+use crate::args::{Address, OffsetRange};
 use crate::failure::{Failure, FailureKind};
-use crate::format::{payload, text, uncertain};
+use crate::format::payload::{self, Part};
+use crate::format::uncertain;
 use askama::Template;
 use axum::response::{IntoResponse, Response};
-use redrive_api::dlq_query::{Attempt, Content, MessageAnswer, MessageQuestion, MessageState, Origin, QueryPager};
-use redrive_api::{Time, clip};
+use redrive_api::dlq_query::{
+    Attempt, Content, Finding, Message, MessageAnswer, MessageQuestion, MessageState, MessagesQuestion, Origin,
+    QueryPager,
+};
+use redrive_api::{Selection, clip};
+use redrive_payload::{Column, Filter};
 
-/// Longer values are truncated on the page.
-const MAX_VALUE_BYTES: usize = 16 * 1024;
 const MAX_HEADERS: usize = 100;
+const MAX_HEADER_NAME_CHARS: usize = 200;
+/// How much of a key or a header value is shown.
+const MAX_LINE_CHARS: usize = 512;
 
 #[derive(Template)]
 #[template(path = "message.html")]
 struct MessageDetail {
-    properties: Vec<(&'static str, String)>,
-    /// The name and URL of each display format, and whether it is the current one.
-    formats: [(&'static str, String, bool); 3],
-    value: Option<String>,
-    value_note: String,
-    download: String,
+    key: String,
+    key_warnings: Vec<String>,
+    position: String,
+    /// The record that failed, as the consumer's log names it.
+    source: String,
+    state_label: &'static str,
+    /// The URL that previews a replay or a dismissal of this message alone.
+    preview_url: String,
+    is_closed: bool,
+    preview_denial: Option<String>,
+    dismiss_denial: Option<String>,
+    value: Option<ValueView>,
+    origin: &'static str,
+    cause: &'static str,
+    /// The findings that are true for this message.
+    findings: Vec<FindingView>,
+    /// The time and description of each event, oldest first.
+    history: Vec<(String, String)>,
     headers: Vec<(String, String)>,
     more_headers: usize,
+    properties: Vec<(&'static str, String)>,
     commands: [String; 1],
+}
+
+pub async fn fragment(context: RequestContext) -> Fragment {
+    let RequestContext { cluster, name, params, .. } = &context;
+    let (candidates, question, preview_denial, dismiss_denial) = tokio::try_join!(
+        async { Ok(context.recent_findings(name).await) },
+        question(&context),
+        context.missing_permission(Permission::Preview, name),
+        context.missing_permission(Permission::Dismiss, name)
+    )?;
+    // The operator evaluates each finding as a column.
+    let as_column = |finding: Finding| Some((Column::parse(&format!("({})", finding.expression)).ok()?, finding));
+    let (tests, candidates): (Vec<_>, Vec<_>) = candidates.into_iter().filter_map(as_column).unzip();
+    let answer = read_start(&context, MessageQuestion { columns: columns::names(&tests), ..question }).await?;
+    let message = &answer.message;
+    let results = candidates.iter().zip(&message.columns);
+    let findings: Vec<_> = results.filter(|(_, result)| is_true(result.as_ref())).map(|(finding, _)| finding).collect();
+    let path = view::queue_path(&cluster.namespace, name);
+    let position = messages::position(message);
+    let is_closed = matches!(message.state, MessageState::Replayed | MessageState::Dismissed);
+    render(&MessageDetail {
+        key: clip(&Part::key(message).line(), MAX_LINE_CHARS),
+        key_warnings: Part::key(message).warnings(),
+        source: message.source.to_string(),
+        state_label: messages::state_label(message),
+        preview_url: selection_params(message).url(&format!("{path}/preview")),
+        is_closed,
+        preview_denial,
+        dismiss_denial: if is_closed { Some("This message is already closed.".into()) } else { dismiss_denial },
+        value: ValueView::new(Part::value(message), &highlights(params, &findings), params, &path),
+        origin: origin(message.origin),
+        cause: view::cause(message.cause),
+        findings: findings.into_iter().map(FindingView::new).collect(),
+        history: history(&answer),
+        headers: headers(&answer),
+        more_headers: answer.headers.len().saturating_sub(MAX_HEADERS),
+        properties: properties(message),
+        commands: [cluster.command(&format!("message {name} {position}"))],
+        position,
+    })
+}
+
+/// Returns the value's exact bytes, or with the parameter `text`, all of it as that view shows it.
+pub async fn download(context: RequestContext) -> Result<Response, Failure> {
+    let message = context.cluster.query(&context.name, question(&context).await?).await?.message;
+    let part = Part::value(&message);
+    let missing =
+        || FailureKind::NotFound.with_message(format!("The message has no value. {}", origin(message.origin)));
+    let raw = part.raw.ok_or_else(missing)?;
+    if let Some(view) = context.params.get("text") {
+        return Ok(View::choose(view, part).to_text(part, raw).into_response());
+    }
+    let file = format!("attachment; filename=\"message-{}-{}.bin\"", message.partition, message.offset);
+    Ok(([("content-disposition", file)], raw.bytes.clone()).into_response())
 }
 
 async fn question(context: &RequestContext) -> Result<MessageQuestion, Failure> {
@@ -41,100 +117,130 @@ async fn question(context: &RequestContext) -> Result<MessageQuestion, Failure> 
     Ok(MessageQuestion { partition, offset, ..MessageQuestion::default() })
 }
 
-pub async fn fragment(context: RequestContext) -> Fragment {
-    let RequestContext { cluster, name, params, .. } = &context;
-    // One query page is enough, because the first chunk of a large message exceeds what is shown.
-    let mut pager = QueryPager::new(name, question(&context).await?);
-    cluster.query_page(&mut pager, |_| ()).await?;
-    let answer = pager.answer.ok_or_else(|| cluster.operator_timeout())?;
-    let message = &answer.message;
-    let path = view::queue_path(&cluster.namespace, name);
-    let format = params.get("as").unwrap_or("Pretty");
-    let headers = answer.headers.iter().take(MAX_HEADERS);
-    render(&MessageDetail {
-        properties: properties(&answer),
-        formats: ["Pretty", "Raw", "Hex"].map(|name| (name, params.with("as", name).url(&path), name == format)),
-        value: message.value.as_ref().map(|value| format_value(value, format)),
-        value_note: value_note(message.origin, message.value.as_ref()),
-        download: params.only(&["open"]).url(&format!("{path}/value")),
-        headers: headers
-            .map(|header| (clip(&header.name, 200), header.value.as_ref().map_or("(null)".into(), line)))
-            .collect(),
-        more_headers: answer.headers.len().saturating_sub(MAX_HEADERS),
-        commands: [cluster.command(&format!("message {name} {}@{}", message.partition, message.offset))],
-    })
-}
-
-pub async fn download(context: RequestContext) -> Result<Response, Failure> {
-    let message = context.cluster.query(&context.name, question(&context).await?).await?.message;
-    let value = message.value.ok_or_else(|| FailureKind::NotFound.with_message(value_note(message.origin, None)))?;
-    let file = format!("attachment; filename=\"message-{}-{}.bin\"", message.partition, message.offset);
-    Ok(([("content-disposition", file)], value.bytes).into_response())
-}
-
-fn format_value(value: &Content, format: &str) -> String {
-    let bytes = Content::excerpt(&value.bytes, MAX_VALUE_BYTES).bytes;
-    match format {
-        "Hex" => payload::hex(&bytes),
-        "Raw" => String::from_utf8_lossy(&bytes).into(),
-        _ => payload::pretty(&bytes),
+/// Reads as much of a message as the page shows.
+async fn read_start(context: &RequestContext, question: MessageQuestion) -> Result<MessageAnswer, Failure> {
+    let RequestContext { cluster, name, .. } = context;
+    let mut pager = QueryPager::new(name, question.clone());
+    let has_more = cluster.query_page(&mut pager, |_| ()).await?;
+    let mut answer = pager.answer.ok_or_else(|| cluster.operator_timeout())?;
+    if !has_more {
+        return Ok(answer);
     }
-}
-
-fn value_note(origin: Origin, value: Option<&Content>) -> String {
-    let size = match value.map(|value| (value.bytes.len().min(MAX_VALUE_BYTES) as i64, value.size as i64)) {
-        None => "The value is null".into(),
-        Some((shown, size)) if shown < size => {
-            format!("The first {} of {} bytes", text::number(shown), text::number(size))
-        }
-        Some((_, size)) => text::plural(size, "byte"),
+    // The decoded value follows all the bytes, which can take many pages. A list returns the start of both at once.
+    let offsets =
+        vec![OffsetRange { partition: question.partition, first: question.offset, last: question.offset }.ranges()];
+    let start = MessagesQuestion {
+        selection: Some(Selection { offsets, include_replayed: true, ..Selection::default() }),
+        // Escapes make decoded text longer, and the page should still get to show all that it can.
+        max_value_bytes: Some(3 * value::MAX_BYTES as i32),
+        columns: question.columns,
+        ..MessagesQuestion::default()
     };
-    match origin {
-        Origin::Source => format!("{size}, read from the source topic."),
-Origin::Copy => format!("{size}, read from the payload embedded in the dead letter, which has no headers."),
-Origin::Gone => "The record is gone from the source topic, and the dead letter has no embedded payload.".into(),
-Origin::Forbidden => "The dead letter has no embedded payload, and its source topic is not readable: the queue's Kafka user lacks access, or the group is not known to consume it.".into(),
+    match cluster.query(name, start).await?.messages.pop() {
+        Some(message) => answer.message = message,
+        None => answer.message.decoded_value = None,
+    }
+    Ok(answer)
+}
+
+/// Returns whether a finding's column has a true result. Like a filter, it has one for each item of an array.
+fn is_true(result: Option<&Content>) -> bool {
+    let json = result.and_then(Content::text).unwrap_or_default();
+    json.split(['[', ',', ']']).any(|item| item == "true")
+}
+
+/// Returns the filters that select exactly this message in its current state.
+fn selection_params(message: &Message) -> Params {
+    let params = Params::default().with("message", messages::position(message));
+    match message.state {
+        MessageState::Open => params,
+        MessageState::Uncertain => params.with("unconfirmed", "on"),
+        MessageState::Replayed | MessageState::Dismissed => params.with("include-replayed", "on"),
     }
 }
 
-fn properties(answer: &MessageAnswer) -> Vec<(&'static str, String)> {
-    let message = &answer.message;
-    let delivery = message.deliveries.map(|count| format!(", on delivery attempt {count}")).unwrap_or_default();
+fn highlights(params: &Params, findings: &[&Finding]) -> Highlights {
+    let by_findings = findings.iter().map(|finding| (finding.expression.clone(), "Named by the finding"));
+    let by_filters = params.all("where").into_iter().map(|expression| (expression, "Named by the filter"));
+    let mut highlights = Highlights { paths: Vec::new(), texts: params.all("contains") };
+    for (expression, reason) in by_findings.chain(by_filters) {
+        // The filter bar reports an invalid expression.
+        if let Ok(filter) = Filter::parse(&expression) {
+            highlights.paths.extend(filter.paths().iter().map(|path| (path.clone(), reason)));
+        }
+    }
+    highlights
+}
+
+fn origin(origin: Origin) -> &'static str {
+    match origin {
+        Origin::Source => "Read from the source topic.",
+        Origin::Copy => "Embedded in the dead letter, without its headers.",
+        Origin::Gone => "The record is gone from the source topic, and the dead letter has no embedded payload.",
+        Origin::Forbidden => {
+            "The dead letter has no embedded payload, and its source topic is not readable: the queue's Kafka user \
+             lacks access, or the group is not known to consume it."
+        }
+    }
+}
+
+fn headers(answer: &MessageAnswer) -> Vec<(String, String)> {
+    let value = |content: &Content| {
+        let start = Content { size: content.size, ..Content::excerpt(&content.bytes, MAX_LINE_CHARS) };
+        payload::content_line(Some(&start), Origin::Source)
+    };
+    let shown = answer.headers.iter().take(MAX_HEADERS);
+    shown
+        .map(|header| (clip(&header.name, MAX_HEADER_NAME_CHARS), header.value.as_ref().map_or("(null)".into(), value)))
+        .collect()
+}
+
+fn properties(message: &Message) -> Vec<(&'static str, String)> {
     let state = match message.state {
         MessageState::Uncertain => format!("Unconfirmed. {}", uncertain::cause(message.unconfirmed)),
         other => format!("{other:?}"),
     };
-    let first_failure = |time: &Time| format!("{} UTC, {}", view::utc_time(time.0), view::ago(time.0));
-    let basics = [
-        ("Key", message.key.as_ref().map(line).unwrap_or_default()),
-        ("Source", message.first_source.as_ref().unwrap_or(&message.source).to_string()),
-        ("First failed", message.first_failed_at.as_ref().map(first_failure).unwrap_or_default()),
-        (
-            if message.returns > 0 { "Failed again" } else { "Failed" },
-            format!("{} UTC{delivery}", view::utc_time(message.dead_lettered_at.0)),
-        ),
-        ("Cause", format!("{}. Look for {} in the consumer's log.", view::cause(message.cause), message.source)),
+    vec![
         ("State", state),
-    ];
-    basics.into_iter().chain(answer.attempts.iter().map(attempt)).collect()
+        ("Source", message.first_source.as_ref().unwrap_or(&message.source).to_string()),
+        ("Dead letter", messages::position(message)),
+        ("Payload", if message.value.is_some() { origin(message.origin) } else { "" }.into()),
+    ]
 }
 
-fn attempt(attempt: &Attempt) -> (&'static str, String) {
-    let to = attempt.target.as_ref().map(|target| format!(" to {}", target.topic));
-    let label = match to {
-        Some(_) if attempt.cut_off => "Interrupted",
-        Some(_) => "Replayed",
-        None => "Dismissed",
+fn history(answer: &MessageAnswer) -> Vec<(String, String)> {
+    let message = &answer.message;
+    let delivery = message.deliveries.map(|count| format!(", on delivery {count}")).unwrap_or_default();
+    let mut events = Vec::new();
+    // A replayed record has the time of its replay, which the attempts show.
+    if let Some(time) = answer.produced_at.as_ref().filter(|_| message.returns == 0) {
+        events.push((time.0, format!("Produced to {}", message.source.topic)));
+    }
+    events.extend(message.first_failed_at.as_ref().map(|time| (time.0, "First failed".into())));
+    let (earlier, later): (Vec<_>, Vec<_>) = answer.attempts.iter().partition(|attempt| attempt.came_back);
+    let event = |attempt: &Attempt| (attempt.at.0, describe_attempt(attempt));
+    events.extend(earlier.into_iter().map(event));
+    events.push((
+        message.dead_lettered_at.0,
+        format!("Failed{}{delivery}", if message.returns > 0 { " again" } else { "" }),
+    ));
+    events.extend(later.into_iter().map(event));
+    events.into_iter().map(|(time, text)| (view::utc_time(time), text)).collect()
+}
+
+fn describe_attempt(attempt: &Attempt) -> String {
+    let action = match &attempt.target {
+        Some(target) if attempt.cut_off => format!("Interrupted replay to {}", target.topic),
+        Some(target) => format!("Replayed to {}", target.topic),
+        None => "Dismissed".into(),
     };
     let reason = attempt.reason.as_ref().map(|reason| format!(": “{reason}”")).unwrap_or_default();
     let outcome = if attempt.came_back {
         ". It returned."
-    } else if to.is_some() && !attempt.cut_off {
+    } else if attempt.target.is_some() && !attempt.cut_off {
         ". If it returned, it has a newer dead letter."
     } else {
         ""
     };
-    let when = view::utc_time(attempt.at.0);
-    let by = view::by_user(attempt.by.as_deref());
-    (label, format!("{when}{}{by}{reason}{outcome}", to.unwrap_or_default()))
+    format!("{action}{}{reason}{outcome}", view::by_user(attempt.by.as_deref()))
 }

@@ -3,13 +3,17 @@
 use super::context::RequestContext;
 use super::page::{Fragment, render};
 use super::params::Params;
-use super::{flags, view};
+use super::syntax::Code;
+use super::{columns, flags, view};
 use crate::api::Permission;
 use crate::failure::Failure;
-use crate::format::{payload, text};
+use crate::format::payload::{self, Part};
+use crate::format::text;
 use askama::Template;
-use redrive_api::Selection;
-use redrive_api::dlq_query::{Content, Message, MessageState, MessagesQuestion, Order, Origin};
+use redrive_api::dlq_query::{
+    Content, Message, MessageState, MessagesAnswer, MessagesQuestion, Order, Origin, QueryPager,
+};
+use redrive_api::{Cause, Selection};
 
 const MAX_ROWS: i32 = 25;
 
@@ -23,6 +27,8 @@ struct Messages {
     older: Option<String>,
     /// The URL that the selected messages are posted to.
     url: String,
+    /// The URL that exports them.
+    export: String,
     preview_denial: Option<String>,
     dismiss_denial: Option<String>,
 }
@@ -30,6 +36,10 @@ struct Messages {
 #[derive(Template)]
 #[template(path = "message_table.html")]
 struct Table {
+    /// The expression of each field column, and whether a filter or a finding names it.
+    columns: Vec<(String, bool)>,
+    /// The heading of the column with the start of the value or the search match. Chosen columns replace the value.
+    excerpt_heading: Option<&'static str>,
     rows: Vec<Row>,
     has_checkboxes: bool,
 }
@@ -38,63 +48,93 @@ struct Row {
     position: String,
     link: String,
     key: String,
-    value: String,
     state_label: &'static str,
+    cells: Vec<Code>,
+    excerpt: String,
+    /// Why the value cannot be decoded.
+    error: Option<String>,
     source: String,
+    cause: &'static str,
     failed: String,
 }
 
 pub async fn fragment(context: RequestContext) -> Fragment {
     let RequestContext { cluster, name, params, .. } = &context;
-    let question = question(&context).await?;
+    let named = columns::named_by(&naming_expressions(&context).await);
+    let chosen = columns::chosen(params)?;
+    let question =
+        MessagesQuestion { columns: columns::names(named.iter().chain(&chosen)), ..question(&context).await? };
     let is_filtered = question.selection.is_some();
     let (search, preview_denial, dismiss_denial) = tokio::try_join!(
         context.search(name, question),
         context.missing_permission(Permission::Preview, name),
         context.missing_permission(Permission::Dismiss, name)
     )?;
-    let unfinished = search.next_query().map(|_| {
-        format!(
-            "Searched {} so far; {} older ones remain.",
-            view::messages(search.scanned),
-            text::number(search.remaining)
-        )
-    });
+    let notes = notes(&search);
     let answer = search.answer.unwrap_or_default();
     let path = view::queue_path(&cluster.namespace, name);
-    let unsearchable = answer.unsearchable.cast_signed();
-    let unsearchable_note = (unsearchable > 0)
-        .then(|| format!("{} could not be searched: the originals are gone.", view::messages(unsearchable)));
+    // The selected rows replace the filters, except for those that decide which states can be selected.
+    let ticked = params.only(&["include-replayed", "unconfirmed"]).with("ticked", "on");
     render(&Messages {
-        table: Table {
-            rows: answer.messages.iter().map(|message| row(message, params, &path)).collect(),
-            has_checkboxes: true,
-        },
+        table: Table { has_checkboxes: true, ..Table::new(&answer, &columns::names(&named), params, &path) },
         is_filtered,
-        notes: unfinished.into_iter().chain(unsearchable_note).collect(),
+        notes,
         newest: params.has("before").then(|| params.without(&["before"]).url(&path)),
         older: search.cursor.map(|cursor| params.with("before", cursor).url(&path)),
-        url: params.only(&["include-replayed", "unconfirmed"]).with("ticked", "on").url(&format!("{path}/preview")),
+        url: ticked.url(&format!("{path}/preview")),
+        export: ticked.url(&format!("{path}/export")),
         preview_denial,
         dismiss_denial,
     })
 }
 
-/// Returns the URL of [`sample`] for these dead letters, or `None` if there are none.
-pub fn sample_url(queue_path: &str, dead_letters: impl Iterator<Item = (i32, i64)>) -> Option<String> {
+/// Returns the expressions whose fields become columns: the filters, or without any, the top finding.
+async fn naming_expressions(context: &RequestContext) -> Vec<String> {
+    if ["where", "contains", "columns"].iter().any(|name| context.params.has(name)) {
+        return context.params.all("where");
+    }
+    context.recent_findings(&context.name).await.into_iter().take(1).map(|finding| finding.expression).collect()
+}
+
+fn notes(search: &QueryPager<MessagesQuestion>) -> Vec<String> {
+    let mut notes = Vec::new();
+    if search.next_query().is_some() {
+        let (scanned, remaining) = (view::messages(search.scanned), text::number(search.remaining));
+        notes.push(format!("Searched {scanned} so far; {remaining} older ones remain."));
+    }
+    let unsearchable = search.answer.as_ref().map_or(0, |answer| answer.unsearchable.cast_signed());
+    if unsearchable > 0 {
+        notes.push(format!("{} could not be searched: the originals are gone.", view::messages(unsearchable)));
+    }
+    notes
+}
+
+/// Returns the URL of [`sample`] for these dead letters, or `None` if there are none. It shows the fields that the
+/// replay's selection filters on.
+pub fn sample_url(
+    queue_path: &str,
+    dead_letters: impl Iterator<Item = (i32, i64)>,
+    selection: Option<&Selection>,
+) -> Option<String> {
     let positions: Vec<_> = dead_letters.map(|(partition, offset)| format!("{partition}@{offset}")).collect();
-    let params = Params::default().with("message", positions.join(",")).with("include-replayed", "on");
+    let named = selection.map(|selection| columns::named_by(&selection.r#where)).unwrap_or_default();
+    let params = Params::default()
+        .with("message", positions.join(","))
+        .with("include-replayed", "on")
+        .with("columns", columns::names(&named).join(","));
     params.has("message").then(|| params.url(&format!("{queue_path}/sample")))
 }
 
 /// Lists the messages in the order in which the URL names them.
 pub async fn sample(context: RequestContext) -> Fragment {
-    let question = MessagesQuestion { order: Order::Oldest, ..question(&context).await? };
+    let columns = columns::names(&columns::chosen(&context.params)?);
+    let question = MessagesQuestion { order: Order::Oldest, columns, ..question(&context).await? };
     let answer = context.search(&context.name, question).await?.answer.unwrap_or_default();
     let path = view::queue_path(&context.cluster.namespace, &context.name);
-    let mut rows: Vec<_> = answer.messages.iter().map(|message| row(message, &Params::default(), &path)).collect();
-    rows.sort_by_key(|row| context.params.text("message").split(',').position(|position| position == row.position));
-    render(&Table { rows, has_checkboxes: false })
+    let mut table = Table::new(&answer, &answer.columns, &Params::default(), &path);
+    let order = |row: &Row| context.params.text("message").split(',').position(|position| position == row.position);
+    table.rows.sort_by_key(order);
+    render(&table)
 }
 
 async fn question(context: &RequestContext) -> Result<MessagesQuestion, Failure> {
@@ -108,25 +148,53 @@ async fn question(context: &RequestContext) -> Result<MessagesQuestion, Failure>
     Ok(MessagesQuestion { selection, cursor, limit: Some(MAX_ROWS), ..MessagesQuestion::default() })
 }
 
-fn row(message: &Message, params: &Params, path: &str) -> Row {
-    let position = format!("{}@{}", message.partition, message.offset);
-    let absent = match message.origin {
-        Origin::Gone => "(gone)",
-        Origin::Forbidden => "(not readable)",
-        Origin::Source | Origin::Copy => "(null)",
-    };
+impl Table {
+    fn new(answer: &MessagesAnswer, named: &[String], params: &Params, path: &str) -> Self {
+        let has_matches = answer.messages.iter().any(|message| !message.matches.is_empty());
+        let shows_value = answer.columns.is_empty() || !params.has("columns");
+        Self {
+            columns: answer.columns.iter().map(|name| (name.clone(), named.contains(name))).collect(),
+            excerpt_heading: if has_matches { Some("Match") } else { shows_value.then_some("Value") },
+            rows: answer.messages.iter().map(|message| row(message, answer.columns.len(), params, path)).collect(),
+            has_checkboxes: false,
+        }
+    }
+}
+
+fn row(message: &Message, columns: usize, params: &Params, path: &str) -> Row {
+    let position = position(message);
+    let value = Part::value(message);
     Row {
         link: params.with("open", &position).url(path),
         position,
-        key: message.key.as_ref().map_or(absent.into(), line),
-        value: message.value.as_ref().map_or(absent.into(), line),
+        key: Part::key(message).line(),
         state_label: state_label(message),
+        cells: (0..columns).map(|index| cell(message.columns.get(index).and_then(Option::as_ref))).collect(),
+        excerpt: if message.matches.is_empty() { value.line() } else { payload::matches(message) },
+        error: value.decoded.and_then(|decoded| decoded.error.as_deref()).map(view::capitalize),
         source: message.first_source.as_ref().unwrap_or(&message.source).to_string(),
+        cause: match message.cause {
+            Cause::Rejected => "Rejected",
+            Cause::DeliveryLimit => "Delivery limit",
+            Cause::Other => "Other",
+        },
         failed: view::utc_time(message.first_failed_at.as_ref().unwrap_or(&message.dead_lettered_at).0),
     }
 }
 
-fn state_label(message: &Message) -> &'static str {
+/// Colors everything but plain strings, so that `null` cannot be mistaken for text.
+fn cell(json: Option<&Content>) -> Code {
+    let text = payload::cell(json);
+    let is_plain_string = json.is_some_and(|json| json.bytes.starts_with(b"\"")) && !text.starts_with('"');
+    if is_plain_string { Code::plain(&text) } else { Code::colored(&text) }
+}
+
+/// Formats the dead letter's position as `0@4711`.
+pub fn position(message: &Message) -> String {
+    format!("{}@{}", message.partition, message.offset)
+}
+
+pub fn state_label(message: &Message) -> &'static str {
     match message.state {
         MessageState::Open if message.origin == Origin::Gone => "lost",
         MessageState::Open if message.returns > 0 => "returned",
@@ -135,15 +203,5 @@ fn state_label(message: &Message) -> &'static str {
         MessageState::Dismissed => "dismissed",
         MessageState::Uncertain if message.unconfirmed.is_some() => "unconfirmed",
         MessageState::Uncertain => "possibly sent",
-    }
-}
-
-/// Formats the start of a key, header or value on one line.
-pub fn line(content: &Content) -> String {
-    const MAX_BYTES: usize = 512;
-    let prefix = Content::excerpt(&content.bytes, MAX_BYTES).bytes;
-    match payload::line(&prefix, prefix.len() < content.size) {
-        blank if blank.trim().is_empty() => format!("\"{blank}\""),
-        line => line,
     }
 }

@@ -46,9 +46,24 @@ impl Params {
         changed
     }
 
+    /// Adds a value and keeps the other values of that name.
+    pub fn and(&self, name: &str, value: &str) -> Self {
+        let mut changed = self.without_value(name, value);
+        changed.0.push((name.to_owned(), value.to_owned()));
+        changed
+    }
+
+    pub fn without_value(&self, name: &str, value: &str) -> Self {
+        Self(self.0.iter().filter(|pair| pair.0 != name || pair.1 != value).cloned().collect())
+    }
+
+    pub fn encode(&self) -> String {
+        form_urlencoded::Serializer::new(String::new()).extend_pairs(&self.0).finish()
+    }
+
     /// Returns `path` with these parameters as its query string.
     pub fn url(&self, path: &str) -> String {
-        match form_urlencoded::Serializer::new(String::new()).extend_pairs(&self.0).finish().as_str() {
+        match self.encode().as_str() {
             "" => path.into(),
             encoded => format!("{path}?{encoded}"),
         }

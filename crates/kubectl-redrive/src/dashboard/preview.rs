@@ -37,20 +37,26 @@ struct PreviewPage<'a> {
     key_hash: KeyHash,
     /// A warning that messages were failing when the preview was taken.
     failing_now: Option<String>,
+    filter_notes: Vec<String>,
     received: Option<Received>,
     /// Whether the selection takes messages that consumers may have processed already.
     resends_unconfirmed: bool,
     /// How many open messages are not selected, and the URL of the queue.
     others: Option<(String, String)>,
-    sample_heading: &'static str,
-    /// The sources of the listed messages, which need no permission to read messages.
-    sources: Vec<&'a str>,
-    sample: Option<String>,
+    sample: Sample<'a>,
     /// The version of the fragment that counts newer messages. `None` if there cannot be any.
     newer_version: Option<String>,
     start_url: String,
     preview_again_url: String,
     commands: [String; 1],
+}
+
+struct Sample<'a> {
+    heading: &'static str,
+    /// The sources of the listed messages, which need no permission to read messages.
+    sources: Vec<&'a str>,
+    /// The URL of the fragment that lists them. `None` if the user may not read messages.
+    url: Option<String>,
 }
 
 /// Selected messages that the group has received through another group's replay.
@@ -76,24 +82,16 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
     )?;
     let problems = if is_dismissal { Vec::new() } else { problems::list(spec, preview) };
     let can_read = read_denial.is_none();
-    let newest = queue.as_ref().and_then(QueueView::newest_time);
-    let is_fully_listed = preview.messages <= MAX_LISTED.min(preview.sample.len()) as i64;
-    let sample = preview.sample.iter().take(if is_fully_listed { MAX_LISTED } else { SAMPLE_SIZE });
-    let queue_path = view::queue_path(&cluster.namespace, name);
     let target = spec.target.clone().unwrap_or_default();
     let delay = if is_dismissal { None } else { queue.as_ref().and_then(QueueView::delay_warning) };
-    let flags = if is_dismissal { " --dismiss".into() } else { problems::as_flags(&problems) };
     let page = PreviewPage {
         context,
         replay,
         token: &preview.token,
-        action_label: if is_dismissal {
-            format!("Dismiss {} of {name}", view::messages(preview.messages))
-        } else {
-            format!("Replay {}{}", problems::sendable(preview), view::to_topics(&view::targets(replay)))
-        },
+        action_label: action_label(replay, preview, is_dismissal),
         is_dismissal,
         disabled_reason: start_denial.or_else(|| disabled_reason(preview, &problems).map(String::from)),
+        commands: [cluster.command(&start_command(&context.name, preview, &problems, is_dismissal))],
         problems,
         delay: delay.map(|warning| cluster.with_connection_flags(&warning)),
         preview_denial,
@@ -102,29 +100,56 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
         partitioning: target.partitioning,
         key_hash: target.key_hash.unwrap_or(KeyHash::Murmur2),
         failing_now: failing_now(preview, is_dismissal),
-        received: preview.received.as_ref().filter(|_| !is_dismissal).map(|received| Received {
-            count: view::messages(received.messages),
-            replay: received.replay.clone(),
-            dismiss_url: actions::url(replay, "received", Action::Dismiss),
-            denial: dismiss_denial,
-        }),
+        filter_notes: view::filter_notes(preview.filters.as_ref()),
+        received: if is_dismissal { None } else { received(replay, preview, dismiss_denial) },
         resends_unconfirmed: !is_dismissal && spec.selection.as_ref().is_some_and(|selection| selection.unconfirmed),
-        others: others(preview).map(|sentence| (sentence, queue_path.clone())),
-        sample_heading: if is_fully_listed { "Selected messages" } else { "First messages" },
-        sources: sample.clone().filter_map(|entry| entry.origin.as_deref().or(entry.source.as_deref())).collect(),
-        sample: if can_read {
-            messages::sample_url(&queue_path, sample.map(|entry| (entry.partition, entry.offset)))
-        } else {
-            None
-        },
-        newer_version: newest
-            .filter(|time| can_read && *time >= preview.evaluation_time.0)
-            .map(|time| time.to_string()),
+        others: others(preview).map(|sentence| (sentence, view::queue_path(&cluster.namespace, name))),
+        sample: sample(&cluster.namespace, spec, preview, can_read),
+        newer_version: if can_read { newer_version(queue.as_ref(), preview) } else { None },
         start_url: actions::url(replay, "start", intent),
         preview_again_url: actions::url(replay, "again", intent),
-        commands: [cluster.command(&format!("start {} --token {}{flags}", context.name, preview.token))],
     };
     Page::new(&format!("{}?", page.action_label), events::url_for_replay(cluster, replay), &page)
+}
+
+fn action_label(replay: &DLQReplay, preview: &Preview, is_dismissal: bool) -> String {
+    if is_dismissal {
+        format!("Dismiss {} of {}", view::messages(preview.messages), replay.spec.dlq_ref.name)
+    } else {
+        format!("Replay {}{}", problems::sendable(preview), view::to_topics(&view::targets(replay)))
+    }
+}
+
+fn start_command(name: &str, preview: &Preview, problems: &[ProblemView], is_dismissal: bool) -> String {
+    let flags = if is_dismissal { " --dismiss".into() } else { problems::as_flags(problems) };
+    format!("start {name} --token {}{flags}", preview.token)
+}
+
+fn received(replay: &DLQReplay, preview: &Preview, denial: Option<String>) -> Option<Received> {
+    let received = preview.received.as_ref()?;
+    Some(Received {
+        count: view::messages(received.messages),
+        replay: received.replay.clone(),
+        dismiss_url: actions::url(replay, "received", Action::Dismiss),
+        denial,
+    })
+}
+
+fn sample<'a>(namespace: &str, spec: &DLQReplaySpec, preview: &'a Preview, can_read: bool) -> Sample<'a> {
+    let is_complete = preview.messages <= MAX_LISTED.min(preview.sample.len()) as i64;
+    let entries = preview.sample.iter().take(if is_complete { MAX_LISTED } else { SAMPLE_SIZE });
+    let dead_letters = entries.clone().map(|entry| (entry.partition, entry.offset));
+    let queue_path = view::queue_path(namespace, &spec.dlq_ref.name);
+    Sample {
+        heading: if is_complete { "Selected messages" } else { "First messages" },
+        sources: entries.filter_map(|entry| entry.origin.as_deref().or(entry.source.as_deref())).collect(),
+        url: if can_read { messages::sample_url(&queue_path, dead_letters, spec.selection.as_ref()) } else { None },
+    }
+}
+
+fn newer_version(queue: Option<&QueueView>, preview: &Preview) -> Option<String> {
+    let newest = queue?.newest_time()?;
+    (newest >= preview.evaluation_time.0).then(|| newest.to_string())
 }
 
 fn failing_now(preview: &Preview, is_dismissal: bool) -> Option<String> {
@@ -159,7 +184,8 @@ fn disabled_reason(preview: &Preview, problems: &[ProblemView]) -> Option<&'stat
 }
 
 fn properties(spec: &DLQReplaySpec, preview: &Preview, is_dismissal: bool) -> Vec<(&'static str, String)> {
-    let scanned = [("Messages", view::describe_selection(preview)), ("Previewed", view::ago(preview.taken_at.0))];
+    let mut scanned = view::selection_properties(spec, preview);
+    scanned.push(("Previewed", view::ago(preview.taken_at.0)));
     if is_dismissal {
         let effect = "They permanently stop counting as open. They stay in Kafka until retention deletes them.";
         return [("Effect", effect.into())].into_iter().chain(scanned).collect();

@@ -1,6 +1,8 @@
-//! The page of one queue. Its causes, message list and message detail load as fragments.
+//! The page of one queue. Its timeline, findings, message list and open message load as fragments.
 
 use super::context::RequestContext;
+use super::fact::Fact;
+use super::filter_bar::{self, FilterBar};
 use super::open::OpenHeadline;
 use super::page::Page;
 use super::params::Params;
@@ -10,47 +12,46 @@ use crate::api::{Permission, QueueView, Scope, status};
 use crate::args::Filters;
 use crate::failure::{Failure, unless_forbidden};
 use crate::format::summary;
+use crate::format::text::shell_quote;
 use askama::Template;
+use axum::response::{IntoResponse, Redirect, Response};
 use jiff::Timestamp;
 use redrive_api::DLQReplay;
 
-const MAX_REPLAYS: usize = 5;
-/// The name, label and placeholder of each field under "More filters".
-const MORE_FILTERS: [(&str, &str, &str); 5] = [
-    ("message", "Message", "orders-1@81 or 0@3"),
-    ("key", "Exact key", ""),
-    ("header", "Header", "name=value"),
-    ("until", "Failed before", "1h, or 2026-11-30 08:00"),
-    ("source-partition", "Source partition", ""),
-];
-/// The name and label of each checkbox under "More filters".
-const STATE_FILTERS: [(&str, &str); 3] = [
-    ("returned", "Only returned messages"),
-    ("unconfirmed", "Only unconfirmed messages"),
-    ("include-replayed", "Include replayed and dismissed messages"),
-];
+/// The parameters that choose what is shown, and filter nothing.
+const VIEW_PARAMS: [&str; 6] = ["open", "as", "before", "columns", "range", "q"];
 
 #[derive(Template)]
 #[template(path = "queue.html")]
 struct QueuePage<'a> {
     context: &'a RequestContext,
     path: String,
+    /// The share group and the dead-letter topic.
+    subtitle: String,
     open: OpenHeadline,
+    /// These are ages, so they belong to the page, which refreshes even when no message changes.
+    last_failure: Option<Fact>,
+    oldest: Option<Fact>,
+    deadline: Option<Fact>,
+    replay: Option<LatestReplay>,
     problem: Option<(&'static str, String)>,
     warning: Option<String>,
     /// Why the messages are not shown.
     denial: Option<String>,
-    filters: String,
+    filter: FilterBar,
     /// Unknown parameters. They are not rejected, because chat and mail clients add their own to links.
     ignored: String,
-    /// The parameters of the list fragments. They omit the open message, so opening one does not reload the lists.
+    /// The parameters of the message list. They omit the open message, so opening one does not reload the list.
     list_params: Params,
+    /// The parameters of the timeline and the findings, which are the same on every page of the list.
+    overview_params: Params,
+    /// The encoded parameters that stay when the columns change.
+    without_columns: String,
     version: String,
-    properties: Vec<(&'static str, String)>,
-    replays: Vec<ReplayItem>,
+    commands: Vec<String>,
 }
 
-struct ReplayItem {
+struct LatestReplay {
     link: String,
     tone: Tone,
     is_running: bool,
@@ -58,29 +59,43 @@ struct ReplayItem {
     started: String,
 }
 
-pub async fn page(context: RequestContext) -> Result<Page, Failure> {
+pub async fn page(context: RequestContext) -> Result<Response, Failure> {
     let RequestContext { cluster, name, params, .. } = &context;
     let replays = async { unless_forbidden(cluster.replays(Scope::Namespace).await) };
     let (queue, replays, denial) =
         tokio::try_join!(cluster.queue(name), replays, context.missing_permission(Permission::ReadMessages, name))?;
+    let path = view::queue_path(queue.namespace(), queue.name());
+    if let Some(params) = filter_bar::submitted(params) {
+        return Ok(Redirect::to(&params.url(&path)).into_response());
+    }
     let replays = replays.unwrap_or_default();
     let problem = queue.problem();
     let sentence = |message| view::sentence(&cluster.with_connection_flags(message));
+    let list_params = params.without(&["open", "as", "limit", "q"]);
+    let overview_params = list_params.without(&["before"]);
+    let open = queue.open(None, false);
+    let now = Timestamp::now();
     let page = QueuePage {
         context: &context,
-        path: view::queue_path(&cluster.namespace, name),
-        open: OpenHeadline::from_status(&queue, Timestamp::now()),
+        subtitle: subtitle(&queue),
+        open: OpenHeadline::new(&queue, open.as_ref()),
+        last_failure: queue.newest_time().map(|time| Fact::last_failure(time, now)),
+        oldest: queue.oldest_open_time().map(|time| Fact::past(time, now)),
+        deadline: open.as_ref().and_then(|open| Fact::deadline(open, now)),
+        replay: queue.latest_replay(&replays).map(latest_replay),
         problem: problem.map(|message| (health::problem_title(&queue), sentence(message))),
         warning: queue.warning().filter(|warning| problem != Some(warning)).map(sentence),
         denial,
-        filters: flags::to_shell_args::<Filters>(params),
-        ignored: flags::unknown::<Filters>(&params.without(&["open", "as", "before"])).join(", "),
-        list_params: params.without(&["open", "as", "limit"]),
+        filter: FilterBar::new(&overview_params, params.text("q"), &path),
+        ignored: flags::unknown::<Filters>(&params.without(&VIEW_PARAMS)).join(", "),
+        without_columns: list_params.without(&["columns"]).encode(),
         version: version(&queue, &replays),
-        properties: properties(&queue),
-        replays: queue.replays(&replays).into_iter().take(MAX_REPLAYS).map(replay).collect(),
+        commands: commands(&context, &list_params),
+        path,
+        list_params,
+        overview_params,
     };
-    Page::new(name, events::url_for_queue(cluster, name), &page)
+    Ok(Page::new(name, events::url_for_queue(cluster, name), &page)?.into_response())
 }
 
 /// Returns a value that changes whenever the messages may have changed.
@@ -91,16 +106,27 @@ pub fn version(queue: &QueueView, replays: &[DLQReplay]) -> String {
     format!("{backlog:?} {:?} {ended}/{}", queue.open(None, false), started.len())
 }
 
-fn properties(queue: &QueueView) -> Vec<(&'static str, String)> {
-    vec![("Share group", queue.group_id().into()), ("Topic", queue.topic().unwrap_or_default().into())]
+fn subtitle(queue: &QueueView) -> String {
+    let topic = queue.topic().map(|topic| format!(" · {topic}")).unwrap_or_default();
+    format!("Share group {}{topic}", queue.group_id())
 }
 
-fn replay(replay: &DLQReplay) -> ReplayItem {
-    ReplayItem {
+fn latest_replay(replay: &DLQReplay) -> LatestReplay {
+    LatestReplay {
         link: view::replay_path(replay),
         tone: Tone::for_reason(status::reason(replay)),
         is_running: status::is_running(replay),
         brief: view::capitalize(&summary::brief(replay)),
-        started: view::started(replay),
+        started: status::start_time(replay).map(view::ago).unwrap_or_default(),
     }
+}
+
+fn commands(context: &RequestContext, params: &Params) -> Vec<String> {
+    let filters = flags::to_shell_args::<Filters>(params);
+    let command =
+        |verb: &str, options: &str| context.cluster.command(&format!("{verb} {}{filters}{options}", context.name));
+    let columns =
+        params.has("columns").then(|| format!(" --columns {}", shell_quote(&params.all("columns").join(","))));
+    let listing = command("messages", &columns.unwrap_or_default());
+    [listing].into_iter().chain(["export", "replay", "dismiss"].map(|verb| command(verb, ""))).collect()
 }

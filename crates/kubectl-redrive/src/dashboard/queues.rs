@@ -2,11 +2,12 @@
 
 use super::charts::{Bar, Trend};
 use super::context::{RequestContext, VisibleObjects};
-use super::events;
+use super::fact::Fact;
 use super::health::{self, Health};
 use super::page::Page;
 use super::params::Params;
 use super::view::{self, Pager, Tone};
+use super::{events, queue};
 use crate::api::{Freshness, OpenSummary, QueueView, groups_without_dlq, status};
 use crate::failure::Failure;
 use crate::format::text;
@@ -15,17 +16,19 @@ use jiff::Timestamp;
 use redrive_api::{DLQReplay, clip};
 
 const MAX_DETAIL_LENGTH: usize = 200;
-const MAX_TOPIC_LENGTH: usize = 30;
 const MAX_LISTED_GROUPS: usize = 20;
 
 #[derive(Template)]
 #[template(path = "queues.html")]
 struct QueuesPage {
     title: String,
+    lead: String,
     /// `None` means all namespaces.
     namespaces: Option<String>,
     params: Params,
     sections: Vec<(Tone, &'static str, Vec<Row>)>,
+    /// The queues on this page that have nothing to report.
+    quiet: Vec<Row>,
     pager: Pager,
     flags: String,
     /// Share groups without a dead-letter topic.
@@ -43,12 +46,11 @@ struct Row {
     open: String,
     /// Parts of the open count, and a caveat if it may be out of date.
     open_notes: Vec<String>,
-    last_hour: String,
+    last_failure: Option<Fact>,
     trend: Option<Trend>,
-    oldest: String,
-    expiry: String,
-    /// The topic that sets the deadline, and whether its size limit may come first.
-    expiry_notes: Vec<String>,
+    deadline: Option<Fact>,
+    /// The URL and version of the top finding's fragment. Set if there are open messages and no other news.
+    finding: Option<(String, String)>,
 }
 
 type RankedQueue<'a> = (Health, &'a QueueView, Option<&'a DLQReplay>);
@@ -58,16 +60,21 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
     let now = Timestamp::now();
     let ranked = rank_queues(&visible, context.params.text("find"), now);
     let title = title(&ranked, &visible);
+    let lead = lead(&ranked, now);
     let (shown, pager) = view::paged(ranked, &context.params, "/");
+    let (quiet, shown): (Vec<_>, Vec<_>) =
+        shown.into_iter().partition(|(health, queue, _)| *health == Health::Empty && queue.warning().is_none());
     let section = |queues: &[RankedQueue<'_>]| {
         let (tone, heading) = queues[0].0.heading();
         (tone, heading, queues.iter().map(|ranked| row(*ranked, now)).collect())
     };
     let page = QueuesPage {
         title,
+        lead,
         namespaces: visible.namespaces.as_ref().map(|names| names.join(", ")),
         params: context.params,
         sections: shown.chunk_by(|a, b| a.0.heading() == b.0.heading()).map(section).collect(),
+        quiet: quiet.into_iter().map(|ranked| row(ranked, now)).collect(),
         pager,
         flags: context.cluster.flags,
         without_dlq: without_dlq(&visible.queues),
@@ -100,15 +107,39 @@ fn title(ranked: &[RankedQueue<'_>], visible: &VisibleObjects) -> String {
     }
 }
 
+fn lead(ranked: &[RankedQueue<'_>], now: Timestamp) -> String {
+    let queues = ranked.iter().map(|(_, queue, _)| queue);
+    let recent = queues.clone().filter(|queue| queue.open_count() != Some(0)).filter_map(|queue| queue.newest_time());
+    let failing = match recent.filter(|time| now.duration_since(*time) < health::FAILING_NOW).count() {
+        0 => String::new(),
+        1 => "1 is failing right now. ".into(),
+        many => format!("{} are failing right now. ", text::number(many as i64)),
+    };
+    match queues.filter_map(|queue| queue.expiry_time()).min().map(|time| time.duration_since(now)) {
+        Some(left) if left.is_positive() => {
+            format!("{failing}The next replay deadline is in {}.", text::duration(left))
+        }
+        Some(_) => format!("{failing}A replay deadline has passed."),
+        None => failing,
+    }
+}
+
 fn row((health, queue, replay): RankedQueue<'_>, now: Timestamp) -> Row {
     let backlog = queue.backlog();
-    let (headline, detail) = health.describe(queue, replay, now);
+    let (headline, detail) = health.describe(queue, replay);
     let running = if matches!(health, Health::Replaying | Health::ReplayStalled) { replay } else { None };
     let new = backlog.and_then(|backlog| backlog.last_hour).filter(|count| *count > 0);
     let open = queue.open(None, false);
+    let path = view::queue_path(queue.namespace(), queue.name());
+    let shows_finding = detail.is_empty() && queue.open_count().is_some_and(|count| count > 0);
+    let with_rate = |fact: Fact| match new {
+        Some(count) => Fact { note: format!("{} in the last hour", text::number(count)), ..fact },
+        None => fact,
+    };
     Row {
+        finding: shows_finding.then(|| (format!("{path}/top-finding"), queue::version(queue, &[]))),
         id: queue.uid().into(),
-        link: running.map_or_else(|| view::queue_path(queue.namespace(), queue.name()), view::replay_path),
+        link: running.map_or(path, view::replay_path),
         name: queue.name().into(),
         namespace: queue.namespace().into(),
         headline,
@@ -118,13 +149,11 @@ fn row((health, queue, replay): RankedQueue<'_>, now: Timestamp) -> Row {
         }),
         open: open.as_ref().map_or("?".into(), |open| text::number(open.messages)),
         open_notes: open.as_ref().map(open_notes).unwrap_or_default(),
-        expiry_notes: open.as_ref().map(expiry_notes).unwrap_or_default(),
-        last_hour: new.map(|count| format!("+{}", text::number(count))).unwrap_or_default(),
+        last_failure: queue.newest_time().map(|time| with_rate(Fact::last_failure(time, now))),
         trend: backlog
             .filter(|backlog| backlog.not_replayed.is_some())
             .and_then(|backlog| Trend::new(&backlog.trend, now)),
-        oldest: queue.oldest_open_time().map(|time| text::duration(now.duration_since(time))).unwrap_or_default(),
-        expiry: health::expiry(queue, now),
+        deadline: open.as_ref().and_then(|open| Fact::deadline(open, now)),
     }
 }
 
@@ -136,12 +165,6 @@ fn open_notes(open: &OpenSummary) -> Vec<String> {
         Freshness::Live | Freshness::Status => None,
     };
     [caveat, part(open.unconfirmed, "unconfirmed"), part(open.lost, "lost")].into_iter().flatten().collect()
-}
-
-fn expiry_notes(open: &OpenSummary) -> Vec<String> {
-    let topic = open.expiry_topic.as_ref().map(|topic| clip(topic, MAX_TOPIC_LENGTH));
-    let size_limit = open.size_limited_topic.as_ref().map(|_| "retention.bytes may come first".into());
-    topic.into_iter().chain(size_limit).collect()
 }
 
 fn without_dlq(queues: &[QueueView]) -> String {

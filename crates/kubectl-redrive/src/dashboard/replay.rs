@@ -130,7 +130,11 @@ fn returned(replay: &DLQReplay, can_read: bool) -> Option<Returned> {
     Some(Returned {
         count: status::progress(replay).returned,
         causes: Vec::from_iter(causes).join(". "),
-        sample: if can_read { messages::sample_url(&queue_path, dead_letters) } else { None },
+        sample: if can_read {
+            messages::sample_url(&queue_path, dead_letters, replay.spec.selection.as_ref())
+        } else {
+            None
+        },
         list: Params::default().with("remainder-of", replay.name_any()).with("returned", "on").url(&queue_path),
     })
 }
@@ -148,11 +152,14 @@ fn properties(replay: &DLQReplay) -> Vec<(&'static str, String)> {
     let rate =
         (spec.action == Action::Replay).then(|| format!("{} per second", number(spec.messages_per_second.into())));
     let has_started = replay.status.as_ref().is_some_and(|status| status.start_time.is_some());
-    vec![
+    let mut properties = vec![
         (if has_started { "Started" } else { "Created" }, view::started(replay)),
         ("Ended", ended.map(|time| view::ago(time.0)).unwrap_or_default()),
         ("Reason", spec.reason.clone().unwrap_or_default()),
-        ("Messages", status::preview(replay).map(view::describe_selection).unwrap_or_default()),
+    ];
+    properties
+        .extend(status::preview(replay).map(|preview| view::selection_properties(spec, preview)).unwrap_or_default());
+    properties.extend([
         ("Rate", rate.unwrap_or_default()),
         ("Tolerance", if spec.action == Action::Replay { view::tolerance(spec) } else { String::new() }),
         (
@@ -164,7 +171,8 @@ fn properties(replay: &DLQReplay) -> Vec<(&'static str, String)> {
                 None => String::new(),
             },
         ),
-    ]
+    ]);
+    properties
 }
 
 fn controls(replay: &DLQReplay) -> Option<Controls> {

@@ -3,8 +3,8 @@
 use super::auth::{self, Auth};
 use super::page::{self, Layout};
 use super::{
-    actions, activity, assets, check, ending, events, groups, message, messages, operator, preview, queue, queues,
-    replay, security,
+    actions, activity, assets, check, ending, events, export, findings, groups, message, messages, operator, preview,
+    queue, queues, replay, security,
 };
 use crate::failure::FailureKind;
 use axum::Router;
@@ -40,6 +40,9 @@ fn pages() -> Router<Arc<Auth>> {
         .route("/", get(queues::page))
         .route("/queues/{namespace}/{name}", get(queue::page))
         .route("/queues/{namespace}/{name}/groups", get(groups::fragment))
+        .route("/queues/{namespace}/{name}/findings", get(findings::fragment))
+        .route("/queues/{namespace}/{name}/top-finding", get(findings::top))
+        .route("/queues/{namespace}/{name}/export", get(export::download))
         .route("/queues/{namespace}/{name}/messages", get(messages::fragment))
         .route("/queues/{namespace}/{name}/sample", get(messages::sample))
         .route("/queues/{namespace}/{name}/message", get(message::fragment))

@@ -6,7 +6,7 @@ use crate::format::text;
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::{Reason, Stage};
-use redrive_api::{Cause, DLQReplay, DLQReplaySpec, Preview};
+use redrive_api::{Cause, DLQReplay, DLQReplaySpec, FilterReport, Preview};
 
 /// Rows per page of a list.
 const PAGE_SIZE: usize = 50;
@@ -132,8 +132,23 @@ pub fn by_user(user: Option<&str>) -> String {
     user.map(|user| format!(" by {user}")).unwrap_or_default()
 }
 
+/// Returns a sentence for each path that no message has, and for the messages that a filter could not be applied to.
+pub fn filter_notes(report: Option<&FilterReport>) -> Vec<String> {
+    report.iter().flat_map(|report| report.notes()).map(|note| format!("{}.", sentence(&note))).collect()
+}
+
+/// Lists what a replay selects. The payload filters come from the spec, because a status never quotes them.
+pub fn selection_properties(spec: &DLQReplaySpec, preview: &Preview) -> Vec<(&'static str, String)> {
+    let selection = spec.selection.clone().unwrap_or_default();
+    vec![
+        ("Messages", describe_selection(preview)),
+        ("Where", selection.r#where.join("\n")),
+        ("Containing", selection.contains.join("\n")),
+    ]
+}
+
 /// Describes the selection without its target. The title already shows the target, and a dismissal has none.
-pub fn describe_selection(preview: &Preview) -> String {
+fn describe_selection(preview: &Preview) -> String {
     let label = preview.selection.as_deref().unwrap_or_default();
     sentence(label.rsplit_once(", back to ").map_or(label, |(selection, _)| selection))
 }

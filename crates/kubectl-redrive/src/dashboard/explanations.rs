@@ -1,0 +1,114 @@
+//! Caches the results of `why` for one login. The findings, the list's columns and every open message use the same
+//! result, and computing it can take the operator seconds.
+
+use super::context::RequestContext;
+use super::queue;
+use crate::api::Permission;
+use crate::failure::{Failure, FailureKind};
+use futures::FutureExt;
+use futures::future::{BoxFuture, Shared};
+use redrive_api::dlq_query::{Finding, WhyAnswer};
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::sync::Mutex;
+use tokio::time::timeout;
+
+const MAX_CACHED_QUEUES: usize = 50;
+/// How long the findings on a page may be reused while the queue's status stays the same.
+const CURRENT_TTL: Duration = Duration::from_secs(20);
+/// How long they may be reused to choose columns and highlights, which stay useful when the counts change.
+const RECENT_TTL: Duration = Duration::from_secs(300);
+/// A list or a message does not wait longer than this for findings.
+const RECENT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// `None` if the installed Redrive is too old to explain failures.
+type Explanation = Result<Option<Arc<WhyAnswer>>, Failure>;
+type Pending = Shared<BoxFuture<'static, Explanation>>;
+
+/// Oldest first.
+#[derive(Default)]
+pub struct Explanations(Mutex<VecDeque<Entry>>);
+
+struct Entry {
+    /// The queue's UID.
+    queue: String,
+    version: String,
+    started: Instant,
+    result: Pending,
+}
+
+#[derive(Clone, Copy)]
+enum Freshness {
+    Current,
+    Recent,
+}
+
+impl RequestContext {
+    /// Explains the queue's open messages as they are now.
+    pub async fn explanation(&self, queue: &str) -> Explanation {
+        self.explain(queue, Freshness::Current).await
+    }
+
+    /// Returns findings that may be some minutes old. It returns none if they are slow or fail, which the findings'
+    /// own fragment reports.
+    pub async fn recent_findings(&self, queue: &str) -> Vec<Finding> {
+        match timeout(RECENT_TIMEOUT, self.explain(queue, Freshness::Recent)).await {
+            Ok(Ok(Some(answer))) => answer.findings.clone(),
+            _ => Vec::new(),
+        }
+    }
+
+    async fn explain(&self, name: &str, freshness: Freshness) -> Explanation {
+        // A cached result must not outlive the permission to read it.
+        let (queue, denial) =
+            tokio::try_join!(self.cluster.queue(name), self.missing_permission(Permission::ReadMessages, name))?;
+        if let Some(denial) = denial {
+            return Err(FailureKind::Forbidden.with_message(denial));
+        }
+        let version = queue::version(&queue, &[]);
+        let mut entries = self.login.explanations.0.lock().await;
+        entries.retain(|entry| entry.started.elapsed() < RECENT_TTL);
+        let cached = entries.iter().find(|entry| entry.queue == queue.uid() && entry.is_usable(&version, freshness));
+        let result = match cached {
+            Some(entry) => entry.result.clone(),
+            None => {
+                let result = self.start_query(name);
+                entries.retain(|entry| entry.queue != queue.uid());
+                if entries.len() == MAX_CACHED_QUEUES {
+                    entries.pop_front();
+                }
+                entries.push_back(Entry {
+                    queue: queue.uid().into(),
+                    version,
+                    started: Instant::now(),
+                    result: result.clone(),
+                });
+                result
+            }
+        };
+        drop(entries);
+        result.await
+    }
+
+    fn start_query(&self, queue: &str) -> Pending {
+        let (cluster, queue) = (self.cluster.clone(), queue.to_owned());
+        let query = async move { cluster.why(&queue, None).await.map(|answer| answer.map(Arc::new)) };
+        let result = query.boxed().shared();
+        // The query must finish and delete its object even if every request stops waiting for it.
+        tokio::spawn(result.clone());
+        result
+    }
+}
+
+impl Entry {
+    fn is_usable(&self, version: &str, freshness: Freshness) -> bool {
+        match (freshness, self.result.peek()) {
+            (Freshness::Recent, _) => true,
+            (Freshness::Current, None) => self.version == version,
+            (Freshness::Current, Some(result)) => {
+                result.is_ok() && self.version == version && self.started.elapsed() < CURRENT_TTL
+            }
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! Exports the matching messages as JSON Lines. The file is built in memory, so that a failure cannot leave the user
+//! with a part that looks complete. Larger exports are for the plugin, which streams them.
+
+use super::context::RequestContext;
+use super::{actions, flags};
+use crate::commands::json_lines;
+use crate::failure::{Failure, FailureKind};
+use crate::format::payload::Part;
+use crate::format::text;
+use axum::response::{IntoResponse, Response};
+use redrive_api::dlq_query::{ExportQuestion, ExportedMessage, MessageAnswer, MessageQuestion, QueryPager};
+
+pub const MAX_MESSAGES: usize = 5000;
+/// Half of what the operator returns for a queue in a minute, so that the pages keep working meanwhile.
+const MAX_MEBIBYTES: usize = 8;
+
+pub fn too_large() -> String {
+    let count = text::number(MAX_MESSAGES as i64);
+    format!(
+        "Export is limited to {count} messages and {MAX_MEBIBYTES} MiB here. For more, use the export command under “As a command”."
+    )
+}
+
+pub async fn download(context: RequestContext) -> Result<Response, Failure> {
+    let RequestContext { cluster, name, params, .. } = &context;
+    let queue = cluster.queue(name).await?;
+    let filters = actions::selected_filters(params, params)?.without(&["limit"]);
+    let selection = queue.resolve(flags::selection(&filters)?)?;
+    let mut pager = QueryPager::new(name, ExportQuestion { selection, ..ExportQuestion::default() });
+    let mut file = String::new();
+    let mut count = 0;
+    let mut has_more = true;
+    while has_more {
+        has_more = cluster.query_page(&mut pager, |_| ()).await?;
+        for message in pager.answer.as_mut().map(std::mem::take).unwrap_or_default().messages {
+            file += &json_lines::line(&whole(&context, message).await?, &[], false);
+            count += 1;
+            if count > MAX_MESSAGES || file.len() > MAX_MEBIBYTES << 20 {
+                return Err(Failure::new(too_large()));
+            }
+        }
+    }
+    let attachment = format!("attachment; filename=\"{}.jsonl\"", queue.name());
+    Ok(([("content-type", "application/jsonl".into()), ("content-disposition", attachment)], file).into_response())
+}
+
+/// Fails if a schema could not be loaded, because a registry outage must not pass for malformed messages.
+async fn whole(context: &RequestContext, message: ExportedMessage) -> Result<MessageAnswer, Failure> {
+    let answer = match message {
+        ExportedMessage::Whole(answer) => *answer,
+        ExportedMessage::TooLarge { partition, offset } => {
+            let question = MessageQuestion { partition, offset, ..MessageQuestion::default() };
+            context.cluster.query(&context.name, question).await?
+        }
+    };
+    let decoded = [Part::key(&answer.message), Part::value(&answer.message)].map(|part| part.decoded);
+    if let Some(decoded) = decoded.into_iter().flatten().find(|decoded| decoded.schema_unavailable) {
+        let cause = decoded.error.as_deref().unwrap_or_default().trim_end_matches('.');
+        return Err(FailureKind::Unavailable.with_message(format!("Nothing was exported: {cause}. Retry later.")));
+    }
+    Ok(answer)
+}
