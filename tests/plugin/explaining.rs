@@ -9,10 +9,10 @@ const NAME: &str = "kr-why";
 const ORDERS: usize = 3000;
 const CAUSE: &str = r#".total.currency == "CHF" and .iban == null"#;
 
-/// One order in five is in CHF, and one in three has no IBAN.
+/// Two orders in five are in CHF, and one in six has no IBAN. Each of the two also occurs alone next to the failures.
 fn order(id: usize) -> Value {
-    let currency = ["EUR", "USD", "CHF", "EUR", "GBP"][id % 5];
-    let iban = (!id.is_multiple_of(3)).then(|| format!("CH{:019}", id * 7919));
+    let currency = ["EUR", "USD", "CHF", "CHF", "GBP"][id % 5];
+    let iban = (id % 12 >= 2).then(|| format!("CH{:019}", id * 7919));
     json!({"id": id, "total": {"currency": currency, "cents": id * 31 % 9973}, "iban": iban})
 }
 
