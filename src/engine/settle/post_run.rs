@@ -9,7 +9,7 @@ use super::offsets::{Cause, Offsets, Sample, WatchedMessages};
 use super::returns::{ReturnWatcher, SentIndex};
 use super::sampler::WatchError;
 use super::targets::{self, check_sample};
-use super::unconfirmed::{UnconfirmedMessages, deleted, idle_epoch, skipped_since};
+use super::unconfirmed::{UnconfirmedMessages, deleted, idle_epoch, may_have_skipped, skipped_since};
 use crate::api::Kafka;
 use crate::api::outcome::Reason;
 use crate::engine::accounting::Account;
@@ -125,9 +125,10 @@ impl PostRunWatch {
         if let Some(doubt) = &outstanding.doubt {
             self.watched.invalidate(Cause::Recorded(doubt.clone()));
         }
-        if let Some(epoch) = outstanding.idle_epoch {
-            let skipped = self.index.dead_letters_at(&skipped_since(epoch, &self.watched, &baseline));
-            self.unconfirmed.add(&UnconfirmedMessages::skipped(skipped));
+        let skipped = outstanding.idle_epoch.map(|epoch| skipped_since(epoch, &self.watched, &baseline));
+        match skipped.filter(|skipped| !skipped.is_empty()) {
+            Some(skipped) => self.unconfirmed.add(&UnconfirmedMessages::skipped(self.index.dead_letters_at(&skipped))),
+            None => outstanding.group_was_empty |= may_have_skipped(outstanding.idle_epoch, &self.watched, &baseline),
         }
         self.last_sample = Some(baseline.clone());
         Ok(baseline)

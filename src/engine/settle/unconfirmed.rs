@@ -103,6 +103,11 @@ pub fn skipped_since(epoch: i32, watched: &WatchedMessages, sample: &Sample) -> 
     passed
 }
 
+/// Whether the group passed `watched` messages between two watches, and had no members at the start or the end of that gap.
+pub fn may_have_skipped(idle_epoch: Option<i32>, watched: &WatchedMessages, sample: &Sample) -> bool {
+    (idle_epoch.is_some() || is_empty_share_group(sample)) && !watched.passed(sample).is_empty()
+}
+
 fn is_empty_share_group(sample: &Sample) -> bool {
     sample.group.empty && !sample.group.is_consumer_group
 }
@@ -152,5 +157,16 @@ mod tests {
         assert_eq!(skipped_since(4, &watched, &empty_group(4, 0, 15)), offsets(10, 15));
         assert_eq!(skipped_since(4, &watched, &empty_group(4, 12, 15)), offsets(12, 15), "the others expired");
         assert_eq!(skipped_since(4, &watched, &empty_group(6, 0, 15)), Offsets::new(), "a consumer came and went");
+    }
+
+    #[test]
+    fn empty_group_at_either_end_of_a_gap_may_have_skipped_messages() {
+        let watched = WatchedMessages::new(offsets(10, 20), Sample::default());
+        let mut active = empty_group(5, 0, 20);
+        active.group.empty = false;
+        assert!(may_have_skipped(None, &watched, &empty_group(5, 0, 20)));
+        assert!(may_have_skipped(Some(4), &watched, &active));
+        assert!(!may_have_skipped(None, &watched, &active));
+        assert!(!may_have_skipped(Some(5), &watched, &empty_group(5, 0, 10)));
     }
 }
