@@ -29,7 +29,7 @@ pub struct ApiServer {
     pub rejects_writes_until: Millis,
     /// Makes the next write succeed but return an error.
     pub loses_next_response: bool,
-    down_until: Millis,
+    pub down_until: Millis,
     pending: Arc<Mutex<Vec<PendingRequest>>>,
 }
 

@@ -70,6 +70,7 @@ impl Kafka {
         broker: i32,
         request: &ShareGroupDescribeRequest,
     ) -> ShareGroupDescribeResponse {
+        self.group.times_described.update(|count| count + 1);
         let described = |id: &GroupId| {
             let group = self.share_group(id);
             DescribedGroup::default()

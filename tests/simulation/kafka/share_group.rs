@@ -8,6 +8,7 @@ use crate::simulation::rng::Rng;
 use crate::simulation::system::Millis;
 use bytes::Bytes;
 use redrive::kafka::config::{COPY_RECORD, DLQ_ENABLED, OFFSET_RESET, TOPIC_NAME};
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use uuid::Uuid;
@@ -46,6 +47,8 @@ pub struct ShareGroup {
     pub failed: BTreeSet<RecordPosition>,
     /// The records that an offset reset skipped, each with the time since when one leader had been in charge, if any.
     pub skipped: BTreeMap<RecordPosition, Option<Millis>>,
+    /// Shows whether an operator is sampling the group.
+    pub times_described: Cell<u32>,
     pub dead_letters: Vec<DeadLetter>,
     partitions: BTreeMap<(Uuid, usize), SharePartition>,
 }

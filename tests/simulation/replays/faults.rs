@@ -56,8 +56,11 @@ impl World<Replays> {
             trace("the group's offsets are reset to the end");
             let skipped = world.kafka.reset_offsets();
             world.kafka.group.skipped.extend(skipped.iter().map(|position| (*position, None)));
+            let times_described = world.kafka.group.times_described.get();
             world.schedule(3000, move |world| {
-                let is_observed = before.is_some() && world.observers() == before;
+                // Network faults can keep a running watch from completing a sample, which takes two descriptions.
+                let was_sampled = world.kafka.group.times_described.get() >= times_described + 2;
+                let is_observed = before.is_some() && world.observers() == before && was_sampled;
                 trace(format!("the consumer is back; one operator watched throughout: {is_observed}"));
                 let observed_since = is_observed.then_some(emptied_at);
                 world.kafka.group.skipped.extend(skipped.into_iter().map(|position| (position, observed_since)));
@@ -66,11 +69,12 @@ impl World<Replays> {
         });
     }
 
-    /// Returns the leader's term and the number of pauses so far, or `None` if a replay is not being watched right now.
-    fn observers(&mut self) -> Option<(u64, u32)> {
+    /// Returns what must stay the same for a watch to be unbroken: the leader's term, the number of pauses, and the end of the
+    /// last API server outage. Returns `None` if a replay is not being watched right now.
+    fn observers(&mut self) -> Option<(u64, u32, Millis)> {
         let is_paused = self.api.replays.objects.values().any(|replay| replay.spec.suspend);
-        let leader = self.operators.leader().filter(|leader| leader.is_running() && !is_paused)?;
-        Some((leader.term(), self.workload.user.pauses))
+        let leader = self.operators.leader().filter(|leader| leader.is_running() && !is_paused && self.api.is_up())?;
+        Some((leader.term(), self.workload.user.pauses, self.api.down_until))
     }
 
     fn recreate_topic(&mut self, _: Millis) {

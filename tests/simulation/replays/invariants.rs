@@ -2,7 +2,7 @@
 //! the name that docs/design/simulation.md gives the invariant.
 
 use super::oracle::{DeadLetters, WrittenRecord};
-use crate::simulation::kafka::{DEAD_LETTERS, Kafka, LEDGER};
+use crate::simulation::kafka::{DEAD_LETTERS, Kafka, LEDGER, SOURCE};
 use crate::simulation::system::{Millis, now, trace};
 use kube::ResourceExt;
 use redrive::api::outcome::{self, Reason};
@@ -193,16 +193,18 @@ fn check_consistent_counts(kafka: &Kafka, status: &DLQReplayStatus, progress: &P
     let unsettled = progress.unsettled.unwrap_or(0);
     // Expired and uncertain messages are among the unconfirmed ones, unless they have returned.
     let results = progress.settled + unsettled + progress.returned + progress.unconfirmed.unwrap_or(0);
+    // A new owner keeps the count of returns, but cannot tell which messages they were once Kafka has deleted the evidence.
+    let has_lost_evidence = kafka.was_recreated(SOURCE)
+        || kafka.was_recreated(DEAD_LETTERS)
+        || kafka.topics[DEAD_LETTERS].partitions.iter().any(|log| log.start > 0);
+    let unidentified = if has_lost_evidence { progress.returned } else { 0 };
     assert!(
-        progress.settled + unsettled + progress.expired <= progress.sent && results <= written,
+        progress.settled + unsettled + progress.expired <= progress.sent && results <= written + unidentified,
         "consistent counts: too many results in {progress:?}"
     );
-    // Only the ledger can make an expired message unconfirmed.
-    let unrecorded = if kafka.was_recreated(LEDGER) { progress.expired } else { 0 };
-    assert!(
-        progress.unsettled.is_none() || results + unrecorded >= written,
-        "consistent counts: too few results in {progress:?}"
-    );
+    // Only the ledger can make a message unconfirmed.
+    let is_complete = progress.unsettled.is_some() && !kafka.was_recreated(LEDGER);
+    assert!(!is_complete || results >= written, "consistent counts: too few results in {progress:?}");
 }
 
 fn check_settled_and_returned(

@@ -17,9 +17,11 @@ pub fn check_origin_order(messages: &Messages<'_>) {
     for written in kafka.messages() {
         let value = &written.record.value;
         let origin @ (origin_topic, origin_partition, origin_offset) = messages.origin(value);
-        // A replay knows only the current topics, so it orders a message from a deleted one by the record that failed.
+        // Without the topic or the ledger that leads to its origin, a message is ordered by the record that failed.
         let failed_on_replay = kafka.original(&written) != Some(origin);
-        if failed_on_replay && (kafka.was_recreated(SOURCE) || !messages.is_traceable(value)) {
+        if failed_on_replay
+            && (kafka.was_recreated(SOURCE) || kafka.was_recreated(LEDGER) || !messages.is_traceable(value))
+        {
             continue;
         }
         let (topic, partition, _) = written.position;
