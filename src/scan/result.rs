@@ -8,6 +8,7 @@ use super::identity::MessageSet;
 use super::message::{Message, State};
 use super::newer_records::KeyedMessages;
 use super::resolve::{KeyDigest, PayloadSource};
+use super::select::Filter;
 use super::select::misses::Misses;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, TopicPartition};
@@ -167,6 +168,8 @@ pub struct ScanResult {
     pub aborted: u64,
     pub implausible: u64,
     pub expires_soon: u64,
+    /// Source addresses in the selection that no dead letter has, with the filter that each belongs to.
+    pub unmatched_addresses: Vec<(Filter, Coordinates)>,
     pub keys: KeyedMessages,
     /// Counts by source topic, cause and hour.
     groups: BTreeMap<String, BTreeMap<(Cause, i64), u64>>,

@@ -29,8 +29,9 @@ use super::select::{Filter, Matcher};
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::record::{Headers, Record};
-use crate::kafka::{Isolation, Span};
+use crate::kafka::{Coordinates, Isolation, Span, TopicId};
 use crate::ledger::dead_letter::DeadLetter;
+use crate::ledger::{Position, PositionSet};
 use std::sync::OnceLock;
 
 pub struct Scanner<'a> {
@@ -46,6 +47,8 @@ pub struct Scanner<'a> {
     deferred: [PartitionSets; 2],
     /// A header name that closely resembles one that the selection asks for, to suggest if nothing matches.
     similar_header: OnceLock<String>,
+    /// The source records that the selection names and that have a dead letter.
+    named: PositionSet,
     pub deliveries: Deliveries,
     pub result: ScanResult,
 }
@@ -84,6 +87,7 @@ impl<'a> Scanner<'a> {
             held: MessageSet::default(),
             deferred: Default::default(),
             similar_header: OnceLock::new(),
+            named: PositionSet::default(),
             deliveries: Deliveries::new(&past.lineage, scope.group),
             result: ScanResult::default(),
         })
@@ -104,6 +108,7 @@ impl<'a> Scanner<'a> {
         for priority in 1..=self.deferred.len() {
             self.scan_deferred(priority).await?;
         }
+        self.result.unmatched_addresses = self.matcher.unmatched_addresses(&self.named);
         self.result.misses.similar_header = self.similar_header.take();
         Ok(())
     }
@@ -240,6 +245,7 @@ impl<'a> Scanner<'a> {
         let past = self.classifier.past;
         self.result.newest_failure = self.result.newest_failure.max(Some(dead_letter.timestamp));
         self.deliveries.note_failure(&past.lineage, &dead_letter);
+        self.note_if_named(&dead_letter.source);
         let may_be_replayed = past.lineage.links_of_any_id(&dead_letter.source).next().is_some();
         if let Some(filter) = self.matcher.miss(&dead_letter, may_be_replayed) {
             self.result.misses.add(filter, &dead_letter);
@@ -251,6 +257,8 @@ impl<'a> Scanner<'a> {
         }
         if !self.matcher.includes_replayed()
             && let Some(action) = self.classifier.rules().closed_by(&dead_letter)
+            // A dead letter that passed only because its origin may be named is not known to match yet.
+            && (!may_be_replayed || self.matcher.miss(&dead_letter, false).is_none())
         {
             self.result.skip_handled(state_after(action.kind), Some(action));
             return None;
@@ -259,6 +267,12 @@ impl<'a> Scanner<'a> {
             return None;
         }
         Some((dead_letter, self.content(record)))
+    }
+
+    fn note_if_named(&mut self, record: &Coordinates) {
+        if self.matcher.names_record(record) {
+            self.named.insert(Position::new(record, TopicId::nil()));
+        }
     }
 
     fn content(&self, record: &Record) -> Content {
@@ -340,6 +354,9 @@ impl<'a> Scanner<'a> {
 
     /// Applies the state and the remaining filters, and counts what they reject.
     fn matches(&mut self, message: &Message, content: &Content, record: Option<RecordSummary>) -> bool {
+        if let Some(replayed) = &message.replayed {
+            self.note_if_named(&replayed.origin.at);
+        }
         if self.skip_as_previewed(message) {
             return false;
         }

@@ -32,7 +32,7 @@ pub enum ScanError {
     )]
     TooManySources { topics: usize, partitions: usize },
     #[error(
-        "selection.remainderOf names {0}, but the ledger has no replay of this queue with that name or UID. A DLQReplay that never started has no remainder"
+        "selection.remainderOf names {0}, but the ledger has no replay of this queue with that name or UID. Check the name in the log of replays; one that never started has no remainder"
     )]
     ReplayNotFound(String),
     #[error("cannot read the configs of group {group}: {error}. Grant DescribeConfigs on the group")]

@@ -12,9 +12,9 @@ use crate::api::{self, Cause, KeyEncoding};
 use crate::kafka::offset_set::{ParseOffsetsError, PartitionSets};
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
-use crate::ledger::Lineage;
 use crate::ledger::dead_letter;
 use crate::ledger::dead_letter::DeadLetter;
+use crate::ledger::{Lineage, PositionSet};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
 use std::collections::BTreeSet;
@@ -142,6 +142,17 @@ impl Matcher {
             (Filter::SourcePartitions, allows(&selection.source_partitions, &dead_letter.source.partition)),
             (Filter::DeadLettered, self.matches_time(dead_letter.timestamp)),
         ])
+    }
+
+    /// Whether `sourceOffsets` or `excludeSourceOffsets` names the record.
+    pub fn names_record(&self, at: &Coordinates) -> bool {
+        self.offsets.has_record(at) || self.excluded.has_record(at)
+    }
+
+    /// Returns the first address of each of those two lists that matches none of the `named` records, which have nil IDs.
+    pub fn unmatched_addresses(&self, named: &PositionSet) -> Vec<(Filter, Coordinates)> {
+        let lists = [(Filter::SourceOffsets, &self.offsets), (Filter::ExcludeSourceOffsets, &self.excluded)];
+        lists.into_iter().filter_map(|(filter, list)| Some((filter, list.first_unmatched(named)?))).collect()
     }
 
     /// Whether the source topic and partition match.

@@ -155,6 +155,7 @@ impl Fixture {
             let batch = self.read(&mut scanner, deferred.as_ref());
             scanner.add_batch(batch, priority).expect("few sources");
         }
+        scanner.result.unmatched_addresses = scanner.matcher.unmatched_addresses(&scanner.named);
         scanner.result
     }
 
@@ -295,6 +296,22 @@ fn untraceable_record_of_another_group_is_left_to_the_user() {
         Fixture { topic, ..fixture(dead_letters) }.replay_in(TopicId::from_u128(77), "first", "mail", "9", [9, 7, 50]);
     assert_eq!(fixture.selects(json!({})), "0");
     assert_eq!(fixture.selects(json!({"unconfirmed": true})), "1");
+}
+
+#[test]
+fn source_addresses_without_a_dead_letter_are_reported() {
+    let at = |topic, ranges| json!([{"topic": topic, "partition": 0, "ranges": ranges}]);
+    let rows = [
+        (json!({"sourceOffsets": at("orders", "7,0-9")}), vec![]),
+        (json!({"sourceOffsets": at("orders", "7,80")}), vec![(Filter::SourceOffsets, "orders-0@80")]),
+        (json!({"excludeSourceOffsets": at("orders", "8")}), vec![]),
+        (json!({"excludeSourceOffsets": at("order", "8")}), vec![(Filter::ExcludeSourceOffsets, "order-0@8")]),
+    ];
+    for (selection, expected) in rows {
+        let expected: Vec<_> =
+            expected.into_iter().map(|(filter, at)| (filter, Coordinates::parse(at).expect("an address"))).collect();
+        assert_eq!(failures(&[7, 8]).scan(&selection).unmatched_addresses, expected, "{selection}");
+    }
 }
 
 #[test]

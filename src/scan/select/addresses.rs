@@ -3,9 +3,9 @@
 use super::ParseSelectionError;
 use crate::api::{PartitionRanges, SourceRanges};
 use crate::kafka::offset_set::parse_ranges;
-use crate::kafka::{Coordinates, Span};
-use crate::ledger::Lineage;
+use crate::kafka::{Coordinates, Span, TopicId};
 use crate::ledger::dead_letter::DeadLetter;
+use crate::ledger::{Lineage, Partition, PositionSet};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
@@ -63,6 +63,24 @@ impl Addresses {
             }
         }
         false
+    }
+
+    /// Returns the start of the first source range that has none of the `seen` records. An open-ended range is ignored, because
+    /// it is meant for future messages.
+    pub fn first_unmatched(&self, seen: &PositionSet) -> Option<Coordinates> {
+        for (topic, partitions) in &self.records {
+            for (&partition, ranges) in partitions {
+                let seen = seen.get(Partition { topic, id: TopicId::nil(), partition });
+                let is_unmatched = |range: &&RangeInclusive<i64>| {
+                    *range.end() < i64::MAX - 1
+                        && seen.is_none_or(|seen| seen.within(*range.start(), range.end() + 1).is_empty())
+                };
+                if let Some(range) = ranges.iter().find(is_unmatched) {
+                    return Some(Coordinates::new(topic, partition, *range.start()));
+                }
+            }
+        }
+        None
     }
 
     /// The parts of the dead-letter topic's `spans` that are named.

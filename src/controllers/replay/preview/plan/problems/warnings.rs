@@ -8,6 +8,7 @@ use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::offset_set::parse_ranges;
 use crate::runtime::plural::pluralize;
 use crate::scan::newer_records::MAX_MESSAGES;
+use crate::scan::select::Filter;
 use crate::scan::topics::TopicInfo;
 
 pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
@@ -60,6 +61,16 @@ pub(super) fn exclusion_unused(input: &RuleInput<'_>) -> Vec<Problem> {
         }
     }
     Vec::new()
+}
+
+/// Reports a mistyped source address. It shares the problem type of exclusions, because older plugins know no further types.
+pub(super) fn source_address_unmatched(input: &RuleInput<'_>) -> Vec<Problem> {
+    let describe = |(filter, address): &(Filter, _)| {
+        let verb = if *filter == Filter::ExcludeSourceOffsets { "excluding" } else { "selecting" };
+        format!("no dead letter is for {address}, so {verb} it has no effect; check the topic, partition and offset")
+    };
+    let unmatched = input.observed.scan.unmatched_addresses.iter();
+    unmatched.map(|unmatched| problem(ProblemType::ExclusionUnused, 0, describe(unmatched))).collect()
 }
 
 pub(super) fn headers_lost(input: &RuleInput<'_>) -> Vec<Problem> {
