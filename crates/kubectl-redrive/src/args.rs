@@ -253,7 +253,10 @@ pub struct ScriptFlags {
 
 /// Parses an object name. Also accepts the `KIND/NAME` form that `-o name` prints.
 fn name(text: &str) -> Result<String, String> {
-    let is_kind = |kind: &str| ["sharegroupdlq", "sgdlq", "dlqreplay"].iter().any(|prefix| kind.starts_with(prefix));
+    let is_kind = |kind: &str| {
+        matches!(kind, "replay" | "replays")
+            || ["sharegroupdlq", "sgdlq", "dlqreplay"].iter().any(|prefix| kind.starts_with(prefix))
+    };
     match text.split_once('/') {
         Some((kind, rest)) if is_kind(kind) => name(rest),
         Some((namespace, rest)) => Err(format!("write it as {rest} -n {namespace}")),

@@ -20,8 +20,15 @@ pub enum Diagnosis {
 }
 
 impl Diagnosis {
-    /// The tolerance to suggest while the consumer may be at fault, so that a broken one still stops the replay early.
-    pub const CAUTIOUS_TOLERANCE: Tolerance = Tolerance::BasisPoints(500);
+    /// The tolerance to suggest while the consumer may be at fault. It is low at first, so that a broken consumer still stops the
+    /// replay early. Once a tolerance has proved too low, the suggestion follows the share that returned.
+    pub fn cautious_tolerance(spec: &DLQReplaySpec, progress: &Progress) -> Tolerance {
+        let [smallest, ..] = SUGGESTED_PERCENTAGES;
+        if spec.canary.max_returned.is_zero() {
+            return Tolerance::BasisPoints(smallest * 100);
+        }
+        suggest_tolerance(progress.returned, progress.sent)
+    }
 
     /// Diagnoses a replay from which messages have returned.
     pub fn of(spec: &DLQReplaySpec, status: &DLQReplayStatus) -> Self {
@@ -117,6 +124,16 @@ mod tests {
     fn step_that_settles_after_the_stop_has_not_failed() {
         assert_eq!(diagnose(Value::Null, [8, 2, 0], &[[0, 1, 9]]), messages(50));
         assert_eq!(diagnose(Value::Null, [4999, 101, 0], &[[4900, 100, 0], [0, 1, 99]]), messages(5));
+    }
+
+    #[test]
+    fn exceeded_tolerance_is_not_suggested_again() {
+        let progress = Progress { sent: 120, returned: 7, ..Progress::default() };
+        for (used, suggested) in [(json!(0), 500), (json!("5%"), 2000), (json!(6), 2000)] {
+            let spec = json!({"dlqRef": {"name": "q"}, "canary": {"maxReturned": used}});
+            let spec = serde_json::from_value(spec).expect("a spec");
+            assert_eq!(Diagnosis::cautious_tolerance(&spec, &progress), Tolerance::BasisPoints(suggested), "{used}");
+        }
     }
 
     #[test]

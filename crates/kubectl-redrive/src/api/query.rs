@@ -67,7 +67,7 @@ impl Cluster {
         let messages = self.query(queue.name(), question).await?.messages;
         messages.first().map(|message| (message.partition, message.offset)).ok_or_else(|| {
             FailureKind::NotFound.with_message(format!(
-                "{} has no dead letter for {address}. The message did not fail in this group, or its dead letter has expired.",
+                "{} has no dead letter for {address}. Check the topic, partition and offset. If they are right, the message did not fail in this group, or its dead letter has expired.",
                 queue.name()
             ))
         })

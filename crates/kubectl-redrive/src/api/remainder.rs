@@ -14,7 +14,9 @@ impl Cluster {
     /// The preview may still find that none are left. The caller should start it with the earlier replay's action.
     pub async fn remainder(&self, earlier: &DLQReplay) -> Result<Option<DLQReplaySpec>, Failure> {
         if !status::is_finished(earlier) || earlier.spec.action == Action::Preview {
-            let message = format!("{} is not a finished replay, so it has no remaining messages.", earlier.name_any());
+            let remedy =
+                if status::is_running(earlier) { "Wait for it to end, or cancel it." } else { "It has not started." };
+            let message = format!("{} is not a finished replay. {remedy}", earlier.name_any());
             return Err(self.failure_with_status_hint(earlier, &message));
         }
         if status::reason(earlier) == Some(Reason::LedgerLost) {

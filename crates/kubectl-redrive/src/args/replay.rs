@@ -64,7 +64,7 @@ pub struct StepFlags {
     #[arg(long, alias = "step-timeout-seconds", value_name = "TIME", value_parser = seconds)]
     pub step_timeout: Option<i32>,
     /// Keep sending while no more than this many messages return, such as 20 or 5% [default: 0]
-    #[arg(long, alias = "max-returned", value_name = "N|N%")]
+    #[arg(long, alias = "max-returned", value_name = "N|N%", allow_negative_numbers = true)]
     pub tolerate: Option<Tolerance>,
 }
 

@@ -45,7 +45,12 @@ pub fn after(replay: &DLQReplay) -> Advice {
         ),
         Some(Diagnosis::Unclear) => (
             "It is unclear whether the consumer or the returned messages are at fault.",
-            vec![inspect, after_fix, dismiss, send_others(Diagnosis::CAUTIOUS_TOLERANCE)],
+            vec![
+                inspect,
+                after_fix,
+                dismiss,
+                send_others(Diagnosis::cautious_tolerance(&replay.spec, &status::progress(replay))),
+            ],
         ),
     };
     Advice { finding, hints: hints.into_iter().flatten().collect() }

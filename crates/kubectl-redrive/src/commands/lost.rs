@@ -14,9 +14,8 @@ const MAX_INSPECTED: i32 = 500;
 const MAX_RANGES: usize = 30;
 
 /// Returns the operator's warnings without the one about lost messages, which [`add`] replaces.
-pub fn other_warnings(warnings: &str) -> Option<String> {
-    let others: Vec<_> = warnings.lines().filter(|line| !line.starts_with(DlqReason::MESSAGES_LOST_PREFIX)).collect();
-    (!others.is_empty()).then(|| others.join("\n"))
+pub fn other_warnings(warnings: &str) -> Vec<&str> {
+    warnings.lines().filter(|line| !line.starts_with(DlqReason::MESSAGES_LOST_PREFIX)).collect()
 }
 
 /// `can_query` is false if an earlier query has already failed and been reported.
@@ -79,8 +78,8 @@ mod tests {
     #[test]
     fn only_the_warning_about_lost_messages_is_dropped() {
         let lost = format!("{}, because", DlqReason::MESSAGES_LOST_PREFIX);
-        assert_eq!(other_warnings(&lost), None);
-        assert_eq!(other_warnings(&format!("first\n{lost}\nlast")).as_deref(), Some("first\nlast"));
+        assert!(other_warnings(&lost).is_empty());
+        assert_eq!(other_warnings(&format!("first\n{lost}\nlast")), ["first", "last"]);
     }
 
     #[test]

@@ -50,7 +50,7 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action, listed: &
         }
         page.text(dismissal(&replay.spec, preview));
     } else {
-        for problem in &preview.problems {
+        for problem in preview.problems.iter().filter(|problem| !is_about_received(problem, preview)) {
             add_problem(&mut page, cluster, problem, preview);
         }
         if let Some(received) = &preview.received {
@@ -64,6 +64,12 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action, listed: &
         page.text(steps(&replay.spec, preview));
     }
     page
+}
+
+/// Whether [`add_received`] replaces the problem.
+fn is_about_received(problem: &Problem, preview: &Preview) -> bool {
+    problem.type_ == ProblemType::AlreadyReplayed
+        && preview.received.as_ref().is_some_and(|received| problem.message.contains(&received.replay))
 }
 
 fn add_received(page: &mut Page, cluster: &Cluster, queue: &str, received: &Received) {

@@ -47,7 +47,14 @@ pub async fn dismiss(session: &Session, args: &DismissArgs) -> Result<Exit, Fail
 pub async fn rest(session: &Session, args: &RestArgs) -> Result<Exit, Failure> {
     let cluster = &session.cluster;
     let is_replay = |replay: &DLQReplay| replay.spec.action == Action::Replay;
-    let earlier = control::find_among(cluster, &args.replay.name, is_replay).await?;
+    let name = &args.replay.name;
+    let earlier = match control::find_among(cluster, name, is_replay).await {
+        Err(failure) if failure.kind == FailureKind::NotFound => {
+            let hint = format!("If it was deleted, replay its queue with --remainder-of {name}.");
+            return Err(failure.kind.with_message(format!("{failure}\n{hint}")));
+        }
+        found => found?,
+    };
     let filters = args.filters.selection(Timestamp::now())?;
     let spec = cluster.remainder(&earlier).await?;
     Stream::Err.show(&left_out_of_rest(cluster, &earlier, &args.filters))?;

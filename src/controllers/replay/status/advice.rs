@@ -156,7 +156,7 @@ fn after_returns(diagnosis: Diagnosis, progress: &Progress, object: &DLQReplay) 
         Diagnosis::Unclear => {
             sentences.push("Check whether the consumer or the returned messages are at fault".into());
             sentences.extend(handle_returned(object));
-            sentences.extend(tolerate(Diagnosis::CAUTIOUS_TOLERANCE, progress, object));
+            sentences.extend(tolerate(Diagnosis::cautious_tolerance(&object.spec, progress), progress, object));
             sentences.extend(fix_consumer("Or fix"));
         }
     }

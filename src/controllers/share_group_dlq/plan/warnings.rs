@@ -184,9 +184,10 @@ fn shared_topic(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState)
     (!users.is_empty()).then(|| Warning {
         reason: Reason::SharedTopic,
         message: format!(
-            "{} also send dead letters to {}, so they share its retention and any consumer of it sees all of their \
+            "{} also {} dead letters to {}, so they share its retention and any consumer of it sees all of their \
              dead letters. To separate them, replay the open messages, then give each group its own topic",
             users.join(", "),
+            if users.len() == 1 { "sends" } else { "send" },
             kafka.topic_name
         ),
     })

@@ -12,7 +12,7 @@ mod warnings;
 pub use rule::RuleInput;
 pub use safety::ledger_unwritable_message;
 
-use crate::api::{Action, OnUnsendable, Problem};
+use crate::api::{Action, OnUnsendable, Problem, ProblemType};
 use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use rule::MessageProblem;
@@ -62,6 +62,7 @@ const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 24] = [
     warnings::aborted_original,
     warnings::superseded,
     warnings::exclusion_unused,
+    warnings::source_address_unmatched,
     partitioning::tolerance_reorders_keys,
     warnings::original_timestamps,
 ];
@@ -93,6 +94,13 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
         for entry in &mut message_problems {
             entry.problem.blocking = false;
         }
+    }
+    if sendable == 0
+        && spec.action != Action::Dismiss
+        && let Some(entry) =
+            message_problems.iter_mut().rfind(|entry| entry.problem.type_ == ProblemType::PayloadUnavailable)
+    {
+        entry.problem.message += ". No selected message can be sent; to close them, dismiss them instead";
     }
     let skip_would_unblock = can_skip && !skips && !replay_problems.iter().any(|problem| problem.blocking);
     Evaluation {

@@ -110,7 +110,7 @@ const WARNING_ROWS: &[WarningRow] = &[
             let routes = vec![route("fees"), route("orders")];
             Arc::make_mut(&mut kafka.cluster).inventory.routes = Arc::new(routes);
         },
-        Some((Reason::SharedTopic, "group fees also send dead letters to dlq.orders")),
+        Some((Reason::SharedTopic, "group fees also sends dead letters to dlq.orders")),
     ),
     (
         "no user of the brokers may write to the topic",

@@ -29,7 +29,7 @@ pub(super) fn other_readers(input: &RuleInput<'_>) -> Vec<Problem> {
     // The suggested list replaces the current one, so it must repeat the current entries.
     let entries = input.request.spec.allow_other_readers.iter().chain(groups_by_entry.keys());
     let message = format!(
-        "other groups would also receive the messages: {}; to allow that, set spec.allowOtherReaders: [{}]. Consumers without a group cannot be detected",
+        "other groups would also receive the messages: {}; they would process them again even if they had not failed there; to allow that, set spec.allowOtherReaders: [{}]. Consumers without a group cannot be detected",
         listed.join(", "),
         entries.map(|entry| yaml_scalar(entry)).collect::<Vec<_>>().join(", ")
     );
