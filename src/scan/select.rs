@@ -10,9 +10,9 @@ use super::message::{Message, State};
 use crate::api::{self, Cause, KeyEncoding};
 use crate::kafka::offset_set::{ParseOffsetsError, PartitionSets};
 use crate::kafka::{Coordinates, Span};
-use crate::ledger::Lineage;
 use crate::ledger::dead_letter;
 use crate::ledger::dead_letter::DeadLetter;
+use crate::ledger::{Lineage, PositionSet};
 use redrive_payload::{FilterError, RawSearch, Search, SearchError};
 
 #[derive(Debug, thiserror::Error)]
@@ -156,6 +156,17 @@ impl Matcher {
             (Filter::SourcePartitions, allows(&selection.source_partitions, &dead_letter.source.partition)),
             (Filter::DeadLettered, self.matches_time(dead_letter.timestamp)),
         ])
+    }
+
+    /// Whether `sourceOffsets` or `excludeSourceOffsets` names the record.
+    pub fn names_record(&self, at: &Coordinates) -> bool {
+        self.offsets.has_record(at) || self.excluded.has_record(at)
+    }
+
+    /// Returns the first address of each of those two lists that matches none of the `named` records, which have nil IDs.
+    pub fn unmatched_addresses(&self, named: &PositionSet) -> Vec<(Filter, Coordinates)> {
+        let lists = [(Filter::SourceOffsets, &self.offsets), (Filter::ExcludeSourceOffsets, &self.excluded)];
+        lists.into_iter().filter_map(|(filter, list)| Some((filter, list.first_unmatched(named)?))).collect()
     }
 
     /// Whether the source topic and partition match.
