@@ -39,7 +39,7 @@ const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 9] = [
 ];
 
 /// Rules for problems with the replay as a whole. They run only if at least one message is selected.
-const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 24] = [
+const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 25] = [
     safety::target_is_dead_letter_topic,
     readers::other_readers,
     groups::dead_letters_would_be_lost,
