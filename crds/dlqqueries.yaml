@@ -89,6 +89,7 @@ spec:
                     maxItems: 64
                     minItems: 1
                     type: array
+                    x-kubernetes-list-type: atomic
                   cursor:
                     description: The status.cursor of the previous page.
                     maxLength: 65536
@@ -817,6 +818,7 @@ spec:
                     maxItems: 64
                     minItems: 1
                     type: array
+                    x-kubernetes-list-type: atomic
                   cursor:
                     description: The status.cursor of the previous page, for a message that spans several pages.
                     maxLength: 256
@@ -850,6 +852,7 @@ spec:
                     maxItems: 64
                     minItems: 1
                     type: array
+                    x-kubernetes-list-type: atomic
                   contains:
                     description: >-
                       Text to find in the value, the key or a header, ignoring case. Shorthand for
