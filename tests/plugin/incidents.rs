@@ -75,7 +75,7 @@ async fn source_addresses_select_the_logged_message() {
     user.expect_output("dismiss kr-address --message 0@6", 1, &["0@6 kr-address-0@11 rejected k10"]).await;
     user.run("dismiss kr-address --message '' --yes", 1).await;
     let mut terminal = user.run_on_terminal("dismiss kr-address --message kr-address-0@6");
-    terminal.wait_for("0@1 kr-address-0@6 rejected k5 7 other messages are still open.").await;
+    terminal.wait_for("0@1 kr-address-0@6 rejected k5 v5 7 other messages are still open.").await;
     terminal.wait_for("[y/N]").await;
     terminal.press("y\n");
     terminal.wait_for_exit(0).await;
