@@ -289,6 +289,9 @@ impl<'a> Rules<'a> {
     }
 }
 
+/// A record that the ledger lists as replayed is certainly a message.
 fn may_be_marker(message: &Message) -> bool {
-    message.resolution.payload == PayloadSource::Unavailable && message.dead_letter.cause == Cause::DeliveryLimit
+    message.replayed.is_none()
+        && message.resolution.payload == PayloadSource::Unavailable
+        && message.dead_letter.cause == Cause::DeliveryLimit
 }
