@@ -92,14 +92,17 @@ impl<'a> Rules<'a> {
         let action = self.last_action(message);
         let is_unavailable = message.resolution.payload == PayloadSource::Unavailable;
         let source = &dead_letter.source;
+        let collision = self.collision(message);
         let facts = Facts {
             is_in_doubt: index.is_in_doubt(partition, offset),
             last_action: action.map(|action| action.kind),
             has_returned_since: action.is_some_and(|action| self.has_returned_since(message, action)),
             is_marker: self.is_marker(message, originals, fetch),
             may_be_marker: may_be_marker(message),
-            was_redundant: index.is_redundant(partition, offset),
-            has_collision: self.has_collision(message),
+            // A duplicate of an unconfirmed message must stay open, because it may outlive the message's other dead letter.
+            was_redundant: index.is_redundant(partition, offset)
+                && collision.is_none_or(|action| !state_after(action.kind).is_open()),
+            has_collision: collision.is_some(),
             is_untraceable: self.is_untraceable(message),
             is_payload_gone: is_unavailable && (message.resolution.replaced || !self.may_hide(source)),
         };
@@ -259,18 +262,19 @@ impl<'a> Rules<'a> {
             && self.past.index.is_at_or_after(&replay.uid, action)
     }
 
-    /// Whether a replay handled a message at these coordinates, and the topic IDs can't tell whether it was this one.
-    fn has_collision(&self, message: &Message) -> bool {
+    /// Returns the latest action on a message at these coordinates, if the topic IDs can't tell whether it was this one.
+    fn collision(&self, message: &Message) -> Option<&'a Action> {
         let dead_letter = &message.dead_letter;
         let is_certain = message.is_source_current && message.resolution.payload == PayloadSource::Original;
         if is_certain {
-            return false;
+            return None;
         }
-        self.past.index.of_any_id(&dead_letter.source).any(|(id, action)| {
+        let collisions = self.past.index.of_any_id(&dead_letter.source).filter(|&(id, action)| {
             (id.is_nil() || message.source_id.is_nil())
                 && self.may_come_from(message, id, action.replay.started_at)
                 && !self.was_distinguished(dead_letter, action)
-        })
+        });
+        collisions.map(|(_, action)| action).max_by_key(|action| action.order)
     }
 
     fn may_come_from(&self, message: &Message, id: TopicId, handled_at: Millis) -> bool {
