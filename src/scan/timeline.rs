@@ -7,6 +7,9 @@ use crate::ledger::History;
 use crate::runtime::Millis;
 use std::collections::BTreeMap;
 
+/// A status rounds times down to whole seconds.
+const STATUS_PRECISION: Millis = 1000;
+
 /// The history of one topic name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Timeline {
@@ -98,7 +101,7 @@ impl Timeline {
         if self.is_trusted || since.is_some_and(|since| time >= since + MAX_CLOCK_SKEW) {
             return Age::Current;
         }
-        if self.earlier_until.is_some() && since.is_none_or(|since| time < since) {
+        if self.earlier_until.is_some() && since.is_none_or(|since| time < since + STATUS_PRECISION) {
             return Age::DuringRecreation;
         }
         Age::Unknown

@@ -107,14 +107,7 @@ pub fn check_open_count(messages: &Messages<'_>, counted: &OpenMessages) {
         messages.group.dead_letters.iter().filter(is_counted).partition(|dead_letter| dead_letter.value.is_some());
     let actual: BTreeSet<_> = counted_messages.iter().map(|dead_letter| &dead_letter.value).collect();
     let expected: BTreeSet<_> = messages.open().iter().map(|dead_letter| &dead_letter.value).collect();
-    // A status has whole seconds, so a failure in the second of a recreation can pass for one of the new topic.
-    let source = &kafka.topics[SOURCE];
-    let is_distinct = |dead_letter: &&&DeadLetter| {
-        dead_letter.source.0 == source.id || dead_letter.written_at / 1000 < source.created / 1000
-    };
-    let certain: BTreeSet<_> =
-        messages.open().iter().filter(is_distinct).map(|dead_letter| &dead_letter.value).collect();
-    assert!(certain.is_subset(&actual), "accurate open count: {expected:?} are open, but it has only {actual:?}");
+    assert!(expected.is_subset(&actual), "accurate open count: {expected:?} are open, but it has only {actual:?}");
     // Where Kafka has lost the evidence that identifies a message, the count must err on the side of open.
     if kafka.was_recreated(SOURCE) || !actual.iter().all(|value| messages.is_traceable(value)) {
         return;
