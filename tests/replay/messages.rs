@@ -173,6 +173,9 @@ async fn preview_reports_messages_received_through_another_group() {
 async fn new_failures_of_a_recreated_source_are_sendable_at_once() {
     let name = "messages-recreated";
     let scenario = Scenario::with_one_partition(name, 2).await;
+    // A topic that is recreated within seconds, before the queue has recorded its ID, cannot be told from the new one.
+    let status = || async { scenario.dlqs().get(name).await.expect("the ShareGroupDLQ").status.unwrap_or_default() };
+    until("the source's ID", status, |status| !status.sources.is_empty()).await;
     scenario.clients.request("deleteTopic", json!({"topic": name})).await;
     let create = || scenario.clients.try_request("createTopic", json!({"topic": name, "partitions": 1, "configs": {}}));
     until("the recreated topic", create, Result::is_ok).await.expect("the topic is created");
