@@ -96,6 +96,7 @@ impl Chunk {
         self.dead_letters.union_with(&next.dead_letters);
         self.unconfirmed_dead_letters.union_with(&next.unconfirmed_dead_letters);
         next.needed_originals.iter().for_each(|(at, offsets)| self.needed_originals.add(at, offsets));
+        next.failed.iter().for_each(|(at, offsets)| self.failed.add(at, offsets));
         self.oldest_failure = oldest(self.oldest_failure, next.oldest_failure);
         self.oldest_sendable = oldest(self.oldest_sendable, next.oldest_sendable);
         self.newest_failure = self.newest_failure.max(next.newest_failure);
@@ -104,7 +105,8 @@ impl Chunk {
     /// A replay closes whole chunks, which then need not be read again.
     pub fn clear_if_closed(&mut self, is_closed: impl Fn(i64) -> bool) {
         if self.dead_letters.iter().all(is_closed) {
-            *self = Self { newest_failure: self.newest_failure, ..Self::new(self.span, self.scanned_at) };
+            let failed = std::mem::take(&mut self.failed);
+            *self = Self { failed, newest_failure: self.newest_failure, ..Self::new(self.span, self.scanned_at) };
         }
     }
 
@@ -117,5 +119,23 @@ impl Chunk {
 fn keep_oldest(oldest: &mut Option<Millis>, time: Millis) {
     if time >= 0 && oldest.is_none_or(|oldest| time < oldest) {
         *oldest = Some(time);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failed_records_survive_appending_and_closing() {
+        let chunk = |from, source| {
+            let mut chunk = Chunk::new(Span { partition: 0, from, until: from + 1 }, 0);
+            chunk.note_failed_record(&Coordinates::new("orders", 0, source));
+            chunk
+        };
+        let mut both = chunk(0, 7);
+        both.append(&chunk(1, 9));
+        both.clear_if_closed(|_| true);
+        assert_eq!(both.failed.iter().map(|(_, offsets)| offsets.to_ranges()).collect::<Vec<_>>(), ["7,9"]);
     }
 }
