@@ -110,6 +110,13 @@ impl Chunk {
         }
     }
 
+    /// Estimates the memory in bytes.
+    pub fn size(&self) -> usize {
+        let messages: usize = self.open_sets().iter().map(|set| set.size()).sum();
+        let dead_letters = self.dead_letters.size() + self.unconfirmed_dead_letters.size();
+        size_of::<Self>() + messages + dead_letters + self.needed_originals.size() + self.failed.size()
+    }
+
     pub fn open_sets(&self) -> [&MessageSet; 3] {
         [&self.pending, &self.unconfirmed, &self.lost]
     }

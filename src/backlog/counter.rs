@@ -29,6 +29,8 @@ const CHUNK_OFFSETS: i64 = 50_000;
 const MIN_CHUNK_OFFSETS: i64 = 1000;
 /// One read covers at most this many offsets, after which other queues get a turn.
 const OFFSETS_PER_READ: i64 = 200_000;
+/// Counting stops once the chunks of one queue take this much memory, and resumes when messages are closed or expire.
+const MAX_BYTES: usize = 64 << 20;
 
 #[derive(Default)]
 pub struct Counter {
@@ -91,10 +93,18 @@ impl Counter {
             if spans.is_empty() {
                 break;
             }
+            self.check_size(MAX_BYTES)?;
             let _permit = readers.acquire().await;
             read(&mut classifier, spans).await?.into_values().for_each(|chunk| self.add_chunk(chunk));
         }
         self.add_up(queue, &classifier.topics).await.map(Arc::new)
+    }
+
+    fn check_size(&self, max_bytes: usize) -> Result<(), ScanError> {
+        if self.chunks.values().map(Chunk::size).sum::<usize>() > max_bytes {
+            return Err(ScanError::TooManyToCount { mebibytes: max_bytes >> 20 });
+        }
+        Ok(())
     }
 
     /// Extends the previous chunk where possible. A queue that grows steadily would otherwise gain a chunk with every count, and
@@ -304,5 +314,17 @@ mod tests {
             counter.next_spans(&log).iter().map(|span| (span.partition, span.from, span.until)).collect();
         let first = [(0, 50_000, 100_000), (0, 110_000, 150_000), (0, 150_000, 160_000), (2, 40_000, 50_000)];
         assert_eq!(spans, [&first[..], &[(2, 50_000, 100_000), (2, 100_000, 150_000)]].concat());
+    }
+
+    #[test]
+    fn counting_stops_at_the_memory_limit() {
+        let mut counter = Counter::default();
+        let mut chunk = Chunk::new(Span { partition: 0, from: 0, until: CHUNK_OFFSETS }, 0);
+        for offset in 0..CHUNK_OFFSETS {
+            chunk.note_failed_record(&crate::kafka::Coordinates::new("orders", 0, offset << 16));
+        }
+        counter.add_chunk(chunk);
+        assert!(counter.check_size(MAX_BYTES).is_ok());
+        assert!(matches!(counter.check_size(100_000), Err(ScanError::TooManyToCount { .. })));
     }
 }

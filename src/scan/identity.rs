@@ -54,6 +54,12 @@ impl MessageSet {
         }
     }
 
+    /// Estimates the memory in bytes.
+    pub fn size(&self) -> usize {
+        let words: usize = self.fingerprints.iter().map(|(_, words)| words.capacity()).sum();
+        self.positions.size() + words * (size_of::<u64>() + 1)
+    }
+
     pub fn count(&self) -> u64 {
         self.count_without(&Self::default())
     }

@@ -35,6 +35,10 @@ pub enum ScanError {
     )]
     TooManySources { topics: usize, partitions: usize },
     #[error(
+        "counting the open messages would take more than {mebibytes} MiB of memory. Replay or dismiss some, or shorten the dead-letter topic's retention"
+    )]
+    TooManyToCount { mebibytes: usize },
+    #[error(
         "selection.remainderOf names {0}, but the ledger has no replay of this queue with that name or UID. Check the name in the log of replays; one that never started has no remainder"
     )]
     ReplayNotFound(String),

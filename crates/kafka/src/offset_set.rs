@@ -56,6 +56,11 @@ impl OffsetSet {
         self.0.len()
     }
 
+    /// Estimates the memory in bytes.
+    pub fn size(&self) -> usize {
+        2 * self.0.serialized_size()
+    }
+
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -146,6 +146,12 @@ impl PositionSet {
         self.get_or_default(partition).union_with(offsets);
     }
 
+    /// Estimates the memory in bytes.
+    pub fn size(&self) -> usize {
+        const PARTITION_BYTES: usize = 256;
+        self.iter().map(|(_, offsets)| PARTITION_BYTES + offsets.size()).sum()
+    }
+
     /// Whether the sets share a topic name, partition and offset, regardless of topic IDs.
     pub fn may_overlap(&self, other: &Self) -> bool {
         self.iter().any(|(at, offsets)| {
