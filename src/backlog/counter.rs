@@ -266,12 +266,8 @@ async fn read(classifier: &mut Classifier<'_>, spans: Vec<Span>) -> Result<BTree
         let options = SummaryOptions { fingerprint: needs_fingerprints, hashes: false, max_bytes: usize::MAX };
         let summarize = |record: &Record| RecordSummary::new(record, None, options);
         let originals = classifier.fetch_originals(&dead_letters, Fetch::Needed, summarize).await?;
-        let rules = classifier.rules();
-        let identify = |(dead_letter, record)| {
-            rules.identify(dead_letter, || Some(fingerprint(record)), &originals, Fetch::Needed)
-        };
-        let mut messages: Vec<_> = dead_letters.into_iter().zip(&open_records).map(identify).collect();
-        classifier.classify(&mut messages, &originals, Fetch::Needed).await?;
+        let embedded = |index: usize| Some(fingerprint(&open_records[index]));
+        let messages = classifier.classify(dead_letters, embedded, &originals, Fetch::Needed).await?;
         for message in &messages {
             if let Some(chunk) = chunk_at(&mut chunks, message.dead_letter.partition, message.dead_letter.offset) {
                 chunk.add(message);

@@ -8,6 +8,7 @@ use self::trace::Tracer;
 use super::message::Message;
 use super::past::Past;
 use super::record_summary::RecordSummary;
+use super::resolve::Fingerprint;
 use super::scope::{ScanError, Scope};
 use super::topics::{TopicInfo, look_up};
 use crate::kafka::Coordinates;
@@ -111,14 +112,27 @@ impl<'a> Classifier<'a> {
         Ok(Originals { committed, uncommitted })
     }
 
-    /// Completes messages that [`Rules::identify`] has built: follows the ledger where it needs more than one step, then decides
-    /// each state.
+    /// Identifies the message of each dead letter and decides its state. `embedded` computes the fingerprint of the embedded
+    /// payload at an index, which is often not needed.
     pub async fn classify(
         &mut self,
-        messages: &mut [Message],
+        dead_letters: Vec<DeadLetter>,
+        embedded: impl Fn(usize) -> Option<Fingerprint>,
         originals: &Originals,
         fetch: Fetch,
-    ) -> Result<(), ScanError> {
+    ) -> Result<Vec<Message>, ScanError> {
+        let rules = self.rules();
+        let identify = |(index, dead_letter)| rules.identify(dead_letter, || embedded(index), originals, fetch);
+        let mut messages: Vec<_> = dead_letters.into_iter().enumerate().map(identify).collect();
+        self.trace_origins(&mut messages).await?;
+        self.recheck_log_starts(&messages, originals, fetch).await?;
+        let rules = self.rules();
+        messages.iter_mut().for_each(|message| rules.decide(message, originals, fetch));
+        Ok(messages)
+    }
+
+    /// Follows the ledger where one step does not lead to the origin, or to the first failure.
+    async fn trace_origins(&mut self, messages: &mut [Message]) -> Result<(), ScanError> {
         let lineage = &*self.past.lineage;
         let mut traced = Vec::new();
         let mut links = Vec::new();
@@ -137,9 +151,6 @@ impl<'a> Classifier<'a> {
                 replayed.first_failed_at = trace.first_failed_at;
             }
         }
-        self.recheck_log_starts(messages, originals, fetch).await?;
-        let rules = self.rules();
-        messages.iter_mut().for_each(|message| rules.decide(message, originals, fetch));
         Ok(())
     }
 

@@ -297,12 +297,8 @@ impl<'a> Scanner<'a> {
         self.classifier.look_up_sources(&dead_letters).await?;
         let options = self.summary_options(&contents);
         let originals = self.match_originals(&dead_letters, fetch, options).await?;
-        let rules = self.classifier.rules();
-        let identify = |(dead_letter, content): (_, &Content)| {
-            rules.identify(dead_letter, || content.embedded.as_ref().map(fingerprint), &originals, fetch)
-        };
-        let mut messages: Vec<_> = dead_letters.into_iter().zip(&contents).map(identify).collect();
-        self.classifier.classify(&mut messages, &originals, fetch).await?;
+        let embedded = |index: usize| contents[index].embedded.as_ref().map(fingerprint);
+        let messages = self.classifier.classify(dead_letters, embedded, &originals, fetch).await?;
         self.match_embedded(&messages, &mut contents).await?;
         Ok(Batch { messages: messages.into_iter().zip(contents), originals, options })
     }

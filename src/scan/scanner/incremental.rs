@@ -174,13 +174,9 @@ impl<'a> IncrementalScanner<'a> {
         let records = self.fetcher.fetch_as(sources, read).await?;
         let uncommitted = records.iter().map(|(at, (summary, _))| (at, *summary)).collect();
         let originals = Originals { uncommitted, ..Originals::default() };
-        let identify = |(dead_letter, (embedded, _)): (_, &(_, _))| {
-            rules.identify(dead_letter, || *embedded, &originals, Fetch::All)
-        };
-        let mut messages: Vec<_> = dead_letters.into_iter().zip(&embedded).map(identify).collect();
         let classifier = &mut self.scanner.classifier;
         classifier.traces_first_failure = true;
-        classifier.classify(&mut messages, &originals, Fetch::All).await?;
+        let messages = classifier.classify(dead_letters, |index| embedded[index].0, &originals, Fetch::All).await?;
 
         let mut resolved = messages.into_iter().zip(embedded).map(|(message, (_, embedded))| {
             let source = &message.dead_letter.source;
