@@ -6,8 +6,10 @@ mod batching;
 mod content;
 mod decoding;
 mod examine;
+mod exclusions;
 pub mod incremental;
 mod limit;
+mod matching;
 mod parsed_reader;
 mod remainder;
 mod superseded;
@@ -18,25 +20,24 @@ use self::batching::{Batcher, read_groups};
 pub use self::content::Audience;
 use self::content::ContentScan;
 use self::limit::{Limit, LimitPlanner};
-use self::parsed_reader::{Parsed, ParsedReader};
+use self::parsed_reader::ParsedReader;
 use self::remainder::Remainder;
 use super::classifier::{Classifier, Fetch, MAX_SOURCE_PARTITIONS, MAX_SOURCE_TOPICS, Originals};
-use super::format;
 use super::identity::MessageSet;
-use super::message::{Message, State, state_after};
+use super::message::{Message, State};
 use super::past::Past;
 use super::received::Deliveries;
 use super::record_summary::{RecordSummary, SummaryOptions};
 use super::resolve::{PayloadSource, fingerprint};
 use super::result::ScanResult;
 use super::scope::{ScanError, Scope};
-use super::select::{Filter, Matcher, Verdict};
+use super::select::{Matcher, Verdict};
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::record::{Headers, Record};
-use crate::kafka::{Coordinates, Isolation, Span, TopicId};
+use crate::kafka::{Isolation, Span};
 use crate::ledger::dead_letter::DeadLetter;
-use crate::ledger::{Position, PositionSet};
+use crate::ledger::PositionSet;
 
 pub struct Scanner<'a> {
     pub classifier: Classifier<'a>,
@@ -149,47 +150,6 @@ impl<'a> Scanner<'a> {
         self.limit.as_ref().is_some_and(Limit::is_reached)
     }
 
-    /// Excludes the messages of these dead letters from the scan that follows.
-    pub async fn exclude(&mut self, offsets: &PartitionSets) -> Result<(), ScanError> {
-        let mut reader = self.open(by_partition::spans(offsets), Order::ByPartition);
-        while let Some(records) = reader.next_batch().await {
-            let mut records = records?;
-            records.retain(|record| by_partition::contains(offsets, record.partition, record.offset));
-            let excluded =
-                records.iter().filter_map(|record| Some((format::parse(record).ok()?, self.content(record))));
-            self.add_excluded(excluded.collect()).await?;
-        }
-        Ok(())
-    }
-
-    async fn add_excluded(&mut self, candidates: Vec<Candidate>) -> Result<(), ScanError> {
-        for (message, _) in self.classify(candidates, Fetch::All).await?.messages {
-            self.excluded.insert(&message);
-        }
-        Ok(())
-    }
-
-    /// Reads the excluded dead letters first. Excluding one excludes its message, which may have earlier dead letters too.
-    async fn scan_excluded(&mut self, spans: &[Span]) -> Result<(), ScanError> {
-        // An excluded origin shows on every dead letter of its message, but an excluded replayed record only on its own.
-        let needs_search = self.matcher.excludes_replayed_record(&self.classifier.past.lineage);
-        let spans = if needs_search { spans.to_vec() } else { self.matcher.excluded(spans) };
-        let mut reader = self.open(spans, Order::ByPartition);
-        while let Some(records) = reader.next_batch().await {
-            let excluded = records?.iter().filter_map(|record| self.read_excluded(record)).collect();
-            self.add_excluded(excluded).await?;
-        }
-        Ok(())
-    }
-
-    fn read_excluded(&self, record: &Record) -> Option<Candidate> {
-        let dead_letter = format::parse(record).ok()?;
-        let is_excluded = dead_letter.group == self.classifier.scope.group
-            && self.matcher.is_excluded(&dead_letter)
-            && self.matcher.matches_source(&dead_letter.source);
-        is_excluded.then(|| (dead_letter, self.content(record)))
-    }
-
     /// Reads the whole topic, because the message with the lowest origin may have the newest dead letter. Returns `None` if the
     /// limit leaves nothing out.
     async fn plan_limit(&mut self, spans: Vec<Span>, limit: u64) -> Result<Option<Limit>, ScanError> {
@@ -229,56 +189,6 @@ impl<'a> Scanner<'a> {
             self.add_batch(batch, priority)?;
         }
         Ok(())
-    }
-
-    fn prefilter(&mut self, record: &Record) -> Option<Candidate> {
-        self.prefilter_parsed(record, format::parse(record))
-    }
-
-    /// Applies the filters that need only the context headers and the ledger, and counts what they reject.
-    fn prefilter_parsed(&mut self, record: &Record, parsed: Parsed) -> Option<Candidate> {
-        let dead_letter = match parsed {
-            Ok(dead_letter) if dead_letter.group == self.classifier.scope.group => dead_letter,
-            Ok(_) => {
-                self.result.from_other_groups += 1;
-                return None;
-            }
-            Err(error) => {
-                self.result.skip_unreadable(error);
-                return None;
-            }
-        };
-        let past = self.classifier.past;
-        self.result.newest_failure = self.result.newest_failure.max(Some(dead_letter.timestamp));
-        self.deliveries.note_failure(&past.lineage, &dead_letter);
-        self.note_if_named(&dead_letter.source);
-        let may_be_replayed = past.lineage.links_of_any_id(&dead_letter.source).next().is_some();
-        if let Some(filter) = self.matcher.miss(&dead_letter, may_be_replayed) {
-            self.result.misses.add(filter, &dead_letter);
-            return None;
-        }
-        if !may_be_replayed && self.remainder.as_ref().is_some_and(|remainder| !remainder.has_left(&dead_letter)) {
-            self.result.misses.add(Filter::Remainder, &dead_letter);
-            return None;
-        }
-        if !self.matcher.includes_replayed()
-            && let Some(action) = self.classifier.rules().closed_by(&dead_letter)
-            // A dead letter that passed only because its origin may be named is not known to match yet.
-            && (!may_be_replayed || self.matcher.miss(&dead_letter, false).is_none())
-        {
-            self.result.skip_handled(state_after(action.kind), Some(action));
-            return None;
-        }
-        if !may_be_replayed && self.limit.as_ref().is_some_and(|limit| limit.is_beyond(&dead_letter.source)) {
-            return None;
-        }
-        Some((dead_letter, self.content(record)))
-    }
-
-    fn note_if_named(&mut self, record: &Coordinates) {
-        if self.matcher.names_record(record) {
-            self.named.insert(Position::new(record, TopicId::nil()));
-        }
     }
 
     fn content(&self, record: &Record) -> Content {
@@ -345,69 +255,6 @@ impl<'a> Scanner<'a> {
             }
         }
         check_partitions(self.result.selected_by_source.len())
-    }
-
-    /// Applies the state and the remaining filters, and counts what they reject.
-    fn matches(&mut self, message: &Message, content: &Content, record: Option<RecordSummary>) -> bool {
-        if let Some(replayed) = &message.replayed {
-            self.note_if_named(&replayed.origin.at);
-        }
-        if self.skip_as_previewed(message) {
-            return false;
-        }
-        let rules = self.classifier.rules();
-        let is_in_remainder = self.remainder.as_ref().is_none_or(|remainder| remainder.contains(message, rules));
-        let miss = if is_in_remainder { self.matcher.message_miss(message) } else { Some(Filter::Remainder) };
-        if let Some(filter) = miss.or(record.and_then(|record| record.miss)) {
-            self.result.misses.add(filter, &message.dead_letter);
-            return false;
-        }
-        if !self.is_searchable(message, content) {
-            let source = &message.dead_letter.source;
-            self.result.skip_unsearchable(source, self.classifier.rules().may_hide(source));
-            return false;
-        }
-        if !self.matcher.matches_state(message.state) {
-            self.skip_handled(message);
-            return false;
-        }
-        let is_held = !self.matcher.may_resend() && message.returns() == 0 && self.held.contains(message);
-        !is_held && !self.excluded.contains(message)
-    }
-
-    /// Skips what is not a message or may be in flight, either now or at the time of the preview that this scan verifies.
-    fn skip_as_previewed(&mut self, message: &Message) -> bool {
-        let dead_letter = &message.dead_letter;
-        let skipped = &self.classifier.scope.skipped;
-        let is_in = |offsets| by_partition::contains(offsets, dead_letter.partition, dead_letter.offset);
-        if message.state == State::InDoubt || is_in(&skipped.in_doubt) {
-            self.result.needs_recovery |= message.state == State::InDoubt;
-            self.result.skip_in_doubt(dead_letter);
-            self.held.insert(message);
-            return true;
-        }
-        let is_unavailable = message.resolution.payload == PayloadSource::Unavailable;
-        if message.state == State::NotAMessage || (is_unavailable && is_in(&skipped.phantoms)) {
-            self.result.skip_phantom(dead_letter);
-            return true;
-        }
-        false
-    }
-
-    fn skip_handled(&mut self, message: &Message) {
-        if !message.state.is_open() {
-            self.result.mark_redundant(&message.dead_letter);
-        } else if message.action.is_some() {
-            self.held.insert(message);
-        }
-        self.result.skip_handled(message.state, message.action.as_ref());
-    }
-
-    /// Whether the key, header and payload filters can be applied to the message.
-    fn is_searchable(&self, message: &Message, content: &Content) -> bool {
-        !self.matcher.needs_content()
-            || message.resolution.payload == PayloadSource::Original
-            || content.verdict.as_ref().is_some_and(|verdict| *verdict != Verdict::Unknown)
     }
 }
 

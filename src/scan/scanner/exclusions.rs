@@ -1,0 +1,53 @@
+//! Finds the messages that a selection excludes. Excluding one dead letter excludes its message, which may have others.
+
+use super::{Candidate, Scanner};
+use crate::kafka::Span;
+use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::reader::Order;
+use crate::kafka::record::Record;
+use crate::scan::classifier::Fetch;
+use crate::scan::format;
+use crate::scan::scope::ScanError;
+
+impl Scanner<'_> {
+    /// Excludes the messages of these dead letters from the scan that follows.
+    pub async fn exclude(&mut self, offsets: &PartitionSets) -> Result<(), ScanError> {
+        let mut reader = self.open(by_partition::spans(offsets), Order::ByPartition);
+        while let Some(records) = reader.next_batch().await {
+            let mut records = records?;
+            records.retain(|record| by_partition::contains(offsets, record.partition, record.offset));
+            let excluded =
+                records.iter().filter_map(|record| Some((format::parse(record).ok()?, self.content(record))));
+            self.add_excluded(excluded.collect()).await?;
+        }
+        Ok(())
+    }
+
+    async fn add_excluded(&mut self, candidates: Vec<Candidate>) -> Result<(), ScanError> {
+        for (message, _) in self.classify(candidates, Fetch::All).await?.messages {
+            self.excluded.insert(&message);
+        }
+        Ok(())
+    }
+
+    /// Must run before the scan, because an excluded message may have earlier dead letters.
+    pub(super) async fn scan_excluded(&mut self, spans: &[Span]) -> Result<(), ScanError> {
+        // An excluded origin shows on every dead letter of its message, but an excluded replayed record only on its own.
+        let needs_search = self.matcher.excludes_replayed_record(&self.classifier.past.lineage);
+        let spans = if needs_search { spans.to_vec() } else { self.matcher.excluded(spans) };
+        let mut reader = self.open(spans, Order::ByPartition);
+        while let Some(records) = reader.next_batch().await {
+            let excluded = records?.iter().filter_map(|record| self.read_excluded(record)).collect();
+            self.add_excluded(excluded).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn read_excluded(&self, record: &Record) -> Option<Candidate> {
+        let dead_letter = format::parse(record).ok()?;
+        let is_excluded = dead_letter.group == self.classifier.scope.group
+            && self.matcher.is_excluded(&dead_letter)
+            && self.matcher.matches_source(&dead_letter.source);
+        is_excluded.then(|| (dead_letter, self.content(record)))
+    }
+}

@@ -1,0 +1,128 @@
+//! Decides whether a dead letter matches the selection, and counts why the others don't. Pure.
+
+use super::parsed_reader::Parsed;
+use super::{Candidate, Content, Scanner};
+use crate::kafka::offset_set::by_partition;
+use crate::kafka::record::Record;
+use crate::kafka::{Coordinates, TopicId};
+use crate::ledger::Position;
+use crate::scan::format;
+use crate::scan::message::{Message, State, state_after};
+use crate::scan::record_summary::RecordSummary;
+use crate::scan::resolve::PayloadSource;
+use crate::scan::select::{Filter, Verdict};
+
+impl Scanner<'_> {
+    pub(super) fn prefilter(&mut self, record: &Record) -> Option<Candidate> {
+        self.prefilter_parsed(record, format::parse(record))
+    }
+
+    /// Applies the filters that need only the context headers and the ledger, and counts what they reject.
+    pub(super) fn prefilter_parsed(&mut self, record: &Record, parsed: Parsed) -> Option<Candidate> {
+        let dead_letter = match parsed {
+            Ok(dead_letter) if dead_letter.group == self.classifier.scope.group => dead_letter,
+            Ok(_) => {
+                self.result.from_other_groups += 1;
+                return None;
+            }
+            Err(error) => {
+                self.result.skip_unreadable(error);
+                return None;
+            }
+        };
+        let past = self.classifier.past;
+        self.result.newest_failure = self.result.newest_failure.max(Some(dead_letter.timestamp));
+        self.deliveries.note_failure(&past.lineage, &dead_letter);
+        self.note_if_named(&dead_letter.source);
+        let may_be_replayed = past.lineage.links_of_any_id(&dead_letter.source).next().is_some();
+        if let Some(filter) = self.matcher.miss(&dead_letter, may_be_replayed) {
+            self.result.misses.add(filter, &dead_letter);
+            return None;
+        }
+        if !may_be_replayed && self.remainder.as_ref().is_some_and(|remainder| !remainder.has_left(&dead_letter)) {
+            self.result.misses.add(Filter::Remainder, &dead_letter);
+            return None;
+        }
+        if !self.matcher.includes_replayed()
+            && let Some(action) = self.classifier.rules().closed_by(&dead_letter)
+            // A dead letter that passed only because its origin may be named is not known to match yet.
+            && (!may_be_replayed || self.matcher.miss(&dead_letter, false).is_none())
+        {
+            self.result.skip_handled(state_after(action.kind), Some(action));
+            return None;
+        }
+        if !may_be_replayed && self.limit.as_ref().is_some_and(|limit| limit.is_beyond(&dead_letter.source)) {
+            return None;
+        }
+        Some((dead_letter, self.content(record)))
+    }
+
+    fn note_if_named(&mut self, record: &Coordinates) {
+        if self.matcher.names_record(record) {
+            self.named.insert(Position::new(record, TopicId::nil()));
+        }
+    }
+
+    /// Applies the state and the remaining filters, and counts what they reject.
+    pub(super) fn matches(&mut self, message: &Message, content: &Content, record: Option<RecordSummary>) -> bool {
+        if let Some(replayed) = &message.replayed {
+            self.note_if_named(&replayed.origin.at);
+        }
+        if self.skip_as_previewed(message) {
+            return false;
+        }
+        let rules = self.classifier.rules();
+        let is_in_remainder = self.remainder.as_ref().is_none_or(|remainder| remainder.contains(message, rules));
+        let miss = if is_in_remainder { self.matcher.message_miss(message) } else { Some(Filter::Remainder) };
+        if let Some(filter) = miss.or(record.and_then(|record| record.miss)) {
+            self.result.misses.add(filter, &message.dead_letter);
+            return false;
+        }
+        if !self.is_searchable(message, content) {
+            let source = &message.dead_letter.source;
+            self.result.skip_unsearchable(source, self.classifier.rules().may_hide(source));
+            return false;
+        }
+        if !self.matcher.matches_state(message.state) {
+            self.skip_handled(message);
+            return false;
+        }
+        let is_held = !self.matcher.may_resend() && message.returns() == 0 && self.held.contains(message);
+        !is_held && !self.excluded.contains(message)
+    }
+
+    /// Skips what is not a message or may be in flight, either now or at the time of the preview that this scan verifies.
+    fn skip_as_previewed(&mut self, message: &Message) -> bool {
+        let dead_letter = &message.dead_letter;
+        let skipped = &self.classifier.scope.skipped;
+        let is_in = |offsets| by_partition::contains(offsets, dead_letter.partition, dead_letter.offset);
+        if message.state == State::InDoubt || is_in(&skipped.in_doubt) {
+            self.result.needs_recovery |= message.state == State::InDoubt;
+            self.result.skip_in_doubt(dead_letter);
+            self.held.insert(message);
+            return true;
+        }
+        let is_unavailable = message.resolution.payload == PayloadSource::Unavailable;
+        if message.state == State::NotAMessage || (is_unavailable && is_in(&skipped.phantoms)) {
+            self.result.skip_phantom(dead_letter);
+            return true;
+        }
+        false
+    }
+
+    fn skip_handled(&mut self, message: &Message) {
+        if !message.state.is_open() {
+            self.result.mark_redundant(&message.dead_letter);
+        } else if message.action.is_some() {
+            self.held.insert(message);
+        }
+        self.result.skip_handled(message.state, message.action.as_ref());
+    }
+
+    /// Whether the key, header and payload filters can be applied to the message.
+    fn is_searchable(&self, message: &Message, content: &Content) -> bool {
+        !self.matcher.needs_content()
+            || message.resolution.payload == PayloadSource::Original
+            || content.verdict.as_ref().is_some_and(|verdict| *verdict != Verdict::Unknown)
+    }
+}
