@@ -302,6 +302,26 @@ fn untraceable_record_of_another_group_is_left_to_the_user() {
 }
 
 #[test]
+fn replayed_record_is_never_taken_for_a_marker() {
+    let dead_letters = vec![dead_letter(0, 7, REJECTED, None), dead_letter(1, 50, DELIVERY_LIMIT, None)];
+    let result = fixture(dead_letters).replay("first", "orders", "0", [0, 7, 50]).scan(&json!({}));
+    assert_eq!((selected(&result).as_str(), result.phantoms), ("1", 0));
+    assert_eq!(result.samples[0].state, State::Lost);
+}
+
+#[test]
+fn duplicate_of_an_unconfirmed_message_outlives_its_other_dead_letter() {
+    let topic = samples::topic_info("orders", 0..0, &[]);
+    let only = |offset: i64| PartitionSets::from([(0, OffsetSet::from_iter([offset]))]);
+    let mut fixture = Fixture { topic, ..fixture(vec![dead_letter(1, 7, REJECTED, Some("a"))]) };
+    fixture = fixture.replay_in(TopicId::from_u128(77), "first", "orders", "0", [0, 7, 50]);
+    fixture.history.replays.get_mut("first").and_then(|replay| replay.start.as_mut()).expect("a start").redundant = only(1);
+    assert_eq!(fixture.selects(json!({"unconfirmed": true})), "");
+    fixture.history.add(Entry::Unconfirmed(Unconfirmed { uid: "first".into(), skipped: only(0), ..Unconfirmed::default() }));
+    assert_eq!(fixture.selects(json!({"unconfirmed": true})), "1");
+}
+
+#[test]
 fn source_addresses_without_a_dead_letter_are_reported() {
     let at = |topic, ranges| json!([{"topic": topic, "partition": 0, "ranges": ranges}]);
     let rows = [
