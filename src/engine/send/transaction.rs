@@ -8,7 +8,7 @@ use crate::engine::canary::Action;
 use crate::engine::ownership::claim::OwnershipError;
 use crate::engine::settle::sampler::{self, WatchError};
 use crate::engine::steps::{ActiveSteps, RecordedState};
-use crate::engine::{Requests, Run, RunError};
+use crate::engine::{Job, Requests, Run, RunError};
 use crate::kafka::TopicPartition;
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
@@ -35,28 +35,20 @@ impl Run {
         self.publish_action(&Action::Send { at_most: batch.dead_letters.len() as u64 });
         let (Some(steps), Some(owner)) = (self.phase.steps_mut(), self.owner.take()) else { return Ok(()) };
         let started = steps.clock.now();
-        let batch_number = steps.next_batch;
         let skipped = batch.skipped();
         steps.rate_limiter.begin(handled as u64);
         let Batch { dead_letters, records, .. } = batch;
-        let uid = self.job.start.uid.clone();
         let step = steps.canary.step().map_or(0, |step| step.number);
-        let route = self.job.route.clone();
-        let sent_dead_letters = dead_letters.clone();
-        let skipped_offsets = skipped.clone();
+        let outcome = Outcome {
+            uid: self.job.start.uid.clone(),
+            step,
+            batch: steps.next_batch,
+            skipped: skipped.clone(),
+            ..Outcome::default()
+        };
         let (intent, intended) = intent.unzip();
         let committed_moves = Arc::new(OnceLock::new());
-        let shared_moves = committed_moves.clone();
-        let entries = move |acknowledged: &[Acknowledgment]| {
-            let moves = shared_moves.get_or_init(|| batch::moves(&route, &sent_dead_letters, acknowledged)).clone();
-            let outcome = Outcome { uid, step, batch: batch_number, moves, skipped: skipped_offsets, at: now() };
-            let mut entries = vec![Entry::Outcome(outcome)];
-            // The unsent part of a truncated batch still needs the previous intent, so that intent must not be replaced.
-            if acknowledged.len() == sent_dead_letters.len() {
-                entries.extend(intent.map(Entry::Intent));
-            }
-            entries
-        };
+        let entries = ledger_entries(outcome, intent, &self.job, dead_letters.clone(), committed_moves.clone());
         let _operation =
             self.progress.begin_operation(format!("sending {}", counted(dead_letters.len() as u64, "message")));
         let routing = routing(&self.job, &self.limits);
@@ -155,6 +147,26 @@ impl Run {
             Some(TopicLookup::NotAuthorized) => Err(WatchError::DescribeDenied { topic: ledger.topic.clone() }.into()),
             _ => Err(RunError::LedgerLost { topic: ledger.topic.clone() }),
         }
+    }
+}
+
+/// Returns the function that builds a batch's ledger entries once its records are acknowledged. It also stores their `moves`.
+fn ledger_entries(
+    outcome: Outcome,
+    intent: Option<Intent>,
+    job: &Job,
+    dead_letters: Vec<Arc<SelectedDeadLetter>>,
+    moves: Arc<OnceLock<Vec<Move>>>,
+) -> impl FnOnce(&[Acknowledgment]) -> Vec<Entry> + use<> {
+    let route = job.route.clone();
+    move |acknowledged| {
+        let moves = moves.get_or_init(|| batch::moves(&route, &dead_letters, acknowledged)).clone();
+        let mut entries = vec![Entry::Outcome(Outcome { moves, at: now(), ..outcome })];
+        // The unsent part of a truncated batch still needs the previous intent, so that intent must not be replaced.
+        if acknowledged.len() == dead_letters.len() {
+            entries.extend(intent.map(Entry::Intent));
+        }
+        entries
     }
 }
 

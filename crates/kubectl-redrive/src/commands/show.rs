@@ -46,14 +46,7 @@ pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
     let replays = queue.replays(&all);
     let mut page = Page::new();
     page.text(heading(name, open.as_ref(), now));
-    match &groups {
-        Ok(groups) if groups.is_empty() => &mut page,
-        Ok(groups) => {
-            page.blank_line().table(causes(&groups[..groups.len().min(max_causes)], now, is_wide));
-            page.text(truncation_note(groups, max_causes, is_truncated))
-        }
-        Err(failure) => page.blank_line().text(format!("Could not count the causes. {failure}")),
-    };
+    add_causes(&mut page, &groups, max_causes, is_truncated, now, is_wide);
     if let Some(answer) = summary {
         why::add_summary(&mut page, cluster, name, answer);
     }
@@ -115,6 +108,24 @@ fn heading(queue: &str, open: Option<&OpenSummary>, now: Timestamp) -> String {
     let oldest = open.oldest_time.map(|time| format!("The oldest failed {}.", ago(time, now)));
     let sentences = [Some(open::total(open, queue)), oldest, open::deadline(open, now)];
     sentences.into_iter().flatten().collect::<Vec<_>>().join(" ")
+}
+
+fn add_causes(
+    page: &mut Page,
+    groups: &Result<Vec<Group>, Failure>,
+    max_causes: usize,
+    is_truncated: bool,
+    now: Timestamp,
+    is_wide: bool,
+) {
+    match groups {
+        Ok(groups) if groups.is_empty() => page,
+        Ok(groups) => {
+            page.blank_line().table(causes(&groups[..groups.len().min(max_causes)], now, is_wide));
+            page.text(truncation_note(groups, max_causes, is_truncated))
+        }
+        Err(failure) => page.blank_line().text(format!("Could not count the causes. {failure}")),
+    };
 }
 
 fn causes(groups: &[Group], now: Timestamp, is_wide: bool) -> Table {

@@ -130,19 +130,7 @@ pub async fn observe(request: Request<'_>, context: &Context, queue: &Queue) -> 
     let bounds = bounds.unwrap_or_else(|| full_spans(&log));
     let spans = clip(&bounds, &log);
     let scans_all = matcher.selects_all() && scope.target().is_none() && spans == clip(&full_spans(&log), &log);
-    let skipped = if matcher.skips_superseded() {
-        Some(Scanner::new(&scope, matcher.clone(), &past)?.find_superseded(&spans).await?)
-    } else {
-        None
-    };
-    let mut scanner = Scanner::new(&scope, matcher, &past)?;
-    if let Some(skipped) = &skipped {
-        scanner.exclude(&skipped.dead_letters).await?;
-    }
-    if let Some(target) = target {
-        scanner.classifier.topics.extend(look_up(admin, &BTreeSet::from([target.to_string()])).await?);
-    }
-    scanner.scan(spans).await?;
+    let (scanner, skipped) = scan(&scope, matcher, &past, spans, target).await?;
     let topics = scanner.classifier.topics;
     let scan = scanner.result;
     let received = scanner.deliveries.received(&scope, &past.lineage, &topics).await?;
@@ -180,6 +168,30 @@ pub async fn observe(request: Request<'_>, context: &Context, queue: &Queue) -> 
         topics,
         readers,
     })
+}
+
+/// Returns the finished scanner, and the messages that `skipSuperseded` left out if it is set.
+async fn scan<'a>(
+    scope: &'a Scope<'a>,
+    matcher: Matcher,
+    past: &'a Past,
+    spans: Vec<Span>,
+    target: Option<&str>,
+) -> Result<(Scanner<'a>, Option<Superseded>), ScanError> {
+    let skipped = if matcher.skips_superseded() {
+        Some(Scanner::new(scope, matcher.clone(), past)?.find_superseded(&spans).await?)
+    } else {
+        None
+    };
+    let mut scanner = Scanner::new(scope, matcher, past)?;
+    if let Some(skipped) = &skipped {
+        scanner.exclude(&skipped.dead_letters).await?;
+    }
+    if let Some(target) = target {
+        scanner.classifier.topics.extend(look_up(scope.admin, &BTreeSet::from([target.to_string()])).await?);
+    }
+    scanner.scan(spans).await?;
+    Ok((scanner, skipped))
 }
 
 fn other_messages(open: &OpenMessages, scan: &ScanResult) -> OtherMessages {
