@@ -146,7 +146,7 @@ pub struct ScanResult {
     pub read_denied: BTreeMap<String, u64>,
     pub original: u64,
     pub embedded_only: u64,
-    /// The same messages by source topic.
+    /// The `embedded_only` messages by source topic.
     pub embedded_by_topic: BTreeMap<String, u64>,
     /// Messages with neither an original record nor an embedded payload.
     pub unavailable: PartitionSets,

@@ -263,7 +263,7 @@ document.addEventListener("htmx:beforeSwap", ({ detail }) => {
     : `A proxy responded instead of the dashboard (${xhr.status}). Reload the page.`;
   if (requester.dataset.part) {
     requester.replaceChildren(Object.assign(document.createElement("p"), { className: "failure", textContent: message }));
-  } else if (requester !== main || !main.querySelector("#refusal")) {
+  } else if (requester !== main || !main.querySelector("#error-page")) {
     showNotice(requester, message);
   }
 });

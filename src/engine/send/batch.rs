@@ -181,7 +181,7 @@ impl BatchBuilder {
         &self,
         routing: Routing<'_>,
         pending: Vec<PendingDeadLetter>,
-        mut payloads: Payloads<'_>,
+        mut payloads: FetchedPayloads<'_>,
         batch: &mut Batch,
     ) {
         let mut builder = RecordBuilder::new(&routing.route.provenance);
@@ -211,12 +211,12 @@ impl BatchBuilder {
         &self,
         route: &'r Route,
         pending: &[PendingDeadLetter],
-    ) -> Result<Option<Payloads<'r>>, BuildBatchError> {
+    ) -> Result<Option<FetchedPayloads<'r>>, BuildBatchError> {
         let max_bytes = if pending.len() > 1 { MAX_FETCH_BYTES } else { usize::MAX };
         let parsed = || pending.iter().filter_map(|pending| pending.parsed.as_ref().ok());
         let sources = parsed().map(|parsed| &parsed.dead_letter.source).filter(|source| route.knows_source(source));
         let Some(originals) = self.fetcher.fetch_within(sources, max_bytes).await? else { return Ok(None) };
-        let mut payloads = Payloads::new(originals, route);
+        let mut payloads = FetchedPayloads::new(originals, route);
         parsed().for_each(|dead_letter| payloads.resolve(dead_letter));
         let Some(embedded) = self.fetcher.fetch_within(&payloads.needs_embedded, max_bytes).await? else {
             return Ok(None);
@@ -234,7 +234,7 @@ enum Content {
 }
 
 /// The records fetched for a part of a batch.
-struct Payloads<'r> {
+struct FetchedPayloads<'r> {
     originals: Fetched<Record>,
     embedded: Fetched<Record>,
     /// The dead letters whose embedded payload is to be sent.
@@ -244,7 +244,7 @@ struct Payloads<'r> {
     route: &'r Route,
 }
 
-impl<'r> Payloads<'r> {
+impl<'r> FetchedPayloads<'r> {
     fn new(originals: Fetched<Record>, route: &'r Route) -> Self {
         Self {
             originals,
@@ -376,7 +376,7 @@ mod tests {
         }
         let parsed = parsed(embedded);
         let originals = original.map(|value| (source(), record(value))).into_iter().collect();
-        let mut payloads = Payloads::new(originals, &route);
+        let mut payloads = FetchedPayloads::new(originals, &route);
         payloads.resolve(&parsed);
         let fetched = payloads.needs_embedded.iter().filter_map(|at| Some((at.clone(), record(reread?))));
         payloads.embedded = fetched.collect();

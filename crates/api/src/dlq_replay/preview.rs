@@ -19,7 +19,7 @@ pub struct Preview {
     #[schemars(with = "schema::DateTime")]
     pub taken_at: Time,
 
-    /// The same as takenAt.
+    /// Equal to takenAt.
     #[schemars(with = "schema::DateTime")]
     pub evaluation_time: Time,
 
