@@ -123,6 +123,10 @@ impl Decoding {
             schema_id: part.schema_id.map(|id| id.to_string()),
             json: part.value.as_ref().ok().map(|value| json(value, max_bytes)),
             error: failure.map(PayloadError::cause).or_else(|| error.map(ToString::to_string)),
+            error_position: match error {
+                Some(DecodeError::Malformed { position, .. }) => Some(*position),
+                _ => None,
+            },
             schema_unavailable: failure.is_some(),
             notes: part.notes.iter().map(ToString::to_string).collect(),
         }

@@ -20,6 +20,9 @@ pub struct Decoded {
     /// Why the bytes cannot be decoded. It never quotes them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// The byte at which a malformed payload fails to decode, counted from 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error_position: Option<usize>,
     /// The `error` is not about this message: its schema could not be loaded, and a retry may succeed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub schema_unavailable: bool,

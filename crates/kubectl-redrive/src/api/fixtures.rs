@@ -1,5 +1,6 @@
 //! Objects for unit tests.
 
+use redrive_api::dlq_query::MessageAnswer;
 use redrive_api::{DLQReplay, Progress, outcome::Reason};
 use serde_json::{Value, json};
 
@@ -25,4 +26,17 @@ fn merge(mut base: Value, fields: Value) -> Value {
         base[name] = value.clone();
     }
     base
+}
+
+/// Builds a message of the queue `orders`. `fields` holds its headers and the fields that differ from the defaults.
+pub fn message(fields: Value) -> MessageAnswer {
+    let mut answer = json!({"headers": [], "attempts": [], "message": {
+        "partition": 0, "offset": 7, "deadLetteredAt": "2026-12-24T12:00:00Z", "cause": "Rejected", "error": "", "returns": 0,
+        "source": {"topic": "orders", "partition": 1, "offset": 81}, "state": "Open", "origin": "Source",
+    }});
+    for (name, value) in fields.as_object().expect("an object") {
+        let parent = if name == "headers" { &mut answer } else { &mut answer["message"] };
+        parent[name] = value.clone();
+    }
+    serde_json::from_value(answer).expect("a message")
 }

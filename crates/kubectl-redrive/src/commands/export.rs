@@ -1,17 +1,15 @@
 //! The `export` command, which streams whole messages to stdout. It holds one page, or one large message, at a time.
 
 mod csv;
-pub mod json_lines;
 mod progress;
 
-use super::messages::name;
 use super::{Exit, Session, filter_notes, hints};
 use crate::args::{ExportArgs, Filters, Output};
 use crate::failure::{Failure, FailureKind};
-use crate::format::flags;
-use crate::format::payload::Part;
+use crate::format::payload::{self, Part, position};
 use crate::format::terminal::{Page, Stream, Tone};
 use crate::format::text::{number, plural};
+use crate::format::{flags, json_lines};
 use jiff::Timestamp;
 use progress::Progress;
 use redrive_api::dlq_query::{
@@ -156,17 +154,15 @@ impl Export<'_> {
     /// Fails if a schema could not be loaded, because a registry outage must not pass for malformed messages.
     fn count(&mut self, answer: &MessageAnswer) -> Result<(), Failure> {
         let message = &answer.message;
-        let decoded = [Part::key(message), Part::value(message)].map(|part| part.decoded);
-        if let Some(decoded) = decoded.iter().flatten().find(|decoded| decoded.schema_unavailable)
+        if let Some(cause) = payload::schema_failure(message)
             && !self.args.raw
         {
             return Err(FailureKind::Unavailable.with_message(format!(
-                "Could not decode {}: {}.\nRetry later, or export the bytes as JSON Lines with --raw.",
-                name(message),
-                decoded.error.as_deref().unwrap_or_default().trim_end_matches('.')
+                "Could not decode {}: {cause}.\nRetry later, or export the bytes as JSON Lines with --raw.",
+                position(message)
             )));
         }
-        self.counts.undecodable += i64::from(decoded[1].is_some_and(|value| value.error.is_some()));
+        self.counts.undecodable += i64::from(Part::value(message).decoded.is_some_and(|value| value.error.is_some()));
         self.counts.without_payload += i64::from(matches!(message.origin, Origin::Gone | Origin::Forbidden));
         Ok(())
     }
@@ -209,17 +205,4 @@ impl Export<'_> {
         }
         page
     }
-}
-
-#[cfg(test)]
-fn sample(fields: serde_json::Value) -> MessageAnswer {
-    let mut answer = serde_json::json!({"headers": [], "attempts": [], "message": {
-        "partition": 0, "offset": 7, "deadLetteredAt": "2026-12-24T12:00:00Z", "cause": "Rejected", "error": "", "returns": 0,
-        "source": {"topic": "orders", "partition": 1, "offset": 81}, "state": "Open", "origin": "Source",
-    }});
-    for (name, value) in fields.as_object().expect("an object") {
-        let parent = if name == "headers" { &mut answer } else { &mut answer["message"] };
-        parent[name] = value.clone();
-    }
-    serde_json::from_value(answer).expect("a message")
 }

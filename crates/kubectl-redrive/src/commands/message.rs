@@ -1,10 +1,9 @@
 //! The `message` command, which shows one message in full.
 
-use super::messages::name;
 use super::{Exit, Session};
 use crate::args::{Address, MessageArgs, OffsetRange};
 use crate::failure::Failure;
-use crate::format::payload::{self, Part, content_line};
+use crate::format::payload::{position, self, Part, content_line};
 use crate::format::terminal::{Column::*, Page, Stream, Table, Tone};
 use crate::format::text::{ago, plural, sanitize};
 use crate::format::uncertain;
@@ -26,7 +25,7 @@ pub async fn show(session: &Session, args: &MessageArgs) -> Result<Exit, Failure
     if args.raw {
         raw(&answer.message)?;
     } else {
-        session.printer.print(&page(&answer, args.hex), &json!(answer), [name(&answer.message)])?;
+        session.printer.print(&page(&answer, args.hex), &json!(answer), [position(&answer.message)])?;
     }
     Ok(Exit::Success)
 }
@@ -37,7 +36,7 @@ fn raw(message: &Message) -> Result<(), Failure> {
             Stream::Out.show(Page::new().verbatim(String::from_utf8_lossy(&value.bytes)))
         }
         Some(value) => Stream::Out.write(&value.bytes),
-        None => Err(Failure::new(format!("{} has no value {}.", name(message), content_line(None, message.origin)))),
+        None => Err(Failure::new(format!("{} has no value {}.", position(message), content_line(None, message.origin)))),
     }
 }
 
@@ -101,7 +100,7 @@ fn describe_failure(message: &Message, now: Timestamp) -> String {
     let history: String = first_failure.into_iter().chain(replayed_as).collect();
     format!(
         "{}: from {topic}, partition {partition}, offset {offset}.{history} {cause} {}{delivery}.",
-        name(message),
+        position(message),
         ago(message.dead_lettered_at.0, now)
     )
 }

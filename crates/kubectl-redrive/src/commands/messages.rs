@@ -3,7 +3,7 @@
 use super::{Exit, Session, filter_notes, hints};
 use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
-use crate::format::payload::{self, Part};
+use crate::format::payload::{self, Part, position};
 use crate::format::terminal::{Column::*, Page, Table, Tone};
 use crate::format::text::{self, age, number, shell_quote};
 use jiff::Timestamp;
@@ -72,7 +72,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         "filters": answer.filters,
         "uncertain": answer.uncertain,
     });
-    session.printer.print(&page, &data, answer.messages.iter().map(name))?;
+    session.printer.print(&page, &data, answer.messages.iter().map(position))?;
     Ok(Exit::Success)
 }
 
@@ -94,7 +94,7 @@ fn table(answer: &MessagesAnswer, has_own_columns: bool, now: Timestamp, is_wide
     let columns = [Name("MESSAGE"), Optional("AGE"), Optional("CAUSE"), state, from, Text("KEY")];
     let row = |message: &Message| {
         [
-            name(message),
+            position(message),
             age(message.first_failed_at.as_ref().unwrap_or(&message.dead_lettered_at).0, now),
             text::cause(message.cause).into(),
             state_label(message).into(),
@@ -136,8 +136,8 @@ fn add_decoding_problems(page: &mut Page, messages: &[Message]) {
             }
             for warning in part.warnings() {
                 match problems.iter().position(|(known_label, known, _)| (*known_label, known) == (label, &warning)) {
-                    Some(index) => problems[index].2.push(name(message)),
-                    None if problems.len() < MAX_PROBLEMS => problems.push((label, warning, vec![name(message)])),
+                    Some(index) => problems[index].2.push(position(message)),
+                    None if problems.len() < MAX_PROBLEMS => problems.push((label, warning, vec![position(message)])),
                     None => {}
                 }
             }
@@ -162,8 +162,4 @@ fn state_label(message: &Message) -> &'static str {
         MessageState::Uncertain if message.unconfirmed.is_some() => "unconfirmed",
         MessageState::Uncertain => "uncertain",
     }
-}
-
-pub fn name(message: &Message) -> String {
-    format!("{}@{}", message.partition, message.offset)
 }

@@ -4,7 +4,7 @@ use crate::api::{Object, object_json, qualified_name};
 use crate::args::Output;
 use crate::failure::Failure;
 use crate::format::terminal::{Page, Stream};
-use crate::format::text::is_unsafe_char;
+use crate::format::text::{escape_json, needs_escape};
 use serde_json::Value;
 
 #[derive(Clone, Copy)]
@@ -32,7 +32,7 @@ impl Printer {
             Some(Output::Json | Output::Jsonl | Output::Csv) => format!("{data:#}\n"),
             Some(Output::Yaml) => yaml(data)?,
         };
-        Stream::Out.write(escaped(&text).as_bytes())
+        Stream::Out.write(escape_json(&text).as_bytes())
     }
 
     pub fn print_object(self, page: &Page, object: &impl Object) -> Result<(), Failure> {
@@ -44,21 +44,4 @@ fn yaml(data: &Value) -> Result<String, Failure> {
     let text = serde_saphyr::to_string(data).map_err(|error| Failure::new(format!("Could not write YAML: {error}")))?;
     // YAML escapes work only inside double quotes. JSON quotes every string and is also valid YAML.
     Ok(if text.contains(needs_escape) { format!("{data:#}\n") } else { text })
-}
-
-fn needs_escape(c: char) -> bool {
-    is_unsafe_char(c) && c != '\n'
-}
-
-/// Escapes the remaining unsafe characters, because JSON itself escapes only the first 32 control characters.
-pub fn escaped(json: &str) -> String {
-    let mut text = String::with_capacity(json.len());
-    for c in json.chars() {
-        if needs_escape(c) {
-            text += &format!("\\u{:04x}", u32::from(c));
-        } else {
-            text.push(c);
-        }
-    }
-    text
 }

@@ -3,10 +3,8 @@
 
 use super::context::RequestContext;
 use super::{actions, flags};
-use crate::commands::json_lines;
 use crate::failure::{Failure, FailureKind};
-use crate::format::payload::Part;
-use crate::format::text;
+use crate::format::{json_lines, payload, text};
 use axum::response::{IntoResponse, Response};
 use redrive_api::dlq_query::{ExportQuestion, ExportedMessage, MessageAnswer, MessageQuestion, QueryPager};
 
@@ -53,9 +51,7 @@ async fn whole(context: &RequestContext, message: ExportedMessage) -> Result<Mes
             context.cluster.query(&context.name, question).await?
         }
     };
-    let decoded = [Part::key(&answer.message), Part::value(&answer.message)].map(|part| part.decoded);
-    if let Some(decoded) = decoded.into_iter().flatten().find(|decoded| decoded.schema_unavailable) {
-        let cause = decoded.error.as_deref().unwrap_or_default().trim_end_matches('.');
+    if let Some(cause) = payload::schema_failure(&answer.message) {
         return Err(FailureKind::Unavailable.with_message(format!("Nothing was exported: {cause}. Retry later.")));
     }
     Ok(answer)

@@ -68,7 +68,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let results = candidates.iter().zip(&message.columns);
     let findings: Vec<_> = results.filter(|(_, result)| is_true(result.as_ref())).map(|(finding, _)| finding).collect();
     let path = view::queue_path(&cluster.namespace, name);
-    let position = messages::position(message);
+    let position = payload::position(message);
     let is_closed = matches!(message.state, MessageState::Replayed | MessageState::Dismissed);
     render(&MessageDetail {
         key: clip(&Part::key(message).line(), MAX_LINE_CHARS),
@@ -151,7 +151,7 @@ fn is_true(result: Option<&Content>) -> bool {
 
 /// Returns the filters that select exactly this message in its current state.
 fn selection_params(message: &Message) -> Params {
-    let params = Params::default().with("message", messages::position(message));
+    let params = Params::default().with("message", payload::position(message));
     match message.state {
         MessageState::Open => params,
         MessageState::Uncertain => params.with("unconfirmed", "on"),
@@ -203,7 +203,7 @@ fn properties(message: &Message) -> Vec<(&'static str, String)> {
     vec![
         ("State", state),
         ("Source", message.first_source.as_ref().unwrap_or(&message.source).to_string()),
-        ("Dead letter", messages::position(message)),
+        ("Dead letter", payload::position(message)),
         ("Payload", if message.value.is_some() { origin(message.origin) } else { "" }.into()),
     ]
 }

@@ -162,7 +162,7 @@ impl Table {
 }
 
 fn row(message: &Message, columns: usize, params: &Params, path: &str) -> Row {
-    let position = position(message);
+    let position = payload::position(message);
     let value = Part::value(message);
     Row {
         link: params.with("open", &position).url(path),
@@ -187,11 +187,6 @@ fn cell(json: Option<&Content>) -> Code {
     let text = payload::cell(json);
     let is_plain_string = json.is_some_and(|json| json.bytes.starts_with(b"\"")) && !text.starts_with('"');
     if is_plain_string { Code::plain(&text) } else { Code::colored(&text) }
-}
-
-/// Formats the dead letter's position as `0@4711`.
-pub fn position(message: &Message) -> String {
-    format!("{}@{}", message.partition, message.offset)
 }
 
 pub fn state_label(message: &Message) -> &'static str {

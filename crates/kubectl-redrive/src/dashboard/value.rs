@@ -119,7 +119,8 @@ fn lines(view: View, part: Part<'_>, raw: &Content) -> (Vec<Line>, Option<String
     let whole = string.as_ref().or(decoded).unwrap_or(raw);
     let start = Content::excerpt(&whole.bytes, MAX_BYTES).bytes;
     let is_cut = start.len() < whole.size;
-    let defect = defect_position(part).filter(|position| *position < start.len() || !is_cut);
+    let defect = part.decoded.and_then(|decoded| decoded.error_position);
+    let defect = defect.filter(|position| *position < start.len() || !is_cut);
     let mut lines = match view {
         View::Decoded if string.is_some() => text_lines(&start, None),
         View::Decoded if decoded.is_some() => syntax::json_lines(&String::from_utf8_lossy(&start), MAX_LINES + 1),
@@ -137,11 +138,6 @@ fn lines(view: View, part: Part<'_>, raw: &Content) -> (Vec<Line>, Option<String
         last.steps = None;
     }
     (lines, is_cut.then(|| format!("The first {shown} of {size} bytes.")))
-}
-
-/// Returns the byte at which decoding failed. The error is a sentence, and ends with it if there is one.
-fn defect_position(part: Part<'_>) -> Option<usize> {
-    part.decoded?.error.as_ref()?.rsplit_once("at byte ")?.1.parse().ok()
 }
 
 fn text_lines(bytes: &[u8], defect: Option<usize>) -> Vec<Line> {
@@ -212,24 +208,21 @@ fn missing_paths(lines: &[Line], highlights: &Highlights) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::fixtures;
     use redrive_api::dlq_query::{Decoded, Message};
     use redrive_payload::Filter;
     use serde_json::json;
 
-    fn message(raw: &[u8], decoded: Result<&str, &str>) -> Message {
+    fn message(raw: &[u8], decoded: Result<&str, usize>) -> Message {
         let content = |bytes| Content::excerpt(bytes, usize::MAX);
         let decoded = Decoded {
             format: "JSON".into(),
             json: decoded.ok().map(|json| content(json.as_bytes())),
-            error: decoded.err().map(String::from),
+            error: decoded.err().map(|_| "malformed".into()),
+            error_position: decoded.err(),
             ..Decoded::default()
         };
-        let message = json!({
-            "partition": 0, "offset": 0, "deadLetteredAt": "2026-12-24T12:00:00Z", "cause": "Rejected", "error": "",
-            "source": {"topic": "orders", "partition": 0, "offset": 0}, "returns": 0, "state": "Open", "origin": "Source",
-            "value": content(raw), "decodedValue": decoded,
-        });
-        serde_json::from_value(message).expect("a message")
+        fixtures::message(json!({"value": content(raw), "decodedValue": decoded})).message
     }
 
     fn show(message: &Message, query: &str, highlights: &Highlights) -> ValueView {
@@ -253,11 +246,11 @@ mod tests {
 
     #[test]
     fn undecodable_value_marks_the_byte() {
-        let broken = message(b"[1,\n2;]", Err("JSON is malformed: expected a comma, at byte 5"));
+        let broken = message(b"[1,\n2;]", Err(5));
         let raw = show(&broken, "as=Pretty", &Highlights::default());
         assert_eq!((raw.view, highlighted(&raw)), (View::Raw, vec![r#"2<span class="defect">;</span>]"#.to_owned()]));
         assert!(highlighted(&show(&broken, "as=Hex", &Highlights::default()))[0].contains(">3b<"));
-        let binary = message(b"\0\xff", Err("Avro ends early, at byte 2"));
+        let binary = message(b"\0\xff", Err(2));
         assert!(highlighted(&show(&binary, "", &Highlights::default()))[0].contains(">ff<"));
     }
 

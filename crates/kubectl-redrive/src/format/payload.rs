@@ -75,6 +75,17 @@ impl<'a> Part<'a> {
     }
 }
 
+/// Formats the position of the message's dead letter as `0@4711`.
+pub fn position(message: &Message) -> String {
+    format!("{}@{}", message.partition, message.offset)
+}
+
+/// Why the schema of the key or the value could not be loaded, which says nothing about the message itself.
+pub fn schema_failure(message: &Message) -> Option<&str> {
+    let decoded = message.decoded_key.iter().chain(&message.decoded_value).find(|part| part.schema_unavailable)?;
+    Some(decoded.error.as_deref().unwrap_or_default().trim_end_matches('.'))
+}
+
 /// Formats undecoded bytes on one line, or says why there are none.
 pub fn content_line(content: Option<&Content>, origin: Origin) -> String {
     match (content, origin) {

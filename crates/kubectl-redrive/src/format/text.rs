@@ -97,6 +97,23 @@ pub fn closest_match(name: &str, candidates: impl Iterator<Item = String>) -> Op
     similar.max_by(|(a, _), (b, _)| a.total_cmp(b)).map(|(_, candidate)| candidate)
 }
 
+pub fn needs_escape(c: char) -> bool {
+    is_unsafe_char(c) && c != '\n'
+}
+
+/// Escapes the remaining unsafe characters, because JSON itself escapes only the first 32 control characters.
+pub fn escape_json(json: &str) -> String {
+    let mut text = String::with_capacity(json.len());
+    for c in json.chars() {
+        if needs_escape(c) {
+            text += &format!("\\u{:04x}", u32::from(c));
+        } else {
+            text.push(c);
+        }
+    }
+    text
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

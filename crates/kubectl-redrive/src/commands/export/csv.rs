@@ -1,6 +1,5 @@
 //! Formats messages as CSV that a spreadsheet can open safely.
 
-use crate::commands::messages::name;
 use crate::failure::Failure;
 use crate::format::payload::{self, Part};
 use crate::format::text;
@@ -18,7 +17,7 @@ pub fn header(columns: &[String]) -> Result<String, Failure> {
 
 pub fn row(message: &Message, columns: &[String]) -> Result<String, Failure> {
     let fixed: [String; FIXED_COLUMNS.len()] = [
-        name(message),
+        payload::position(message),
         message.source.to_string(),
         format!("{:.0}", message.dead_lettered_at.0),
         text::cause(message.cause).into(),
@@ -61,7 +60,7 @@ fn without_formula(cell: String) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::export::sample;
+    use crate::api::fixtures;
     use serde_json::json;
 
     #[test]
@@ -79,7 +78,7 @@ mod tests {
         let results = [r#""a,\"b\"\nc""#, "-12.50", "null", "[1,2]", r#""=A1""#];
         let results = results.map(|text| json!({"size": text.len(), "text": text}));
         let columns = [".a", ".b", ".c", ".d[]", ".e"].map(String::from);
-        let message = sample(json!({"columns": results})).message;
+        let message = fixtures::message(json!({"columns": results})).message;
         assert_eq!(header(&columns).unwrap(), "message,source,deadLetteredAt,cause,key,.a,.b,.c,.d[],.e\n");
         assert_eq!(
             row(&message, &columns).unwrap(),

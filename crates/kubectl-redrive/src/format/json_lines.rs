@@ -1,8 +1,7 @@
 //! Formats a message as one line of JSON. Decoded values are copied as text, because parsing them would round numbers.
 
-use crate::commands::messages::name;
-use crate::commands::output::escaped;
-use crate::format::payload::Part;
+use super::payload::{Part, position};
+use super::text::escape_json;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use redrive_api::dlq_query::{Content, MessageAnswer, MessageHeader};
 use redrive_payload::DecodedMessage;
@@ -14,7 +13,7 @@ use std::collections::BTreeSet;
 pub fn line(answer: &MessageAnswer, columns: &[String], raw: bool) -> String {
     let message = &answer.message;
     let mut line = Object::default();
-    line.add("message", &json!(name(message)));
+    line.add("message", &json!(position(message)));
     line.add("source", &json!(message.source));
     line.add_present("firstSource", json!(message.first_source));
     line.add_json("key", text(Part::key(message).json()));
@@ -45,7 +44,7 @@ pub fn line(answer: &MessageAnswer, columns: &[String], raw: bool) -> String {
         let header = |header: &MessageHeader| json!({"name": header.name, "value": header.value.as_ref().map(base64)});
         line.add("headersBase64", &answer.headers.iter().map(header).collect());
     }
-    escaped(&line.finish()) + "\n"
+    escape_json(&line.finish()) + "\n"
 }
 
 fn add_details(line: &mut Object, prefix: &str, part: Part<'_>, raw: bool) {
@@ -111,21 +110,21 @@ impl Object {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::export::sample;
+    use crate::api::fixtures;
 
     fn content(text: &str) -> Value {
         json!({"size": text.len(), "text": text})
     }
 
     fn parsed(fields: Value, columns: &[String], raw: bool) -> Value {
-        serde_json::from_str(&line(&sample(fields), columns, raw)).expect("JSON")
+        serde_json::from_str(&line(&fixtures::message(fields), columns, raw)).expect("JSON")
     }
 
     #[test]
     fn value_is_copied_exactly_and_escaped_for_terminals() {
         let value = "{\"z\":12.50,\"a\":123456789012345678901234,\"s\":\"\u{9b}\"}";
         let answer =
-            sample(json!({"value": content(value), "decodedValue": {"format": "JSON", "json": content(value)}}));
+            fixtures::message(json!({"value": content(value), "decodedValue": {"format": "JSON", "json": content(value)}}));
         let line = line(&answer, &[], false);
         assert!(line.contains(r#""value":{"z":12.50,"a":123456789012345678901234,"s":"\u009b"},"#), "{line}");
         assert!(!line.contains("Base64") && line.lines().count() == 1, "{line}");
