@@ -5,18 +5,12 @@ use crate::api::{Cluster, OpenSummary, QueueView};
 use crate::format::open;
 use crate::format::terminal::{Page, Tone};
 use crate::format::text::number;
-use redrive_api::DlqReason;
 use redrive_api::dlq_query::{MessagesQuestion, Order, Origin};
 
 /// Retention takes the oldest originals first, so the lost messages are usually among this many.
 const MAX_INSPECTED: i32 = 500;
 /// Keeps the command short enough to paste.
 const MAX_RANGES: usize = 30;
-
-/// Returns the operator's warnings without the one about lost messages, which [`add`] replaces.
-pub fn other_warnings(warnings: &str) -> Vec<&str> {
-    warnings.lines().filter(|line| !line.starts_with(DlqReason::MESSAGES_LOST_PREFIX)).collect()
-}
 
 /// `can_query` is false if an earlier query has already failed and been reported.
 pub async fn add(page: &mut Page, cluster: &Cluster, view: &QueueView, open: &OpenSummary, can_query: bool) {

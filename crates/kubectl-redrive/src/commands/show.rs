@@ -97,7 +97,7 @@ fn problems(cluster: &Cluster, queue: &QueueView) -> Page {
     if let Some(reason) = queue.not_ready_message() {
         page.colored(Tone::Bad, format!("Not ready: {}", cluster.with_connection_flags(reason)));
     }
-    for warning in lost::other_warnings(queue.warning().unwrap_or_default()) {
+    for warning in open::other_warnings(queue.warning().unwrap_or_default()) {
         page.colored(Tone::Warning, format!("Warning: {}", cluster.with_connection_flags(warning)));
     }
     page

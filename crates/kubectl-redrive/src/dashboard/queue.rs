@@ -11,6 +11,7 @@ use super::{events, flags, health};
 use crate::api::{Permission, QueueView, Scope, status};
 use crate::args::Filters;
 use crate::failure::{Failure, unless_forbidden};
+use crate::format::open::other_warnings;
 use crate::format::summary;
 use crate::format::text::shell_quote;
 use askama::Template;
@@ -70,7 +71,7 @@ pub async fn page(context: RequestContext) -> Result<Response, Failure> {
     }
     let replays = replays.unwrap_or_default();
     let problem = queue.problem();
-    let sentence = |message| view::sentence(&cluster.with_connection_flags(message));
+    let sentence = |message: &str| view::sentence(&cluster.with_connection_flags(message));
     let list_params = params.without(&["open", "as", "limit", "q"]);
     let overview_params = list_params.without(&["before"]);
     let open = queue.open(None, false);
@@ -84,7 +85,7 @@ pub async fn page(context: RequestContext) -> Result<Response, Failure> {
         deadline: open.as_ref().and_then(|open| Fact::deadline(open, now)),
         replay: queue.latest_replay(&replays).map(latest_replay),
         problem: problem.map(|message| (health::problem_title(&queue), sentence(message))),
-        warning: queue.warning().filter(|warning| problem != Some(warning)).map(sentence),
+        warning: warning(&queue, denial.is_none()).map(|warning| sentence(&warning)),
         denial,
         filter: FilterBar::new(&overview_params, params.text("q"), &path),
         ignored: flags::unknown::<Filters>(&params.without(&VIEW_PARAMS)).join(", "),
@@ -104,6 +105,13 @@ pub fn version(queue: &QueueView, replays: &[DLQReplay]) -> String {
     let ended = started.iter().filter(|replay| status::is_finished(replay)).count();
     let backlog = queue.backlog().map(|backlog| (backlog.messages, &backlog.newest_time));
     format!("{backlog:?} {:?} {ended}/{}", queue.open(None, false), started.len())
+}
+
+/// Leaves out what the page shows elsewhere. Lost messages appear with the counts, for a user who may see those.
+fn warning(queue: &QueueView, shows_counts: bool) -> Option<String> {
+    let warnings = queue.warning().filter(|warnings| queue.problem() != Some(warnings))?;
+    let others = if shows_counts { other_warnings(warnings).join("\n") } else { warnings.into() };
+    (!others.is_empty()).then_some(others)
 }
 
 fn subtitle(queue: &QueueView) -> String {

@@ -2,6 +2,7 @@
 
 use super::text::{duration, number, plural};
 use crate::api::{Freshness, OpenSummary};
+use redrive_api::DlqReason;
 use jiff::Timestamp;
 
 /// Counts all open messages of the queue.
@@ -50,6 +51,11 @@ pub fn others(count: i64) -> String {
         1 => "1 other message is still open.".into(),
         _ => format!("{} other messages are still open.", number(count)),
     }
+}
+
+/// Returns the operator's warnings without the one about lost messages, for a screen that shows [`lost`] with its remedies.
+pub fn other_warnings(warnings: &str) -> Vec<&str> {
+    warnings.lines().filter(|line| !line.starts_with(DlqReason::MESSAGES_LOST_PREFIX)).collect()
 }
 
 #[cfg(test)]
