@@ -47,6 +47,9 @@ async fn malformed_messages_are_tolerated_and_dismissed() {
     let ended = user.run(&format!("status {first}"), 2).await;
     assert_contains(&ended, &["has since taken over what this one left"]);
     assert!(!ended.contains("redrive rest"), "{ended}");
+    let status = scenario.until_replay(&first, "its successor", |status| status.continued_by.is_some()).await.status;
+    let conditions = json!(status.expect("a status").conditions).to_string();
+    assert!(conditions.contains("has since taken over") && !conditions.contains("redrive rest"), "{conditions}");
     user.expect_output("show kr-poison", 0, &["Nothing is open in kr-poison."]).await;
     assert_eq!(times_sent(&scenario, 40).await, [1; 40]);
 }

@@ -14,7 +14,6 @@ mod remainder;
 mod replay;
 mod report;
 pub mod status;
-mod successor;
 mod watch;
 mod why;
 
@@ -26,4 +25,4 @@ pub use permissions::Permission;
 pub use queue::{QueueView, groups_without_dlq};
 pub use remainder::narrow_remainder;
 pub use replay::Control;
-pub use successor::{Successor, successor};
+pub use redrive_api::successor::{Successor, successor};

@@ -6,6 +6,7 @@
 mod backoff;
 mod cancel;
 mod cleanup;
+mod continued;
 mod error;
 mod limits;
 mod post_run;
@@ -16,6 +17,7 @@ mod starting;
 use self::backoff::Backoff;
 use self::cancel::Cancels;
 use self::cleanup::ttl_remaining;
+use self::continued::Continuation;
 use self::error::ReconcileError;
 use self::limits::ClusterLimits;
 use self::post_run::PostRunWatches;
@@ -166,16 +168,7 @@ impl Controller {
             return self.clean_up(object).await;
         }
         if is_finished {
-            let object = self.acknowledge_generation(object).await?;
-            if is_in_doubt(&object)
-                && let Some(dlq) = &dlq
-            {
-                return self.resolve_in_doubt(&object, dlq).boxed().await;
-            }
-            if watch::is_active(&object) {
-                return self.continue_watch(&object, dlq.as_ref()).boxed().await;
-            }
-            return self.clean_up(&object).await;
+            return self.reconcile_finished(object, dlq.as_ref()).await;
         }
         if let Some(message) = self.validate(&object.spec) {
             return self.finish(object, Reason::Blocked, &message).await;
@@ -192,6 +185,23 @@ impl Controller {
             self.advance(object, dlq.as_ref()).await
         };
         self.unless_cancelled(object, advance.boxed()).await
+    }
+
+    async fn reconcile_finished(&self, object: &DLQReplay, dlq: Option<&ShareGroupDLQ>) -> Result<Action, ReconcileError> {
+        let object = self.acknowledge_generation(object).await?;
+        if is_in_doubt(&object)
+            && let Some(dlq) = dlq
+        {
+            return self.resolve_in_doubt(&object, dlq).boxed().await;
+        }
+        if watch::is_active(&object) {
+            return self.continue_watch(&object, dlq).boxed().await;
+        }
+        match self.continuation(&object) {
+            Continuation::By(later) => self.clean_up(&self.record_continuation(&object, later).boxed().await?).await,
+            Continuation::Pending => Ok(Action::requeue(self.backoff.next_delay(&object.uid().unwrap_or_default()))),
+            Continuation::None => self.clean_up(&object).await,
+        }
     }
 
     /// A finished replay ignores spec changes, but `kubectl wait` ignores conditions with a stale `observedGeneration`.

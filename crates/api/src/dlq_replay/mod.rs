@@ -6,6 +6,7 @@ mod preview;
 mod problem;
 mod selection;
 mod status;
+pub mod successor;
 mod tolerance;
 
 pub use diagnosis::*;

@@ -114,6 +114,11 @@ pub struct DLQReplayStatus {
     /// Tracking of messages that could still settle or return when the replay finished. Omitted if there is nothing to report.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub watch: Option<Watch>,
+
+    /// The later DLQReplay that took over the messages that this one left. The counts in progress do not change with it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 253))]
+    pub continued_by: Option<String>,
 }
 
 /// Tracking of sent messages after a replay has finished.

@@ -7,6 +7,8 @@ use redrive_api::{Action, Condition, DLQReplay, DLQReplaySpec, Preview, Progress
 use redrive_api::{Problem, ProblemType, REPLAY_REQUESTED_BY, Returned, conditions};
 use std::time::Duration;
 
+pub use redrive_api::successor::{has_started_after, left_over, start_time};
+
 pub fn conditions(replay: &DLQReplay) -> &[Condition] {
     replay.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default()
 }
@@ -33,12 +35,6 @@ pub fn is_running(replay: &DLQReplay) -> bool {
 /// Returns whether the replay has finished with returned messages that it did not tolerate.
 pub fn has_stopped_with_returns(replay: &DLQReplay) -> bool {
     is_finished(replay) && progress(replay).returned > 0 && reason(replay) != Some(Reason::WithinTolerance)
-}
-
-/// Returns how many messages the replay left unsent or got back. Later replays may have handled them since.
-pub fn left_over(replay: &DLQReplay) -> i64 {
-    let progress = progress(replay);
-    progress.remaining + progress.returned + progress.skipped
 }
 
 /// Returns how many messages the replay sent that may never have been processed.
@@ -83,21 +79,6 @@ pub fn preview(replay: &DLQReplay) -> Option<&Preview> {
 
 pub fn progress(replay: &DLQReplay) -> Progress {
     replay.status.as_ref().and_then(|status| status.progress.clone()).unwrap_or_default()
-}
-
-/// Returns the start time, or the creation time if the replay has not started.
-pub fn start_time(replay: &DLQReplay) -> Option<Timestamp> {
-    let started = replay.status.as_ref().and_then(|status| status.start_time.as_ref());
-    started.or(replay.metadata.creation_timestamp.as_ref()).map(|time| time.0)
-}
-
-/// Returns whether `other` is another replay or dismissal of the same queue that did not start before `replay`.
-pub fn has_started_after(other: &DLQReplay, replay: &DLQReplay) -> bool {
-    other.metadata.uid != replay.metadata.uid
-        && other.metadata.namespace == replay.metadata.namespace
-        && other.spec.dlq_ref == replay.spec.dlq_ref
-        && other.spec.action != Action::Preview
-        && start_time(other) >= start_time(replay)
 }
 
 pub fn requested_by(replay: &DLQReplay) -> Option<&str> {

@@ -35,6 +35,15 @@ pub fn append_to(message: &str, reason: Reason, status: &DLQReplayStatus, object
     clip(message, room) + &advice
 }
 
+/// Replaces the advice at the end of the object's `message` with that for a new status.
+pub fn revise(message: &str, reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> String {
+    let before = append_to("", reason, &object.status.clone().unwrap_or_default(), object);
+    let after = append_to("", reason, status, object);
+    // An outdated CRD drops the new status field, so the message may have been revised already.
+    let cause = message.strip_suffix(&after).or_else(|| message.strip_suffix(&before)).unwrap_or(message);
+    append_to(cause, reason, status, object)
+}
+
 pub fn resume(object: &DLQReplay) -> String {
     let name = kubectl_args(object);
     format!(
@@ -120,6 +129,9 @@ fn unconfirmed(reason: Reason, progress: &Progress, watch: &Watch, object: &DLQR
 
 /// What to do about the returned and the remaining messages.
 fn next_steps(reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> Vec<String> {
+    if let Some(later) = &status.continued_by {
+        return vec![format!("DLQReplay {later} has since taken over the messages that this one left")];
+    }
     let progress = status.progress.clone().unwrap_or_default();
     let intro = match reason {
         // The messages for these reasons already include a remedy.

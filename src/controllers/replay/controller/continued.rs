@@ -1,0 +1,44 @@
+//! Points a finished replay to the later one that took over what it left, so that its status stops advising `rest`.
+//!
+//! The later replay changes the queue's open count, which triggers a reconcile of all the queue's replays.
+
+use super::{Controller, ReconcileError, referring_to};
+use crate::api::successor::{handled, left_over, successor};
+use crate::api::{DLQReplay, conditions};
+use crate::controllers::replay::status::advice;
+use crate::controllers::replay::status::state::reason_of;
+use kube::ResourceExt;
+
+pub(super) enum Continuation {
+    /// There is nothing to record.
+    None,
+    /// A later replay has started, but it takes nothing over if it ends before it handles a message.
+    Pending,
+    /// The name of the replay that took over everything that was left.
+    By(String),
+}
+
+impl Controller {
+    pub(super) fn continuation(&self, object: &DLQReplay) -> Continuation {
+        let is_recorded = object.status.as_ref().is_some_and(|status| status.continued_by.is_some());
+        if is_recorded || left_over(object) == 0 {
+            return Continuation::None;
+        }
+        let of_queue = |store| referring_to((object.namespace(), &object.spec.dlq_ref.name), store, |_| true);
+        let replays: Vec<_> = self.stores.iter().flat_map(of_queue).collect();
+        match successor(object, replays.iter().flat_map(|replay| &replay.0)).filter(|later| later.left == 0) {
+            Some(later) if handled(later.replay) > 0 => Continuation::By(later.replay.name_any()),
+            Some(later) if later.replay.is_running() => Continuation::Pending,
+            _ => Continuation::None,
+        }
+    }
+
+    pub(super) async fn record_continuation(&self, object: &DLQReplay, later: String) -> Result<DLQReplay, ReconcileError> {
+        let mut status = object.status.clone().unwrap_or_default();
+        let succeeded = conditions::find(&status.conditions, conditions::SUCCEEDED).cloned();
+        let (Some(reason), Some(succeeded)) = (reason_of(object), succeeded) else { return Ok(object.clone()) };
+        status.continued_by = Some(later);
+        let message = advice::revise(&succeeded.message, reason, &status, object);
+        self.write(object, status, reason, &message).await
+    }
+}
