@@ -17,7 +17,7 @@ async fn orders(topic: &str, name: &str, schema: &Schema, framing: Framing) -> V
     records.into_iter().map(|record| with_key(record, name)).collect()
 }
 
-/// Asserts that the filter finds exactly one order of each named encoding.
+/// Asserts that a list and an export find exactly one order of each named encoding.
 async fn assert_filters(shop: &Shop, names: &[&str]) {
     let keys = format!(r#"$key | test("^({})$")"#, names.join("|"));
     let filter = format!(r#".id == {ID} and .total.currency == "CHF" and .total.cents == 1230 and .iban == null"#);
@@ -25,6 +25,14 @@ async fn assert_filters(shop: &Shop, names: &[&str]) {
     let mut found: Vec<_> = messages.iter().map(|message| message["key"]["text"].as_str().expect("a key")).collect();
     found.sort_unstable();
     assert_eq!(found, names, "all messages: {:#}", json!(shop.messages("").await));
+
+    let export = format!("export {} --where '{keys}' --where '{filter}' 2>notes", shop.scenario.name);
+    let exported = shop.user.run(&export, 0).await;
+    assert_eq!(exported.lines().count(), names.len(), "{exported}");
+    for line in exported.lines() {
+        let value = &serde_json::from_str::<Value>(line).expect("JSON")["value"];
+        assert_eq!([&value["id"], &value["total"]["currency"]], [&json!(ID), &json!("CHF")], "{line}");
+    }
 }
 
 #[tokio::test]

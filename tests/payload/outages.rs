@@ -49,6 +49,9 @@ async fn outage_fails_filters_but_not_lists_or_plain_replays() {
         assert!(decoded["error"].to_string().contains("unreachable"), "{decoded}");
     }
 
+    user.expect_output(&format!("export {name}"), 1, &["Could not decode 0@0", "unreachable", "--raw"]).await;
+    assert_eq!(user.run(&format!("export {name} --raw 2>notes"), 0).await.lines().count(), 3);
+
     // If the outage counted as malformed, this would dismiss every message.
     scenario.create_replay("malformed", json!({"action": "Dismiss", "selection": {"where": ["$malformed"]}})).await;
     let names_the_cause = |status: &_| json!(status).to_string().contains("schema registry");

@@ -64,13 +64,9 @@ fn protobuf(fields: &str) -> Decoder {
     with_schema(Schema::from_proto_files(&[file], None).unwrap())
 }
 
-fn varint(mut value: usize) -> Vec<u8> {
+fn varint(value: usize) -> Vec<u8> {
     let mut bytes = Vec::new();
-    while value >= 0x80 {
-        bytes.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    bytes.push(value as u8);
+    prost_reflect::prost::encoding::encode_varint(value as u64, &mut bytes);
     bytes
 }
 
