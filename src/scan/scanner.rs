@@ -36,8 +36,8 @@ use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::record::{Headers, Record};
 use crate::kafka::{Isolation, Span};
-use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::PositionSet;
+use crate::ledger::dead_letter::DeadLetter;
 
 pub struct Scanner<'a> {
     pub classifier: Classifier<'a>,

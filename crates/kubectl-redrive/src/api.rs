@@ -23,6 +23,6 @@ pub use live::Liveness;
 pub use open::{Freshness, OpenSummary};
 pub use permissions::Permission;
 pub use queue::{QueueView, groups_without_dlq};
+pub use redrive_api::successor::{Successor, successor};
 pub use remainder::narrow_remainder;
 pub use replay::Control;
-pub use redrive_api::successor::{Successor, successor};

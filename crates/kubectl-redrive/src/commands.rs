@@ -23,7 +23,6 @@ mod show;
 mod stale;
 mod why;
 
-
 use crate::api::{Cluster, Control, Liveness, Scope, status};
 use crate::args::{Cli, Command, ConnectionFlags, Output};
 use crate::dashboard;

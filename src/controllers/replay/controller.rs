@@ -187,7 +187,11 @@ impl Controller {
         self.unless_cancelled(object, advance.boxed()).await
     }
 
-    async fn reconcile_finished(&self, object: &DLQReplay, dlq: Option<&ShareGroupDLQ>) -> Result<Action, ReconcileError> {
+    async fn reconcile_finished(
+        &self,
+        object: &DLQReplay,
+        dlq: Option<&ShareGroupDLQ>,
+    ) -> Result<Action, ReconcileError> {
         let object = self.acknowledge_generation(object).await?;
         if is_in_doubt(&object)
             && let Some(dlq) = dlq

@@ -8,6 +8,7 @@ use crate::kafka::{Coordinates, TopicId, TopicPartition};
 use crate::ledger::{Entry, History, Lineage, Move, Origins, Outcome, Start, Unconfirmed};
 use crate::scan::samples::{self, TOPIC_ID};
 use crate::scan::scope::{PreviewSkips, SendOptions};
+use crate::scan::select::Filter;
 use crate::scan::topics::TopicInfo;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -27,6 +28,8 @@ struct Fixture {
     history: History,
     lineage: Lineage,
     skipped: PreviewSkips,
+    /// What replays record as the end of the dead-letter topic at their start.
+    dead_letter_ends: BTreeMap<i32, i64>,
 }
 
 fn record(offset: i64, timestamp: i64, key: Option<&'static str>) -> Record {
@@ -67,6 +70,7 @@ fn fixture(dead_letters: Vec<Record>) -> Fixture {
         history: History::default(),
         lineage: Lineage::default(),
         skipped: PreviewSkips::default(),
+        dead_letter_ends: BTreeMap::new(),
     }
 }
 
@@ -107,7 +111,14 @@ impl Fixture {
             attempt: 1,
         };
         let selected = PartitionSets::from([(0, OffsetSet::parse(selected).expect("ranges"))]);
-        let start = Start { uid: uid.into(), name: uid.into(), group: group.into(), selected, ..Start::default() };
+        let start = Start {
+            uid: uid.into(),
+            name: uid.into(),
+            group: group.into(),
+            selected,
+            dead_letter_ends: self.dead_letter_ends.clone(),
+            ..Start::default()
+        };
         for entry in
             [Entry::Start(start), Entry::Outcome(Outcome { uid: uid.into(), moves: vec![sent], ..Outcome::default() })]
         {
@@ -304,7 +315,8 @@ fn untraceable_record_of_another_group_is_left_to_the_user() {
 #[test]
 fn replayed_record_is_never_taken_for_a_marker() {
     let dead_letters = vec![dead_letter(0, 7, REJECTED, None), dead_letter(1, 50, DELIVERY_LIMIT, None)];
-    let result = fixture(dead_letters).replay("first", "orders", "0", [0, 7, 50]).scan(&json!({}));
+    let fixture = Fixture { dead_letter_ends: [(0, 1)].into(), ..fixture(dead_letters) };
+    let result = fixture.replay("first", "orders", "0", [0, 7, 50]).scan(&json!({}));
     assert_eq!((selected(&result).as_str(), result.phantoms), ("1", 0));
     assert_eq!(result.samples[0].state, State::Lost);
 }
@@ -315,9 +327,14 @@ fn duplicate_of_an_unconfirmed_message_outlives_its_other_dead_letter() {
     let only = |offset: i64| PartitionSets::from([(0, OffsetSet::from_iter([offset]))]);
     let mut fixture = Fixture { topic, ..fixture(vec![dead_letter(1, 7, REJECTED, Some("a"))]) };
     fixture = fixture.replay_in(TopicId::from_u128(77), "first", "orders", "0", [0, 7, 50]);
-    fixture.history.replays.get_mut("first").and_then(|replay| replay.start.as_mut()).expect("a start").redundant = only(1);
+    fixture.history.replays.get_mut("first").and_then(|replay| replay.start.as_mut()).expect("a start").redundant =
+        only(1);
     assert_eq!(fixture.selects(json!({"unconfirmed": true})), "");
-    fixture.history.add(Entry::Unconfirmed(Unconfirmed { uid: "first".into(), skipped: only(0), ..Unconfirmed::default() }));
+    fixture.history.add(Entry::Unconfirmed(Unconfirmed {
+        uid: "first".into(),
+        skipped: only(0),
+        ..Unconfirmed::default()
+    }));
     assert_eq!(fixture.selects(json!({"unconfirmed": true})), "1");
 }
 

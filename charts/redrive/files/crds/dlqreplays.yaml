@@ -813,6 +813,13 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              continuedBy:
+                description: >-
+                  The later DLQReplay that took over the messages that this one left. The counts
+                  in progress do not change with it.
+                maxLength: 253
+                minLength: 1
+                type: string
               expired:
                 description: >-
                   Dead-letter offsets of the messages in progress.expired. Set once the replay
@@ -1009,7 +1016,7 @@ spec:
                     minimum: 0
                     type: integer
                   evaluationTime:
-                    description: The same as takenAt.
+                    description: Equal to takenAt.
                     format: date-time
                     type: string
                   filters:

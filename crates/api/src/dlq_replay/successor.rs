@@ -41,7 +41,11 @@ fn selects_remainder(other: &DLQReplay, earlier: &DLQReplay) -> bool {
         // Without filters, a preview takes everything that is open at that time, unless its token comes from elsewhere.
         let ended = earlier.status.as_ref().and_then(|status| status.completion_time.as_ref());
         let is_fresh = |preview: &Preview| ended.is_some_and(|ended| preview.taken_at >= *ended);
-        return other.status.as_ref().and_then(|status| status.preview.as_ref()).is_some_and(|preview| preview.quotes.is_none() && is_fresh(preview));
+        return other
+            .status
+            .as_ref()
+            .and_then(|status| status.preview.as_ref())
+            .is_some_and(|preview| preview.quotes.is_none() && is_fresh(preview));
     };
     // The unconfirmed messages of a replay are not among those that it left, unless it selected only such messages.
     let is_same_kind = !selection.unconfirmed || earlier.spec.selection.as_ref().is_some_and(|own| own.unconfirmed);
@@ -104,10 +108,9 @@ mod tests {
         spec["action"] = spec.get("action").cloned().unwrap_or("Replay".into());
         let mut progress = json!(Progress::default());
         progress.as_object_mut().expect("an object").extend(counts.as_object().expect("an object").clone());
-        let finished = |type_, status| {
-            json!({"type": type_, "status": status, "reason": "Cancelled", "message": "", "lastTransitionTime": "2026-12-24T12:00:00Z"})
-        };
-        let status = json!({"conditions": [finished("Succeeded", "False"), finished("Finished", "True")], "progress": progress});
+        let finished = |type_, status| json!({"type": type_, "status": status, "reason": "Cancelled", "message": "", "lastTransitionTime": "2026-12-24T12:00:00Z"});
+        let status =
+            json!({"conditions": [finished("Succeeded", "False"), finished("Finished", "True")], "progress": progress});
         let object = json!({"metadata": {"name": name, "uid": format!("uid-{name}")}, "spec": spec, "status": status});
         serde_json::from_value(object).expect("a DLQReplay")
     }

@@ -70,13 +70,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_warning_about_lost_messages_is_dropped() {
-        let lost = format!("{}, because", DlqReason::MESSAGES_LOST_PREFIX);
-        assert!(other_warnings(&lost).is_empty());
-        assert_eq!(other_warnings(&format!("first\n{lost}\nlast")), ["first", "last"]);
-    }
-
-    #[test]
     fn list_covers_exactly_the_offsets() {
         assert_eq!(message_list(vec![(1, 3), (0, 1), (0, 2), (0, 0), (1, 5)]), ("0@0-2,1@3,1@5".into(), 5));
         assert_eq!(message_list((0..100).map(|index| (0, index * 2)).collect()).1, MAX_RANGES as i64);

@@ -3,7 +3,7 @@
 use super::{Exit, Session};
 use crate::args::{Address, MessageArgs, OffsetRange};
 use crate::failure::Failure;
-use crate::format::payload::{position, self, Part, content_line};
+use crate::format::payload::{self, Part, content_line, position};
 use crate::format::terminal::{Column::*, Page, Stream, Table, Tone};
 use crate::format::text::{ago, plural, sanitize};
 use crate::format::uncertain;
@@ -36,7 +36,9 @@ fn raw(message: &Message) -> Result<(), Failure> {
             Stream::Out.show(Page::new().verbatim(String::from_utf8_lossy(&value.bytes)))
         }
         Some(value) => Stream::Out.write(&value.bytes),
-        None => Err(Failure::new(format!("{} has no value {}.", position(message), content_line(None, message.origin)))),
+        None => {
+            Err(Failure::new(format!("{} has no value {}.", position(message), content_line(None, message.origin))))
+        }
     }
 }
 

@@ -123,8 +123,9 @@ mod tests {
     #[test]
     fn value_is_copied_exactly_and_escaped_for_terminals() {
         let value = "{\"z\":12.50,\"a\":123456789012345678901234,\"s\":\"\u{9b}\"}";
-        let answer =
-            fixtures::message(json!({"value": content(value), "decodedValue": {"format": "JSON", "json": content(value)}}));
+        let answer = fixtures::message(
+            json!({"value": content(value), "decodedValue": {"format": "JSON", "json": content(value)}}),
+        );
         let line = line(&answer, &[], false);
         assert!(line.contains(r#""value":{"z":12.50,"a":123456789012345678901234,"s":"\u009b"},"#), "{line}");
         assert!(!line.contains("Base64") && line.lines().count() == 1, "{line}");

@@ -2,8 +2,8 @@
 
 use super::text::{duration, number, plural};
 use crate::api::{Freshness, OpenSummary};
-use redrive_api::DlqReason;
 use jiff::Timestamp;
+use redrive_api::DlqReason;
 
 /// Counts all open messages of the queue.
 pub fn total(open: &OpenSummary, queue: &str) -> String {
@@ -61,6 +61,13 @@ pub fn other_warnings(warnings: &str) -> Vec<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_warning_about_lost_messages_is_dropped() {
+        let lost = format!("{}, because", DlqReason::MESSAGES_LOST_PREFIX);
+        assert!(other_warnings(&lost).is_empty());
+        assert_eq!(other_warnings(&format!("first\n{lost}\nlast")), ["first", "last"]);
+    }
 
     #[test]
     fn deadline_names_the_topics_that_set_it() {

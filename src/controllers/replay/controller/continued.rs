@@ -33,7 +33,11 @@ impl Controller {
         }
     }
 
-    pub(super) async fn record_continuation(&self, object: &DLQReplay, later: String) -> Result<DLQReplay, ReconcileError> {
+    pub(super) async fn record_continuation(
+        &self,
+        object: &DLQReplay,
+        later: String,
+    ) -> Result<DLQReplay, ReconcileError> {
         let mut status = object.status.clone().unwrap_or_default();
         let succeeded = conditions::find(&status.conditions, conditions::SUCCEEDED).cloned();
         let (Some(reason), Some(succeeded)) = (reason_of(object), succeeded) else { return Ok(object.clone()) };
