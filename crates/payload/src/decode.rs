@@ -1,25 +1,26 @@
 //! Decides, record by record, which format a key or value has, and decodes it.
 
-mod avro;
-mod cursor;
+pub(crate) mod avro;
+pub(crate) mod cursor;
 mod decoded;
 mod error;
 mod framing;
 mod json;
-mod limits;
-mod logical;
+pub(crate) mod limits;
+pub(crate) mod logical;
 mod message;
-mod protobuf;
+pub(crate) mod protobuf;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod text;
 
 use std::sync::Arc;
 
+pub(crate) use decoded::Body;
 pub use decoded::{Decoded, Format, Note};
 pub use error::{DecodeError, Defect, Limit};
 use framing::Frame;
-pub(crate) use json::parse as parse_json;
+pub(crate) use json::{parse as parse_json, plain_length};
 pub use limits::{MAX_BYTES, MAX_DEPTH, MAX_ITEMS, MAX_TEXT_BYTES};
 pub use message::{DecodedMessage, to_hex};
 pub use text::Encoding;
@@ -95,6 +96,11 @@ impl Decoder {
             return Decoded::binary(DecodeError::Binary);
         }
         Decoded { schema_id: Some(frame.id), ..decoded }
+    }
+
+    /// Returns the schema of a value that was decoded as Avro or Protobuf.
+    fn value_schema(&self, topic: &str, id: Option<SchemaId>) -> Option<&Schema> {
+        id.and_then(|id| self.registry_schema(id).ok()).or_else(|| self.schemas.local(topic, Part::Value))
     }
 
     fn frame<'a>(&self, part: Part, bytes: &[u8], headers: &[Header<'a>]) -> Option<Frame<'a>> {
@@ -200,7 +206,7 @@ fn decode_json_body(bytes: &[u8], start: usize) -> Option<Decoded> {
     let body = &bytes[start..];
     let decoded = text::decode(body, JsonPolicy::IfStructured);
     if decoded.format == Format::Json {
-        return Some(decoded);
+        return Some(decoded.offset_by(start));
     }
     let fields = body.trim_ascii_start().strip_prefix(b"{")?;
     fields.trim_ascii_start().starts_with(b"\"").then(|| decode_json(bytes, start))

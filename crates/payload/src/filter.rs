@@ -1,13 +1,13 @@
 //! Filters and columns: expressions in a subset of jq that runs in bounded time and memory.
 
 mod column;
-mod compile;
+pub(crate) mod compile;
 mod coverage;
 mod error;
-mod eval;
+pub(crate) mod eval;
 #[cfg(test)]
-mod jq_tests;
-mod lint;
+pub(crate) mod jq_tests;
+pub(crate) mod lint;
 mod order;
 mod path;
 #[cfg(test)]
@@ -132,7 +132,7 @@ impl fmt::Debug for Program {
 }
 
 /// Parses the text. If that fails, and correcting its mistakes one by one leads to a valid expression, the error suggests it.
-fn with_suggestion<T>(text: &str, parse: impl Fn(&str) -> Result<T, FilterError>) -> Result<T, FilterError> {
+pub(crate) fn with_suggestion<T>(text: &str, parse: impl Fn(&str) -> Result<T, FilterError>) -> Result<T, FilterError> {
     parse(text).map_err(|mut error| {
         let mut corrected = text.to_owned();
         let mut next_fix = error.fix.take();

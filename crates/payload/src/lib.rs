@@ -1,6 +1,7 @@
-//! Decodes, filters and compares message payloads. Everything here is pure: the operator fetches records and schemas.
+//! Decodes, filters, compares and edits message payloads. Everything here is pure: the operator fetches records and schemas.
 
 mod decode;
+pub mod edit;
 pub mod explain;
 pub mod filter;
 mod schema;

@@ -66,6 +66,18 @@ impl Value {
         }
     }
 
+    /// The type as an error message names it.
+    pub(crate) fn type_with_article(&self) -> &'static str {
+        match self {
+            Self::Null => "null",
+            Self::Bool(_) => "a boolean",
+            Self::Number(_) => "a number",
+            Self::String(_) => "a string",
+            Self::Array(_) => "an array",
+            Self::Object(_) => "an object",
+        }
+    }
+
     /// Returns a field, or `None` if it is missing or this is not an object.
     pub fn get(&self, name: &str) -> Option<&Self> {
         match self {

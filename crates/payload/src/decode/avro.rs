@@ -18,9 +18,8 @@ const MAX_RESERVED_ITEMS: u64 = 256;
 
 /// Decodes a payload that names its schema. Consumers ignore bytes after the value, so they are only noted.
 pub fn decode_framed(schema: &AvroSchema, bytes: &[u8], start: usize) -> Decoded {
-    // Registry serializers write a payload of type `bytes` as it is, without a length.
-    if let Type::Bytes { size: None, meaning: BytesMeaning::Raw } = schema.types[schema.root] {
-        return Decoded::new(Format::Avro, Ok(logical::base64(&bytes[start..])));
+    if schema.is_raw_bytes() {
+        return Decoded::new(Format::Avro, Ok(logical::base64(&bytes[start..]))).starting_at(start);
     }
     let (mut decoded, end) = read(schema, bytes, start);
     if decoded.value.is_ok() && end < bytes.len() {
@@ -34,20 +33,34 @@ pub fn decode_bare(schema: &AvroSchema, bytes: &[u8], start: usize) -> Decoded {
     let (decoded, end) = read(schema, bytes, start);
     if decoded.value.is_ok() && end < bytes.len() {
         let error = DecodeError::Malformed { format: Format::Avro, defect: Defect::TrailingData, position: end };
-        return Decoded::new(Format::Avro, Err(error));
+        return Decoded::new(Format::Avro, Err(error)).starting_at(start);
     }
     decoded
 }
 
 /// Returns the value and the position of its end.
 fn read(schema: &AvroSchema, bytes: &[u8], start: usize) -> (Decoded, usize) {
-    let cursor = Cursor::new(Format::Avro, bytes, start..bytes.len());
-    let mut reader = Reader { types: &schema.types, cursor, budget: Budget::default(), has_invalid_utf8: false };
-    let mut decoded = Decoded::new(Format::Avro, reader.value(schema.root)).with_whitespace_notes();
+    let mut reader = Reader::new(schema, bytes, start);
+    let mut decoded = Decoded::new(Format::Avro, reader.value(schema.root)).with_whitespace_notes().starting_at(start);
     if decoded.value.is_ok() && reader.has_invalid_utf8 {
         decoded.notes.push(Note::InvalidUtf8);
     }
     (decoded, reader.cursor.position())
+}
+
+/// Returns the position at which the value of type `id` that begins at `start` ends.
+pub fn value_end(schema: &AvroSchema, id: TypeId, bytes: &[u8], start: usize) -> Result<usize, DecodeError> {
+    let mut reader = Reader::new(schema, bytes, start);
+    reader.value(id)?;
+    Ok(reader.cursor.position())
+}
+
+/// Returns the position up to which a malformed body holds complete values.
+pub fn intact_end(schema: &AvroSchema, bytes: &[u8], start: usize) -> usize {
+    let mut reader = Reader::new(schema, bytes, start);
+    // The caller knows the defect already.
+    let (Ok(_) | Err(_)) = reader.value(schema.root);
+    reader.intact_end
 }
 
 struct Reader<'a> {
@@ -55,10 +68,21 @@ struct Reader<'a> {
     cursor: Cursor<'a>,
     budget: Budget,
     has_invalid_utf8: bool,
+    /// Where the last value that could be read ends.
+    intact_end: usize,
 }
 
-impl Reader<'_> {
-    fn value(&mut self, mut id: TypeId) -> Result<Value, DecodeError> {
+impl<'a> Reader<'a> {
+    fn new(schema: &'a AvroSchema, bytes: &'a [u8], start: usize) -> Self {
+        let cursor = Cursor::new(Format::Avro, bytes, start..bytes.len());
+        Self { types: &schema.types, cursor, budget: Budget::default(), has_invalid_utf8: false, intact_end: start }
+    }
+
+    fn value(&mut self, id: TypeId) -> Result<Value, DecodeError> {
+        self.resolve_and_read(id).inspect(|_| self.intact_end = self.cursor.position())
+    }
+
+    fn resolve_and_read(&mut self, mut id: TypeId) -> Result<Value, DecodeError> {
         let types = self.types;
         loop {
             match &types[id] {
@@ -86,7 +110,7 @@ impl Reader<'_> {
             Type::Long => self.cursor.zigzag()?.into(),
             Type::Float => logical::float(f32::from_le_bytes(self.cursor.array()?)),
             Type::Double => logical::double(f64::from_le_bytes(self.cursor.array()?)),
-            Type::String => return self.string().map(Value::String),
+            Type::String | Type::UuidString => return self.string().map(Value::String),
             Type::Bytes { size, meaning } => self.bytes(*size, *meaning)?,
             Type::Enum(symbols) => Value::String(self.choose(symbols, "enum symbol")?.clone()),
             // A date or time that is out of range stays a number, because it may be what broke the consumer.
@@ -103,7 +127,7 @@ impl Reader<'_> {
                 logical::timestamp(unit.times(count), *is_utc).unwrap_or_else(|| count.into())
             }
             Type::Reference(_) | Type::Union(_) | Type::Record(_) | Type::Array(_) | Type::Map(_) => {
-                unreachable!("`value` reads these")
+                unreachable!("`resolve_and_read` reads these")
             }
         };
         self.budget.add_scalar(&value)?;
@@ -179,7 +203,7 @@ impl Reader<'_> {
         };
         let value = match meaning {
             BytesMeaning::Raw => None,
-            BytesMeaning::Decimal { scale } => Some(logical::decimal(bytes, scale)),
+            BytesMeaning::Decimal { scale, .. } => Some(logical::decimal(bytes, scale)),
             BytesMeaning::BigDecimal => big_decimal(bytes).ok(),
             BytesMeaning::Uuid => Uuid::from_slice(bytes).ok().map(|uuid| uuid.to_string().into()),
             BytesMeaning::Duration => {
@@ -192,7 +216,7 @@ impl Reader<'_> {
     }
 }
 
-fn length_prefixed<'a>(cursor: &mut Cursor<'a>) -> Result<&'a [u8], DecodeError> {
+pub fn length_prefixed<'a>(cursor: &mut Cursor<'a>) -> Result<&'a [u8], DecodeError> {
     let start = cursor.position();
     let length = u64::try_from(cursor.zigzag()?).map_err(|_| cursor.invalid("length", start))?;
     cursor.bytes(length)

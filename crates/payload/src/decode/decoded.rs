@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::{DecodeError, Encoding};
+use crate::schema::protobuf::MessageId;
 use crate::{SchemaId, Value};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,11 +13,20 @@ pub struct Decoded {
     pub schema_id: Option<SchemaId>,
     pub value: Result<Value, DecodeError>,
     pub notes: Vec<Note>,
+    pub(crate) body: Body,
+}
+
+/// Where the value is in the payload, so that an edit can keep what is in front of it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Body {
+    pub start: usize,
+    /// The Protobuf message that the body was read as.
+    pub message: Option<MessageId>,
 }
 
 impl Decoded {
     pub fn new(format: Format, value: Result<Value, DecodeError>) -> Self {
-        Self { format, schema_id: None, value, notes: Vec::new() }
+        Self { format, schema_id: None, value, notes: Vec::new(), body: Body::default() }
     }
 
     /// A missing key, or the value of a tombstone.
@@ -43,7 +53,13 @@ impl Decoded {
 
     /// Makes an error's position count the `prefix_bytes` in front of the body that was decoded.
     pub(super) fn offset_by(self, prefix_bytes: usize) -> Self {
-        Self { value: self.value.map_err(|error| error.map_position(|position| position + prefix_bytes)), ..self }
+        let value = self.value.map_err(|error| error.map_position(|position| position + prefix_bytes));
+        Self { value, ..self }.starting_at(prefix_bytes)
+    }
+
+    pub(super) fn starting_at(mut self, start: usize) -> Self {
+        self.body.start = start;
+        self
     }
 }
 

@@ -220,7 +220,7 @@ impl Parser<'_> {
 }
 
 /// Counts the bytes before the first quote, backslash or control character. It tests eight bytes at a time.
-fn plain_length(bytes: &[u8]) -> usize {
+pub fn plain_length(bytes: &[u8]) -> usize {
     const ONES: u64 = u64::from_le_bytes([1; 8]);
     // Sets the top bit of the first byte that is less than `bound`. Later bytes may be flagged wrongly.
     let less_than = |word: u64, bound: u64| word.wrapping_sub(ONES * bound) & !word & (ONES * 0x80);

@@ -11,7 +11,7 @@ pub const MAX_TEXT_BYTES: usize = 32 << 20;
 
 /// What one key or value has used so far.
 #[derive(Default)]
-pub(super) struct Budget {
+pub(crate) struct Budget {
     depth: usize,
     items: usize,
     text_bytes: usize,

@@ -8,9 +8,9 @@ use smol_str::format_smolstr;
 
 use crate::{Number, Value};
 
-const EPOCH: DateTime = civil::datetime(1970, 1, 1, 0, 0, 0, 0);
+pub const EPOCH: DateTime = civil::datetime(1970, 1, 1, 0, 0, 0, 0);
 /// Converting to decimal digits takes quadratic time. This is enough for over 600 digits.
-const MAX_DECIMAL_BYTES: usize = 256;
+pub const MAX_DECIMAL_BYTES: usize = 256;
 /// A decimal with a larger scale is written with an exponent instead of being padded with zeros.
 const MAX_PLAIN_SCALE: i64 = 100;
 

@@ -4,7 +4,7 @@ use std::sync::{LazyLock, OnceLock};
 
 use super::text::{self, JsonPolicy};
 use super::{DecodeError, Decoded, Decoder, Header, Part};
-use crate::Value;
+use crate::{Schema, Value};
 
 /// What filters, columns, search and `why` read. A part that nobody reads is never decoded.
 #[derive(Clone)]
@@ -96,6 +96,15 @@ impl<'a> DecodedMessage<'a> {
 
     pub fn raw_headers(&self) -> &[Header<'a>] {
         &self.raw_headers
+    }
+
+    pub(crate) fn value_schema(&self) -> Option<&'a Schema> {
+        self.decoder.value_schema(self.topic, self.value().schema_id)
+    }
+
+    /// Decodes other bytes as if they were this record's value.
+    pub(crate) fn decode_as_value(&self, bytes: &[u8]) -> Decoded {
+        self.decode(Part::Value, Some(bytes))
     }
 
     fn decode(&self, part: Part, bytes: Option<&[u8]>) -> Decoded {

@@ -5,7 +5,7 @@
 
 mod message_type;
 mod well_known;
-mod wire;
+pub mod wire;
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -16,7 +16,7 @@ use smol_str::format_smolstr;
 use super::cursor::{Cursor, from_zigzag};
 use super::framing::Frame;
 use super::limits::Budget;
-use super::{DecodeError, Decoded, Format, Note, logical, text};
+use super::{Body, DecodeError, Decoded, Format, Note, logical, text};
 use crate::schema::protobuf::{Field, FieldType, Message, MessageId, ProtobufSchema, WellKnown};
 use crate::{Text, Value};
 use wire::{WireField, WireType};
@@ -41,6 +41,7 @@ pub fn decode_framed(schema: &ProtobufSchema, bytes: &[u8], frame: &Frame<'_>) -
 pub fn decode(schema: &ProtobufSchema, id: MessageId, payload: &[u8], start: usize) -> Decoded {
     let mut reader = Reader { schema, payload, budget: Budget::default(), unknown_fields: 0, has_invalid_utf8: false };
     let mut decoded = Decoded::new(Format::Protobuf, reader.whole_message(id, start..payload.len()));
+    decoded.body = Body { start, message: Some(id) };
     if decoded.value.is_ok() {
         decoded.notes.extend((reader.unknown_fields > 0).then_some(Note::UnknownFields(reader.unknown_fields)));
         decoded.notes.extend(reader.has_invalid_utf8.then_some(Note::InvalidUtf8));
@@ -291,7 +292,7 @@ impl<'a> Reader<'a> {
 }
 
 /// A repeated number may be packed or not, whatever the schema says.
-fn accepts(field: &Field, wire_type: WireType) -> bool {
+pub fn accepts(field: &Field, wire_type: WireType) -> bool {
     let expected = WireType::of(field.field_type);
     wire_type == expected || (field.is_repeated && expected.is_number() && wire_type == WireType::Bytes)
 }

@@ -1,7 +1,7 @@
-mod avro;
+pub(crate) mod avro;
 mod framing;
 mod json;
-mod protobuf;
+pub(crate) mod protobuf;
 mod text;
 
 use proptest::prelude::*;
@@ -11,35 +11,35 @@ use proptest::test_runner::RngSeed;
 use super::*;
 use crate::{SchemaFile, SchemaKind, Value};
 
-const TOPIC: &str = "orders";
-const ID: SchemaId = SchemaId::Id(7);
+pub(crate) const TOPIC: &str = "orders";
+pub(crate) const ID: SchemaId = SchemaId::Id(7);
 
-fn seeded(cases: u32) -> ProptestConfig {
+pub(crate) fn seeded(cases: u32) -> ProptestConfig {
     ProptestConfig { cases, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() }
 }
 
-fn file(name: &str, text: &str) -> SchemaFile {
+pub(crate) fn file(name: &str, text: &str) -> SchemaFile {
     SchemaFile { name: name.into(), text: text.into() }
 }
 
-fn compile(kind: SchemaKind, text: &str) -> Schema {
+pub(crate) fn compile(kind: SchemaKind, text: &str) -> Schema {
     Schema::compile(kind, text, &[]).unwrap()
 }
 
-fn with_registry(id_type: IdType, id: SchemaId, schema: Schema) -> Decoder {
+pub(crate) fn with_registry(id_type: IdType, id: SchemaId, schema: Schema) -> Decoder {
     let mut schemas = Schemas::default();
     schemas.insert(id, Ok(schema));
     Decoder::new(Settings { registry: Some(id_type) }, schemas)
 }
 
-fn with_local(schema: Schema) -> Decoder {
+pub(crate) fn with_local(schema: Schema) -> Decoder {
     let mut schemas = Schemas::default();
     schemas.insert_local(TOPIC, Part::Value, schema);
     Decoder::new(Settings::default(), schemas)
 }
 
 /// Puts Confluent's prefix for [`ID`] in front of the body.
-fn prefixed(body: &[u8]) -> Vec<u8> {
+pub(crate) fn prefixed(body: &[u8]) -> Vec<u8> {
     [&[0, 0, 0, 0, 7], body].concat()
 }
 
@@ -60,15 +60,15 @@ fn malformed(format: Format, defect: Defect, position: usize) -> Result<Value, D
     Err(DecodeError::Malformed { format, defect, position })
 }
 
-type Mutations = Vec<(u8, Index, u8)>;
+pub(crate) type Mutations = Vec<(u8, Index, u8)>;
 
 /// Favors the bytes that mean something in one of the formats.
-fn any_mutations() -> impl Strategy<Value = Mutations> {
+pub(crate) fn any_mutations() -> impl Strategy<Value = Mutations> {
     let meaningful = prop::sample::select(&b"\0\x01\x02\x0a\x0b\x0c\x7f\x80\xff\"\\{}[],:;.-e0u "[..]);
     prop::collection::vec((0..6_u8, any::<Index>(), prop_oneof![any::<u8>(), meaningful]), 1..4)
 }
 
-fn mutate(bytes: &[u8], mutations: &Mutations) -> Vec<u8> {
+pub(crate) fn mutate(bytes: &[u8], mutations: &Mutations) -> Vec<u8> {
     let mut bytes = bytes.to_vec();
     for (kind, index, byte) in mutations {
         let position = index.index(bytes.len() + 1);

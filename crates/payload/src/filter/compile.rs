@@ -1,10 +1,10 @@
 //! Turns text into an expression of the supported subset, using jaq's parser.
 
 use super::error::FilterError;
-use super::lint::{self, FUNCTIONS};
+use super::lint::{self, FUNCTIONS, Interpolation};
 use super::path::{Root, Step};
 use crate::Value;
-use jaq_core::load::lex::{self, Lexer, StrPart};
+use jaq_core::load::lex::{self, Lexer, StrPart, Token};
 use jaq_core::load::parse::{self, BinaryOp, Parser};
 use jaq_core::load::span;
 use jaq_core::ops::Cmp;
@@ -13,10 +13,10 @@ use regex::{Regex, RegexBuilder};
 
 pub const MAX_EXPRESSION_CHARS: usize = 4096;
 /// The compiled patterns of one expression share this much memory.
-const MAX_REGEX_BYTES: usize = 4 << 20;
+pub(crate) const MAX_REGEX_BYTES: usize = 4 << 20;
 const TYPES: [&str; 6] = ["null", "boolean", "number", "string", "array", "object"];
 
-type Term<'a> = parse::Term<&'a str>;
+pub(crate) type Term<'a> = parse::Term<&'a str>;
 
 #[derive(Clone)]
 pub(super) enum Expr {
@@ -32,7 +32,7 @@ pub(super) enum Expr {
 }
 
 #[derive(Clone)]
-pub(super) struct Access {
+pub(crate) struct Access {
     pub step: Step,
     /// Set by `?`: a value of the wrong type gives no result instead of an error.
     pub is_optional: bool,
@@ -91,6 +91,14 @@ impl Expr {
 }
 
 pub(super) fn compile(text: &str) -> Result<Expr, FilterError> {
+    let tokens = tokenize(text, Interpolation::Refused)?;
+    lint::check_tokens(text, &tokens)?;
+    let term = parse_term(text, &tokens, "an operator such as ==, and, or or | belongs there")?;
+    let patterns = lint::count(&tokens, &|token| token == "test");
+    Compiler { text, max_regex_bytes: MAX_REGEX_BYTES / patterns.max(1) }.expr(&term)
+}
+
+pub(crate) fn tokenize(text: &str, interpolation: Interpolation) -> Result<Vec<Token<&str>>, FilterError> {
     if text.trim().is_empty() {
         let remedy = "in a shell, put single quotes around it, so that $key and the other variables are not expanded";
         return Err(FilterError::new("the expression is empty", remedy));
@@ -99,12 +107,17 @@ pub(super) fn compile(text: &str) -> Result<Expr, FilterError> {
         let cause = format!("the expression is longer than {MAX_EXPRESSION_CHARS} characters");
         return Err(FilterError::new(cause, "shorten it"));
     }
-    lint::check_text(text)?;
-    let tokens = Lexer::new(text).lex().map_err(|errors| lex_error(text, errors.first()))?;
-    lint::check_tokens(text, &tokens)?;
-    let term = Parser::new(&tokens).parse(Parser::term).map_err(|errors| parse_error(text, errors.first()))?;
-    let patterns = lint::count(&tokens, &|token| token == "test");
-    Compiler { text, max_regex_bytes: MAX_REGEX_BYTES / patterns.max(1) }.expr(&term)
+    lint::check_text(text, interpolation)?;
+    Lexer::new(text).lex().map_err(|errors| lex_error(text, errors.first()))
+}
+
+/// `operator_remedy` is the remedy if two terms follow each other.
+pub(crate) fn parse_term<'a>(
+    text: &str,
+    tokens: &[Token<&'a str>],
+    operator_remedy: &str,
+) -> Result<Term<'a>, FilterError> {
+    Parser::new(tokens).parse(Parser::term).map_err(|errors| parse_error(text, errors.first(), operator_remedy))
 }
 
 fn lex_error(text: &str, error: Option<&lex::Error<&str>>) -> FilterError {
@@ -117,11 +130,11 @@ fn lex_error(text: &str, error: Option<&lex::Error<&str>>) -> FilterError {
     syntax_error(text, Some(rest).filter(|rest| !rest.is_empty()).copied(), &remedy)
 }
 
-fn parse_error(text: &str, error: Option<&parse::TError<'_, &str>>) -> FilterError {
+fn parse_error(text: &str, error: Option<&parse::TError<'_, &str>>, operator_remedy: &str) -> FilterError {
     let remedy = match error.map(|(expected, _)| expected) {
         Some(parse::Expect::Term) => "a path or a value belongs there",
         Some(parse::Expect::Key) => "a field name belongs after the dot",
-        _ => "an operator such as ==, and, or or | belongs there",
+        _ => operator_remedy,
     };
     syntax_error(text, error.and_then(|(_, token)| Some(token.as_ref()?.0)), remedy)
 }
@@ -202,16 +215,19 @@ impl Compiler<'_> {
         }
         let mut builder = RegexBuilder::new(pattern);
         builder.case_insensitive(!flags.is_empty()).size_limit(self.max_regex_bytes);
-        builder.build().map(Function::Test).map_err(|error| match error {
-            // The earlier lines quote the pattern.
-            regex::Error::Syntax(message) => {
-                let reason = message.lines().last().unwrap_or_default().trim_start_matches("error: ");
-                let remedy = r#"use the syntax of Rust's regex crate, or contains("text") for plain text"#;
-                FilterError::new(format!("the pattern of test is invalid ({reason})"), remedy)
-            }
-            _ => FilterError::new("the pattern of test is too large", r"repeat less, or write [a-z0-9] for \\w"),
-        })
+        let remedy = r#"use the syntax of Rust's regex crate, or contains("text") for plain text"#;
+        builder.build().map(Function::Test).map_err(|error| regex_error("test", &error, remedy))
     }
+}
+
+pub(crate) fn regex_error(function: &str, error: &regex::Error, syntax_remedy: &str) -> FilterError {
+    let regex::Error::Syntax(message) = error else {
+        let remedy = r"repeat less, or write [a-z0-9] for \\w";
+        return FilterError::new(format!("the pattern of {function} is too large"), remedy);
+    };
+    // The earlier lines quote the pattern.
+    let reason = message.lines().last().unwrap_or_default().trim_start_matches("error: ");
+    FilterError::new(format!("the pattern of {function} is invalid ({reason})"), syntax_remedy)
 }
 
 fn binary(left: Expr, operator: &BinaryOp<&str>, right: Expr) -> Result<Expr, FilterError> {
@@ -270,7 +286,7 @@ fn check_operands(operand: &Expr, other: &Expr) -> Result<(), FilterError> {
     Err(FilterError::new(cause, remedy))
 }
 
-fn access(part: &Part<Term<'_>>, opt: Opt) -> Result<Access, FilterError> {
+pub(crate) fn access(part: &Part<Term<'_>>, opt: Opt) -> Result<Access, FilterError> {
     let step = match part {
         Part::Range(None, None) => Step::Each,
         Part::Range(..) => return Err(FilterError::unsupported("a slice", "use startswith, endswith or an index")),
@@ -288,7 +304,7 @@ fn step(index: &Value) -> Option<Step> {
     }
 }
 
-fn literal(term: &Term<'_>) -> Result<Value, FilterError> {
+pub(crate) fn literal(term: &Term<'_>) -> Result<Value, FilterError> {
     let mut json = String::new();
     write_json(term, &mut json)?;
     Value::parse_json(&json).map_err(|_| {

@@ -21,15 +21,15 @@ pub(super) struct Fix {
 
 impl FilterError {
     /// Neither text may quote a literal or a field name, because those can be payload data.
-    pub(super) fn new(cause: impl Into<String>, remedy: impl Into<String>) -> Self {
+    pub(crate) fn new(cause: impl Into<String>, remedy: impl Into<String>) -> Self {
         Self { cause: cause.into(), remedy: remedy.into(), fix: None, suggestion: None }
     }
 
-    pub(super) fn unsupported(construct: &str, remedy: &str) -> Self {
+    pub(crate) fn unsupported(construct: &str, remedy: &str) -> Self {
         Self::new(format!("{construct} is not supported"), remedy)
     }
 
-    pub(super) fn with_fix(self, range: Range<usize>, replacement: impl Into<String>) -> Self {
+    pub(crate) fn with_fix(self, range: Range<usize>, replacement: impl Into<String>) -> Self {
         Self { fix: Some(Fix { range, replacement: replacement.into() }), ..self }
     }
 

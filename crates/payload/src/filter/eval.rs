@@ -17,7 +17,7 @@ const UNITS_PER_STEP: usize = 16;
 
 /// Why an evaluation ended before its last result.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Stop {
+pub(crate) enum Stop {
     /// The callback needs no more results.
     Done,
     Error(EvalError),
@@ -50,7 +50,7 @@ pub(super) fn is_true(value: &Value) -> bool {
     !matches!(value, Value::Null | Value::Bool(false))
 }
 
-pub(super) fn root<'a>(root: Root, message: &'a DecodedMessage<'_>) -> Flow<Cow<'a, Value>> {
+pub(crate) fn root<'a>(root: Root, message: &'a DecodedMessage<'_>) -> Flow<Cow<'a, Value>> {
     Ok(match root {
         Root::Value => Cow::Borrowed(decoded_value(message)?),
         Root::Key => match &message.key().value {
@@ -207,13 +207,5 @@ fn has(value: &Value, step: &Step) -> Flow<bool> {
 }
 
 fn wrong_type(operation: &'static str, value: &Value) -> Stop {
-    let found = match value {
-        Value::Null => "null",
-        Value::Bool(_) => "a boolean",
-        Value::Number(_) => "a number",
-        Value::String(_) => "a string",
-        Value::Array(_) => "an array",
-        Value::Object(_) => "an object",
-    };
-    Stop::Error(EvalError::WrongType { operation, found })
+    Stop::Error(EvalError::WrongType { operation, found: value.type_with_article() })
 }

@@ -48,14 +48,14 @@ const CALLS: [&str; 12] = [
     r#"contains("b")"#,
 ];
 
-fn container(item: impl Strategy<Value = String> + Clone + 'static) -> BoxedStrategy<String> {
+pub(crate) fn container(item: impl Strategy<Value = String> + Clone + 'static) -> BoxedStrategy<String> {
     let field = (select(&["a", "b", "c d"][..]), item.clone()).prop_map(|(name, value)| format!(r#""{name}":{value}"#));
     let object = prop::collection::vec(field, 0..5).prop_map(|fields| format!("{{{}}}", fields.join(",")));
     let array = prop::collection::vec(item, 0..4).prop_map(|items| format!("[{}]", items.join(",")));
     prop_oneof![2 => object, 1 => array].boxed()
 }
 
-fn json(depth: u32) -> BoxedStrategy<String> {
+pub(crate) fn json(depth: u32) -> BoxedStrategy<String> {
     select(&SCALARS[..]).prop_map(String::from).prop_recursive(depth, 12, 3, container).boxed()
 }
 
@@ -85,7 +85,7 @@ fn expression() -> impl Strategy<Value = String> {
 }
 
 /// `make test` puts jq in the cache. Otherwise it must be on the PATH.
-fn jq_program() -> PathBuf {
+pub(crate) fn jq_program() -> PathBuf {
     let default_cache = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../.cache");
     let cached = std::env::var_os("REDRIVE_CACHE").map_or(default_cache, PathBuf::from).join("tools/bin/jq");
     if cached.exists() { cached } else { "jq".into() }

@@ -9,27 +9,35 @@ use jaq_core::load::lex::{Tok, Token};
 use jaq_core::load::span;
 
 const MAX_DEPTH: usize = 20;
-const MAX_OPERATORS: usize = 200;
+pub(crate) const MAX_OPERATORS: usize = 200;
 
 pub(super) const FUNCTIONS: &str = "the functions are not, has, type, length, test, startswith, endswith and contains";
 const COMPARISONS: [&str; 6] = ["==", "!=", "<", "<=", ">", ">="];
 /// Characters that open or close text in other languages, or that a word processor substitutes for quotes.
 const OTHER_QUOTES: [char; 9] = ['\'', '`', '‘', '’', '“', '”', '„', '«', '»'];
 /// The jq functions without arguments that people try. Any other bare word is more likely a field name or text.
-const JQ_FUNCTIONS: &str = "abs add all any arrays ascii ascii_downcase ascii_upcase booleans ceil debug empty env \
+pub(crate) const JQ_FUNCTIONS: &str = "abs add all any arrays ascii ascii_downcase ascii_upcase booleans ceil debug empty env \
     explode first flatten floor from_entries fromdate fromdateiso8601 fromjson halt halt_error implode infinite input \
     inputs isnan keys keys_unsorted last leaf_paths ltrim max min nan now nulls numbers objects paths recurse reverse \
     round rtrim scalars sort sqrt stderr strings to_entries todate tojson tonumber tostring trim unique utf8bytelength \
     values";
 
+/// What a string may interpolate.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Interpolation {
+    Refused,
+    /// Only `\(.name)`, with which the replacement of `sub` refers to a group of the pattern.
+    Groups,
+}
+
 /// Finds the mistakes that jq's lexer would reject or misread.
-pub(super) fn check_text(text: &str) -> Result<(), FilterError> {
+pub(super) fn check_text(text: &str, interpolation: Interpolation) -> Result<(), FilterError> {
     let (mut at, mut depth) = (0, 0_usize);
     while let Some(character) = text[at..].chars().next() {
         let rest = &text[at..];
         let mut length = character.len_utf8();
         match character {
-            '"' => length = check_string(text, at)?,
+            '"' => length = check_string(text, at, interpolation)?,
             '.' => length = check_field(text, at)?,
             '0'..='9' => length = run(rest, |c| c.is_ascii_digit() || c == '.').len(),
             '$' if rest.starts_with("$.") => {
@@ -71,13 +79,14 @@ fn run(text: &str, accepts: impl Fn(char) -> bool) -> &str {
 }
 
 /// Returns the length of the string literal that starts at `start`.
-fn check_string(text: &str, start: usize) -> Result<usize, FilterError> {
+fn check_string(text: &str, start: usize, interpolation: Interpolation) -> Result<usize, FilterError> {
     let mut characters = text[start..].char_indices().skip(1);
     while let Some((index, character)) = characters.next() {
         match character {
             '"' => return Ok(index + 1),
             '\\' => match characters.next() {
                 None | Some((_, '"' | '\\' | '/' | 'b' | 'f' | 'n' | 'r' | 't' | 'u')) => {}
+                Some((open, '(')) if interpolation == Interpolation::Groups => check_group(&text[start + open + 1..])?,
                 Some((_, '(')) => {
                     let remedy = r"compare the parts separately, or write \\( for a parenthesis in a pattern";
                     return Err(FilterError::unsupported(r"string interpolation with \(", remedy));
@@ -91,6 +100,17 @@ fn check_string(text: &str, start: usize) -> Result<usize, FilterError> {
         }
     }
     Err(FilterError::new("text has no closing quote", "end it with a straight double quote (\")"))
+}
+
+/// Checks what follows `\(` in a string.
+fn check_group(rest: &str) -> Result<(), FilterError> {
+    match rest.strip_prefix('.').and_then(|rest| rest.split_once(')')) {
+        Some((name, _)) if is_identifier(name) => Ok(()),
+        _ => Err(FilterError::new(
+            r"\( in text starts an interpolation",
+            r"write \\( for a parenthesis in a pattern, or \(.name) for a named group in a replacement",
+        )),
+    }
 }
 
 /// Returns the length of the dot at `start` and the field name after it.
@@ -153,7 +173,7 @@ pub(super) fn check_tokens(text: &str, tokens: &[Token<&str>]) -> Result<(), Fil
     check_block(text, tokens, false)
 }
 
-pub(super) fn count(tokens: &[Token<&str>], accepts: &dyn Fn(&str) -> bool) -> usize {
+pub(crate) fn count(tokens: &[Token<&str>], accepts: &dyn Fn(&str) -> bool) -> usize {
     let in_token = |token: &Token<&str>| match &token.1 {
         Tok::Block(inner) => count(inner, accepts),
         _ => usize::from(accepts(token.0)),

@@ -32,9 +32,9 @@ pub enum Step {
 }
 
 impl Root {
-    pub(super) const VARIABLES: [Self; 5] = [Self::Key, Self::Headers, Self::SchemaId, Self::Size, Self::Malformed];
+    pub(crate) const VARIABLES: [Self; 5] = [Self::Key, Self::Headers, Self::SchemaId, Self::Size, Self::Malformed];
 
-    pub(super) fn name(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Value => ".",
             Self::Key => "$key",

@@ -31,6 +31,8 @@ pub enum Type {
     Float,
     Double,
     String,
+    /// A string that should hold a UUID, which only an edit checks.
+    UuidString,
     /// `bytes`, or `fixed` if it has a size.
     Bytes {
         size: Option<u64>,
@@ -56,6 +58,7 @@ pub enum BytesMeaning {
     Raw,
     Decimal {
         scale: i64,
+        precision: Option<i64>,
     },
     /// A decimal that carries its own scale.
     BigDecimal,
@@ -90,6 +93,11 @@ impl AvroSchema {
                 .map_err(|error| SchemaError::new(format!("{}: {error}", reference.name)))?;
         }
         compiler.finish(root)
+    }
+
+    /// Whether the whole schema is `bytes`. Registry serializers write such a payload as it is, without a length.
+    pub fn is_raw_bytes(&self) -> bool {
+        matches!(self.types[self.root], Type::Bytes { size: None, meaning: BytesMeaning::Raw })
     }
 }
 
@@ -246,6 +254,7 @@ fn primitive(name: &str, json: &Value) -> Option<Type> {
         ("long", _) => Type::Long,
         ("float", _) => Type::Float,
         ("double", _) => Type::Double,
+        ("string", "uuid") => Type::UuidString,
         ("string", _) => Type::String,
         ("bytes", _) => bytes_type(json, None),
         _ => return None,
@@ -255,7 +264,7 @@ fn primitive(name: &str, json: &Value) -> Option<Type> {
 fn bytes_type(json: &Value, size: Option<u64>) -> Type {
     let meaning = match (logical_type(json), size) {
         ("decimal", _) => match json.get("scale").map_or(Some(0), to_integer) {
-            Some(scale) => BytesMeaning::Decimal { scale },
+            Some(scale) => BytesMeaning::Decimal { scale, precision: json.get("precision").and_then(to_integer) },
             None => BytesMeaning::Raw,
         },
         ("big-decimal", None) => BytesMeaning::BigDecimal,

@@ -60,6 +60,8 @@ pub struct Field {
     pub number: u32,
     pub field_type: FieldType,
     pub is_repeated: bool,
+    pub is_required: bool,
+    pub is_packed: bool,
     pub oneof: Option<i32>,
 }
 
@@ -239,6 +241,8 @@ impl TypeIds {
                 number: field.number(),
                 field_type: self.field_type(&field.kind(), field.is_group()),
                 is_repeated: field.cardinality() == Cardinality::Repeated,
+                is_required: field.cardinality() == Cardinality::Required,
+                is_packed: field.is_packed(),
                 oneof: field.field_descriptor_proto().oneof_index,
             };
             (compiled, !field.supports_presence() || message.is_map_entry())
@@ -249,6 +253,8 @@ impl TypeIds {
                 number: extension.number(),
                 field_type: self.field_type(&extension.kind(), extension.is_group()),
                 is_repeated: extension.cardinality() == Cardinality::Repeated,
+                is_required: false,
+                is_packed: extension.is_packed(),
                 oneof: None,
             };
             (compiled, false)

@@ -9,7 +9,7 @@ fn decode(schema: &str, body: &[u8]) -> Decoded {
     decode_prefixed(compile(SchemaKind::Avro, schema), body)
 }
 
-fn write(schema: &str, value: Avro) -> Vec<u8> {
+pub(crate) fn write(schema: &str, value: Avro) -> Vec<u8> {
     let schema = apache_avro::Schema::parse_str(schema).unwrap();
     GenericDatumWriter::builder(&schema).build().unwrap().write_value_to_vec(value).unwrap()
 }
@@ -113,7 +113,7 @@ fn schema_errors_name_the_cause() {
 
 /// A schema, a value for apache-avro to write, and what Redrive should read.
 #[derive(Clone, Debug)]
-struct Case {
+pub(crate) struct Case {
     schema: Json,
     written: Avro,
     expected: Value,
@@ -121,7 +121,7 @@ struct Case {
 
 impl Case {
     /// Returns the schema's text, with a unique name for each named type, and the encoded value.
-    fn encode(&self) -> (String, Vec<u8>) {
+    pub fn encode(&self) -> (String, Vec<u8>) {
         let text = self.schema.to_string();
         let mut parts = text.split("UNNAMED");
         let first = parts.next().unwrap().to_owned();
@@ -131,7 +131,7 @@ impl Case {
     }
 }
 
-fn any_case() -> impl Strategy<Value = Case> {
+pub(crate) fn any_case() -> impl Strategy<Value = Case> {
     let case = |schema, written, expected| Case { schema, written, expected };
     let leaf = prop_oneof![
         any::<bool>().prop_map(move |v| case(json!("boolean"), Avro::Boolean(v), v.into())),

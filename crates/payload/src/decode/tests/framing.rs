@@ -35,7 +35,7 @@ fn every_framing_finds_its_schema() {
         let bytes = [prefix, b"\x06EUR"].concat();
         assert_eq!(decoder.needed_schema(TOPIC, Part::Value, &bytes, &headers), Some(id));
         let expected = Decoded { schema_id: Some(id), ..Decoded::new(Format::Avro, Ok("EUR".into())) };
-        assert_eq!(decoder.decode(TOPIC, Part::Value, &bytes, &headers), expected);
+        assert_eq!(decoder.decode(TOPIC, Part::Value, &bytes, &headers), expected.starting_at(prefix.len()));
     }
 }
 

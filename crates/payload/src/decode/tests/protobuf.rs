@@ -1,4 +1,4 @@
-mod generated;
+pub(crate) mod generated;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;

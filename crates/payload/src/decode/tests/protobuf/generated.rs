@@ -17,9 +17,9 @@ const ALL_TYPES: &str = r#"syntax = "proto3";
     }
     enum E { ZERO = 0; ONE = 1; }"#;
 
-static DESCRIPTOR: LazyLock<MessageDescriptor> =
+pub(crate) static DESCRIPTOR: LazyLock<MessageDescriptor> =
     LazyLock::new(|| reference_pool(ALL_TYPES).get_message_by_name("A").unwrap());
-static DECODER: LazyLock<Decoder> =
+pub(crate) static DECODER: LazyLock<Decoder> =
     LazyLock::new(|| with_local(Schema::from_proto_files(&[file("a.proto", ALL_TYPES)], None).unwrap()));
 
 /// Sets about half of the fields, taking each decision and value from `random`.
@@ -49,7 +49,7 @@ fn generate(random: &mut impl Iterator<Item = u64>, depth: usize) -> DynamicMess
     message
 }
 
-fn to_tree(value: &Proto) -> Value {
+pub(crate) fn to_tree(value: &Proto) -> Value {
     match value {
         Proto::Bool(value) => (*value).into(),
         Proto::I32(value) => (*value).into(),
@@ -76,7 +76,7 @@ fn to_tree(value: &Proto) -> Value {
 }
 
 /// Sorts fields and drops the unknown ones, because prost-reflect shuffles maps and keeps unknown fields apart.
-fn normalize(value: &Value) -> Value {
+pub(crate) fn normalize(value: &Value) -> Value {
     match value {
         Value::Array(items) => Value::Array(items.iter().map(normalize).collect()),
         Value::Object(object) => {
@@ -89,7 +89,7 @@ fn normalize(value: &Value) -> Value {
     }
 }
 
-fn any_message() -> impl Strategy<Value = DynamicMessage> {
+pub(crate) fn any_message() -> impl Strategy<Value = DynamicMessage> {
     prop::collection::vec(any::<u64>(), 0..100).prop_map(|random| generate(&mut random.into_iter(), 2))
 }
 

@@ -1,0 +1,148 @@
+//! Edits a record's value, by rules or by replacing it.
+//!
+//! Both ways turn the decoded value into a [`Draft`], which knows which parts are still the original's. The format's
+//! writer copies the bytes of those parts and encodes the rest. The result is then decoded again and compared.
+
+mod apply;
+mod avro;
+mod convert;
+mod diff;
+mod document;
+mod draft;
+mod failure;
+mod function;
+mod json;
+mod lint;
+mod protobuf;
+mod rule;
+#[cfg(test)]
+mod tests;
+mod text;
+mod verify;
+
+use std::fmt;
+use std::sync::Arc;
+
+pub use diff::{Change, Diff, MAX_DIFF_CHARS, diff};
+pub use document::{document, replace};
+pub use failure::{Cause, Failure};
+
+use crate::filter::with_suggestion;
+use crate::schema::Compiled;
+use crate::{DecodedMessage, FilterError, Format, MAX_BYTES, Value};
+use draft::Draft;
+use rule::Operation;
+
+pub const MAX_RULES: usize = 32;
+/// How much larger than the original the rules may make a value.
+pub const MAX_GROWTH_BYTES: usize = 1 << 20;
+/// Each assignment, function or deleted path may visit every item of a message, so their number bounds the time.
+const MAX_CHANGES: usize = 100;
+
+/// Rules in a subset of jq, applied in order. It is cheap to clone.
+#[derive(Clone)]
+pub struct Edit(Arc<[Operation]>);
+
+/// A rule that is not valid jq or is outside the subset.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{error}")]
+pub struct EditError {
+    /// The index of the rule.
+    pub rule: usize,
+    pub error: FilterError,
+}
+
+impl EditError {
+    /// Drops the suggestion, which repeats the rule's literals and so does not belong in a status or an Event.
+    pub fn redacted(self) -> Self {
+        Self { error: self.error.redacted(), ..self }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    Unchanged,
+    Changed(Edited),
+    Failed(Failure),
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub struct Edited {
+    /// The record's whole new value, including any prefix.
+    pub bytes: Vec<u8>,
+    /// What `bytes` decodes to.
+    pub value: Value,
+}
+
+impl Edit {
+    pub fn parse(rules: &[impl AsRef<str>]) -> Result<Self, EditError> {
+        let mut operations = Vec::new();
+        for (index, text) in rules.iter().enumerate() {
+            let parsed = with_suggestion(text.as_ref(), |text| rule::parse(text, rules.len().min(MAX_RULES)));
+            operations.extend(parsed.map_err(|error| EditError { rule: index, error })?);
+            if index >= MAX_RULES || operations.iter().map(Operation::change_count).sum::<usize>() > MAX_CHANGES {
+                let cause = format!("an edit has at most {MAX_RULES} rules, with at most {MAX_CHANGES} changes in all");
+                let error = FilterError::new(cause, "use [] for every item, or assign a whole object");
+                return Err(EditError { rule: index, error });
+            }
+        }
+        Ok(Self(operations.into()))
+    }
+
+    /// The same message and rules always give the same bytes.
+    pub fn apply(&self, message: &DecodedMessage<'_>) -> Outcome {
+        if self.0.is_empty() {
+            return Outcome::Unchanged;
+        }
+        self.try_apply(message).unwrap_or_else(Outcome::Failed)
+    }
+
+    fn try_apply(&self, message: &DecodedMessage<'_>) -> Result<Outcome, Failure> {
+        message.raw_value().ok_or(Cause::Tombstone)?;
+        let original = message.value().value.as_ref().map_err(Clone::clone)?;
+        let draft = apply::run(&self.0, original, message)?;
+        encode(message, &draft, MAX_BYTES.min(message.size() + MAX_GROWTH_BYTES))
+    }
+}
+
+/// Writes the draft in the message's format, and verifies the result.
+fn encode(message: &DecodedMessage<'_>, draft: &Draft<'_>, max_bytes: usize) -> Result<Outcome, Failure> {
+    let decoded = message.value();
+    if decoded.value.as_ref().is_ok_and(|original| draft.is_identical_to(original)) {
+        return Ok(Outcome::Unchanged);
+    }
+    let payload = message.raw_value().ok_or(Cause::Tombstone)?;
+    let (prefix, body) = payload.split_at(decoded.body.start);
+    let mut bytes = Vec::with_capacity(payload.len());
+    bytes.extend(prefix);
+    if matches!(decoded.format, Format::Json | Format::Text) {
+        text::write(decoded, body, draft, &mut bytes)?;
+    } else {
+        match (message.value_schema().map(|schema| &schema.0), decoded.body.message) {
+            (Some(Compiled::Avro(schema)), _) => avro::write(schema, decoded, body, draft, &mut bytes)?,
+            (Some(Compiled::Protobuf(schema)), Some(id)) => {
+                bytes.extend(protobuf::write(schema, id, decoded.value.is_ok().then_some(body), draft)?);
+            }
+            _ => return Err(Failure::undecodable(decoded)),
+        }
+    }
+    if bytes.len() > max_bytes {
+        return Err(Cause::TooLarge.into());
+    }
+    let value = verify::read_back(message, &bytes, draft)?;
+    Ok(if bytes == payload { Outcome::Unchanged } else { Outcome::Changed(Edited { bytes, value }) })
+}
+
+/// Hides the rules, because their constants can be payload data.
+impl fmt::Debug for Edit {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("<edit>")
+    }
+}
+
+/// Hides the bytes, so that payload data cannot reach a log by accident.
+impl fmt::Debug for Edited {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{:?} in {} bytes", self.value, self.bytes.len())
+    }
+}

@@ -1,0 +1,72 @@
+//! Decodes an edited value again and compares it with the draft, so that no fault of a writer reaches a topic.
+
+use std::collections::HashMap;
+
+use super::draft::{Draft, Member};
+use super::{Cause, Failure, convert};
+use crate::{DecodedMessage, Format, Object, Value};
+
+/// Returns what `bytes` decodes to.
+pub fn read_back(message: &DecodedMessage<'_>, bytes: &[u8], draft: &Draft<'_>) -> Result<Value, Failure> {
+    let before = message.value();
+    let after = message.decode_as_value(bytes);
+    let value = after.value.map_err(Cause::InvalidResult)?;
+    require((after.format, after.schema_id, after.body) == (before.format, before.schema_id, before.body))?;
+    match after.format {
+        Format::Avro | Format::Protobuf => compare(draft, &value, after.format)?,
+        _ => require(draft.is_identical_to(&value))?,
+    }
+    Ok(value)
+}
+
+fn require(is_same: bool) -> Result<(), Failure> {
+    if is_same { Ok(()) } else { Err(Cause::ReadsBackDifferently.into()) }
+}
+
+/// A schema decides the order of fields and the spelling of what was written, but not of what was kept.
+fn compare(draft: &Draft<'_>, read: &Value, format: Format) -> Result<(), Failure> {
+    match (draft, read) {
+        (Draft::Original(original), _) => require(*original == read),
+        // In Protobuf, null resets a field to its default.
+        (Draft::Scalar(Value::Null), _) if format == Format::Protobuf => Ok(()),
+        (Draft::Scalar(written), _) => require(written == read || is_respelled(written, read)),
+        (Draft::Array(items), Value::Array(read)) if items.len() == read.len() => {
+            let mut pairs = items.iter().zip(read).enumerate();
+            pairs.try_for_each(|(index, (item, read))| {
+                compare(&item.value, read, format).map_err(|failure| failure.in_item(index))
+            })
+        }
+        (Draft::Object(fields), Value::Object(read)) => compare_fields(fields, read, format),
+        // A well-known type, such as a timestamp, is displayed as an object only while it is out of range.
+        (Draft::Object(_), Value::String(_) | Value::Number(_)) => require(format == Format::Protobuf),
+        _ => require(false),
+    }
+}
+
+/// The result may have more fields, because the schema fills in the ones that were left out.
+fn compare_fields(fields: &[Member<'_>], read: &Object, format: Format) -> Result<(), Failure> {
+    let mut by_name = HashMap::<&str, Vec<&Value>>::with_capacity(read.len());
+    for (name, value) in read.iter().rev() {
+        by_name.entry(name).or_default().push(value);
+    }
+    fields.iter().try_for_each(|field| {
+        let result = match by_name.get_mut(&*field.name).and_then(Vec::pop) {
+            Some(read) => compare(&field.value, read, format),
+            None => require(field.value.is_null()),
+        };
+        result.map_err(|failure| failure.in_field(&field.name))
+    })
+}
+
+fn is_respelled(written: &Value, read: &Value) -> bool {
+    let Value::String(read) = read else { return false };
+    let Value::String(written) = written else {
+        // An enum or a time was given by its number.
+        return matches!(written, Value::Number(_));
+    };
+    let is_same = |parse: fn(&str) -> Option<i128>| parse(written).is_some_and(|value| parse(read) == Some(value));
+    is_same(|text| Some(convert::timestamp_nanos(text)?.0))
+        || is_same(convert::time_of_day_nanos)
+        || is_same(convert::duration_nanos)
+        || is_same(|text| Some(uuid::Uuid::try_parse(text).ok()?.as_u128().cast_signed()))
+}
