@@ -89,7 +89,7 @@ impl Edit {
         Ok(Self(operations.into()))
     }
 
-    /// The same message and rules always give the same bytes.
+    /// Applies the rules to the value. The result is deterministic.
     pub fn apply(&self, message: &DecodedMessage<'_>) -> Outcome {
         if self.0.is_empty() {
             return Outcome::Unchanged;

@@ -199,8 +199,8 @@ fn match_names<'n>(old: &[Member<'_>], names: impl DoubleEndedIterator<Item = &'
     matches
 }
 
-/// An item continues an equal one, preferably at the same index. The others are paired in order only if equally many are
-/// left on both sides, because a wrong guess would give an item another's union branch.
+/// An item continues an equal one, preferably at the same index. The others are paired in order only if equally many
+/// are left on both sides, because a wrong guess would give an item another's union branch.
 fn match_items(old: &[Member<'_>], new: &[Value]) -> Vec<Option<usize>> {
     let is_in_place = |index: usize| old.len() == new.len() && old[index].value.is_identical_to(&new[index]);
     let mut matches: Vec<_> = (0..new.len()).map(|index| is_in_place(index).then_some(index)).collect();

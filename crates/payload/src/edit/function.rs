@@ -149,11 +149,16 @@ fn parse_replacement(parts: &[StrPart<&str, Term<'_>>], pattern: &Regex) -> Resu
             _ => pieces.push(Piece::Text(text)),
         }
     }
-    let has_reference = |piece: &Piece| matches!(piece, Piece::Text(text) if text.as_bytes().windows(2).any(|pair| matches!(pair, [b'$' | b'\\', b'1'..=b'9'] | b"${")));
+    let has_reference = |piece: &Piece| matches!(piece, Piece::Text(text) if looks_like_reference(text));
     if pattern.captures_len() > 1 && pieces.iter().any(has_reference) {
         return Err(FilterError::new(r"in jq, $1 and \\1 in a replacement are plain text", remedy));
     }
     Ok(pieces)
+}
+
+/// Whether the text refers to a group as sed, Java or Rust would.
+fn looks_like_reference(text: &str) -> bool {
+    text.as_bytes().windows(2).any(|pair| matches!(pair, [b'$' | b'\\', b'1'..=b'9'] | b"${"))
 }
 
 fn field_name(term: &Term<'_>) -> Option<String> {

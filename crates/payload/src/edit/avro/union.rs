@@ -6,8 +6,8 @@ use crate::edit::draft::{Draft, Member};
 use crate::schema::avro::{AvroSchema, BytesMeaning, Type, TypeId};
 use crate::{Text, Value};
 
-/// Returns the index of the branch, which is the `previous` one whenever that fits. If none fits, it returns the likeliest
-/// one, so that writing it reports the cause.
+/// Returns the index of the branch, which is the `previous` one whenever that fits. If none fits, it returns the
+/// likeliest one, so that writing it reports the cause.
 pub fn choose(
     schema: &AvroSchema,
     branches: &[TypeId],
