@@ -308,6 +308,14 @@ spec:
                         maxLength: 256
                         minLength: 1
                         type: string
+                      minAttempts:
+                        description: >-
+                          Select only messages that were replayed and dead-lettered again at least this
+                          many times, such as parked ones.
+                        format: int32
+                        maximum: 32767
+                        minimum: 1
+                        type: integer
                       minDeliveries:
                         description: Minimum delivery count.
                         format: int32
@@ -667,6 +675,14 @@ spec:
                         maxLength: 256
                         minLength: 1
                         type: string
+                      minAttempts:
+                        description: >-
+                          Select only messages that were replayed and dead-lettered again at least this
+                          many times, such as parked ones.
+                        format: int32
+                        maximum: 32767
+                        minimum: 1
+                        type: integer
                       minDeliveries:
                         description: Minimum delivery count.
                         format: int32
@@ -1094,6 +1110,14 @@ spec:
                         maxLength: 256
                         minLength: 1
                         type: string
+                      minAttempts:
+                        description: >-
+                          Select only messages that were replayed and dead-lettered again at least this
+                          many times, such as parked ones.
+                        format: int32
+                        maximum: 32767
+                        minimum: 1
+                        type: integer
                       minDeliveries:
                         description: Minimum delivery count.
                         format: int32
@@ -1461,6 +1485,14 @@ spec:
                         maxLength: 256
                         minLength: 1
                         type: string
+                      minAttempts:
+                        description: >-
+                          Select only messages that were replayed and dead-lettered again at least this
+                          many times, such as parked ones.
+                        format: int32
+                        maximum: 32767
+                        minimum: 1
+                        type: integer
                       minDeliveries:
                         description: Minimum delivery count.
                         format: int32

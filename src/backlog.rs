@@ -3,14 +3,17 @@
 //! The dead-letter topic is counted in chunks, and a chunk is read again only if something has happened to one of its messages. A
 //! count after the first therefore costs little more than the new dead letters and ledger entries.
 
+mod attempts;
 mod changes;
 mod chunk;
 mod counter;
 mod deadline;
 
+pub use self::attempts::{AttemptGroup, Attempts};
 pub use self::changes::COMPACTION_CHECK_INTERVAL;
 use self::counter::Counter;
 pub use self::deadline::{Deadline, UNLIMITED_RETENTION};
+use crate::api::AutoReplaySelection;
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::PositionSet;
 use crate::queue::Queue;
@@ -48,13 +51,22 @@ pub struct OpenMessages {
     pub size_limited_topic: Option<String>,
     /// The source topics that open messages depend on, because their dead letters embed no payload.
     pub needed_sources: BTreeSet<String>,
+    pub attempts: Attempts,
 }
 
 /// The cluster ID, the dead-letter topic and the group. It includes the queue's namespace, because credentials differ by namespace.
-type Key = (String, String, String, String);
+/// A new selection for automatic replay starts a new count.
+type Key = (String, String, String, String, Option<AutoReplaySelection>);
 
 fn key(queue: &Queue) -> Key {
-    (queue.connector.namespace.clone(), queue.cluster_id.clone(), queue.dead_letter_topic.clone(), queue.group.clone())
+    let namespace = queue.connector.namespace.clone();
+    (
+        namespace,
+        queue.cluster_id.clone(),
+        queue.dead_letter_topic.clone(),
+        queue.group.clone(),
+        queue.auto_replay.clone(),
+    )
 }
 
 /// Clones share the counts.

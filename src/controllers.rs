@@ -3,4 +3,5 @@
 pub mod context;
 pub mod query;
 pub mod replay;
+pub mod replay_cache;
 pub mod share_group_dlq;

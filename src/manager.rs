@@ -240,6 +240,7 @@ impl Manager {
             connections: self.connections.clone(),
             corrections: self.corrections.clone(),
             histories: Default::default(),
+            replays: Default::default(),
             schemas: SchemaStore::new(self.client.clone(), self.connections.clone(), self.metrics.clone()),
             observations: Observations::for_interval(self.config.resync()),
             backlogs: Backlogs::new(&self.config.ledger_topic),

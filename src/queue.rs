@@ -6,7 +6,7 @@ pub mod internal_topics;
 pub mod loss;
 
 use self::handle::{Connector, QueueHandle, Services, SharedKafkaSpec};
-use crate::api::{ACCEPT_LEDGER, ShareGroupDLQ, SourceStatus};
+use crate::api::{ACCEPT_LEDGER, AutoReplaySelection, ShareGroupDLQ, SourceStatus};
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
@@ -32,6 +32,8 @@ pub struct Queue {
     pub sources: Vec<SourceStatus>,
     /// When this process last saw those IDs in Kafka.
     pub sources_checked_at: Option<Millis>,
+    /// The selection of the queue's automatic replay, if it has one.
+    pub auto_replay: Option<AutoReplaySelection>,
     /// The ledger's topic ID when it was last seen.
     pub recorded_ledger_id: Option<String>,
     /// The topic ID of a ledger that a user has accepted despite lost entries.
@@ -65,6 +67,7 @@ impl Queue {
             group: dlq.spec.group_id.clone(),
             cluster_id: broker.and_then(|broker| broker.cluster_id.clone()).unwrap_or_default(),
             sources: status.sources.clone(),
+            auto_replay: dlq.spec.auto_replay.as_ref().map(|policy| policy.selection.clone()),
             recorded_ledger_id: broker.and_then(|broker| broker.ledger_topic_id.clone()),
             accepted_ledger_id: dlq.annotations().get(ACCEPT_LEDGER).cloned(),
             expects_ledger_entries: false,

@@ -1,5 +1,6 @@
 //! What is open in one range of a dead-letter partition. Pure.
 
+use super::attempts::AttemptTally;
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::{Coordinates, Span, TopicId};
 use crate::ledger::{Position, PositionSet};
@@ -7,6 +8,7 @@ use crate::runtime::Millis;
 use crate::scan::identity::MessageSet;
 use crate::scan::message::{Message, State, state_after};
 use crate::scan::resolve::PayloadSource;
+use crate::scan::select::Matcher;
 
 #[derive(Debug)]
 pub struct Chunk {
@@ -26,6 +28,8 @@ pub struct Chunk {
     /// The time of the oldest open dead letter whose message can still be sent.
     pub oldest_sendable: Option<Millis>,
     pub newest_failure: Option<Millis>,
+    /// Empty unless the queue has automatic replay.
+    pub attempts: AttemptTally,
 }
 
 impl Chunk {
@@ -43,6 +47,7 @@ impl Chunk {
             oldest_failure: None,
             oldest_sendable: None,
             newest_failure: None,
+            attempts: AttemptTally::default(),
         }
     }
 
@@ -56,7 +61,8 @@ impl Chunk {
         self.failed.insert(Position::new(source, TopicId::nil()));
     }
 
-    pub fn add(&mut self, message: &Message) {
+    /// `auto_replay` is the selection of the queue's automatic replay, if it has one.
+    pub fn add(&mut self, message: &Message, auto_replay: Option<&Matcher>) {
         let dead_letter = &message.dead_letter;
         if !message.resolution.replaced {
             self.note_failed_record(&dead_letter.source);
@@ -74,6 +80,9 @@ impl Chunk {
             }
             State::Sent | State::Dismissed | State::Duplicate | State::NotAMessage => return,
         };
+        if let Some(selection) = auto_replay {
+            self.attempts.add(message, selection);
+        }
         self.dead_letters.insert(dead_letter.offset);
         keep_oldest(&mut self.oldest_failure, message.first_failed_at());
         let payload = message.resolution.payload;
@@ -100,6 +109,7 @@ impl Chunk {
         self.oldest_failure = oldest(self.oldest_failure, next.oldest_failure);
         self.oldest_sendable = oldest(self.oldest_sendable, next.oldest_sendable);
         self.newest_failure = self.newest_failure.max(next.newest_failure);
+        self.attempts.merge(&next.attempts);
     }
 
     /// A replay closes whole chunks, which then need not be read again.
@@ -123,7 +133,7 @@ impl Chunk {
 }
 
 /// A negative time stands for a record without a timestamp.
-fn keep_oldest(oldest: &mut Option<Millis>, time: Millis) {
+pub fn keep_oldest(oldest: &mut Option<Millis>, time: Millis) {
     if time >= 0 && oldest.is_none_or(|oldest| time < oldest) {
         *oldest = Some(time);
     }

@@ -1,6 +1,7 @@
 //! Keeps the chunks of one queue up to date, and adds them up.
 
 use super::OpenMessages;
+use super::attempts::AttemptTally;
 use super::changes::{self, LedgerChanges, Revisions};
 use super::chunk::Chunk;
 use super::deadline::{self, OriginalTimes};
@@ -17,6 +18,7 @@ use crate::scan::past::Past;
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
 use crate::scan::resolve::fingerprint;
 use crate::scan::scope::{ScanError, Scope};
+use crate::scan::select::Matcher;
 use crate::scan::timeline::Age;
 use crate::scan::topics::{LogRange, TopicInfo, look_up};
 use std::collections::{BTreeMap, BTreeSet};
@@ -88,6 +90,8 @@ impl Counter {
         let mut classifier = Classifier::new(&scope, &past);
         classifier.topics = topics;
         classifier.traces_first_failure = true;
+        let auto_replay = queue.auto_replay.as_ref().map(|selection| Matcher::new(Some(&selection.to_selection())));
+        let auto_replay = auto_replay.transpose()?;
         loop {
             let spans = self.next_spans(&log);
             if spans.is_empty() {
@@ -95,7 +99,10 @@ impl Counter {
             }
             self.check_size(MAX_BYTES)?;
             let _permit = readers.acquire().await;
-            read(&mut classifier, spans).await?.into_values().for_each(|chunk| self.add_chunk(chunk));
+            read(&mut classifier, spans, auto_replay.as_ref())
+                .await?
+                .into_values()
+                .for_each(|chunk| self.add_chunk(chunk));
         }
         self.add_up(queue, &classifier.topics).await.map(Arc::new)
     }
@@ -202,6 +209,7 @@ impl Counter {
         open.count = open.messages.count();
         open.oldest_failure = chunks().filter_map(|chunk| chunk.oldest_failure).min();
         open.newest_failure = chunks().filter_map(|chunk| chunk.newest_failure).max();
+        open.attempts = AttemptTally::add_up(chunks().map(|chunk| &chunk.attempts));
         open.needed_sources = needed.iter().map(|(at, _)| at.topic.to_owned()).collect();
         let oldest_dead_letter = chunks().filter_map(|chunk| chunk.oldest_sendable).min();
 
@@ -235,7 +243,11 @@ fn add_counting<'a>(all: &mut MessageSet, sets: impl Iterator<Item = &'a Message
     all.count() - before
 }
 
-async fn read(classifier: &mut Classifier<'_>, spans: Vec<Span>) -> Result<BTreeMap<(i32, i64), Chunk>, ScanError> {
+async fn read(
+    classifier: &mut Classifier<'_>,
+    spans: Vec<Span>,
+    auto_replay: Option<&Matcher>,
+) -> Result<BTreeMap<(i32, i64), Chunk>, ScanError> {
     let scope = classifier.scope;
     let mut chunks: BTreeMap<_, _> =
         spans.iter().map(|span| ((span.partition, span.from), Chunk::new(*span, now()))).collect();
@@ -270,7 +282,7 @@ async fn read(classifier: &mut Classifier<'_>, spans: Vec<Span>) -> Result<BTree
         let messages = classifier.classify(dead_letters, embedded, &originals, Fetch::Needed).await?;
         for message in &messages {
             if let Some(chunk) = chunk_at(&mut chunks, message.dead_letter.partition, message.dead_letter.offset) {
-                chunk.add(message);
+                chunk.add(message, auto_replay);
             }
         }
     }

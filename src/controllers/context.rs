@@ -2,6 +2,7 @@
 //!
 //! It is separate from the manager, so that controllers know nothing about leader election, probes or signals.
 
+use super::replay_cache::ReplayCache;
 use crate::backlog::Backlogs;
 use crate::connect::{AdminPool, ConnectionResolver};
 use crate::engine::ownership::registry::Ownerships;
@@ -33,6 +34,7 @@ pub struct Context {
     pub observations: Observations,
     pub schemas: SchemaStore,
     pub backlogs: Backlogs,
+    pub replays: ReplayCache,
     pub ownerships: Ownerships,
 }
 

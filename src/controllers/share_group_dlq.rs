@@ -4,8 +4,11 @@
 //! 2. `plan` holds all the rules and does no I/O.
 //! 3. `apply` executes the plan's idempotent actions.
 //! 4. `status` writes the status if it changed.
+//!
+//! For a queue with `spec.autoReplay`, `auto_replay` runs before the last stage.
 
 mod apply;
+mod auto_replay;
 pub mod controller;
 mod observe;
 mod plan;

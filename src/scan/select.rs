@@ -46,6 +46,7 @@ pub enum Filter {
     SourcePartitions,
     DeadLettered,
     MaxAttempts,
+    MinAttempts,
     Remainder,
     Returned,
     Unconfirmed,
@@ -187,6 +188,7 @@ impl Matcher {
             (self.offsets_filter(), is_addressed),
             (Filter::ExcludeSourceOffsets, !has_origin(&self.excluded)),
             (Filter::MaxAttempts, selection.max_attempts.is_none_or(|max| message.returns() < max.unsigned_abs())),
+            (Filter::MinAttempts, selection.min_attempts.is_none_or(|min| message.returns() >= min.unsigned_abs())),
             (Filter::Returned, selection.returned.is_none_or(|returned| returned == (message.returns() > 0))),
             (Filter::Unconfirmed, !selection.unconfirmed || matches!(message.state, State::Unconfirmed(_))),
         ])

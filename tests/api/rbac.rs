@@ -162,6 +162,7 @@ async fn policies_enforce_permissions_and_record_the_requester() {
     check_resuming_with_a_quoted_token(&fixture).await;
     check_secret_references(&fixture).await;
     check_payload_references(&fixture).await;
+    check_auto_replay(&fixture).await;
     check_dlq_status(&fixture).await;
     check_queries(&fixture).await;
     check_requester_annotation(&fixture).await;
@@ -276,6 +277,46 @@ async fn check_payload_references(fixture: &Fixture) {
             None => assert_allowed(&patch, result),
         }
     }
+}
+
+async fn check_auto_replay(fixture: &Fixture) {
+    let create = async |user: &str, kind: &str, metadata: Value, spec: Value| {
+        let object = json!({"apiVersion": "redrive.dev/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec});
+        let arguments = ["create", "-n", NAMESPACE, "--as", user, "-o", "json", "-f", "-"];
+        fixture.cluster.kubectl_with_stdin(&arguments, &object.to_string()).await
+    };
+    let policy = json!({"canary": {"initialStepSize": 5}});
+    let spec = json!({"groupId": "automatic", "kafka": {"bootstrapServers": "kafka:9092"}, "autoReplay": policy});
+    let create_queue = |user| create(user, "ShareGroupDLQ", json!({"name": "orders"}), spec.clone());
+    assert_denied("set without replay", create_queue("previewer").await, NEEDS_REPLAY);
+    assert_denied("set without publish", create_queue("scratch-replayer").await, NEEDS_PUBLISH);
+    let created: Value = serde_json::from_str(&create_queue("replayer").await.expect("a queue")).expect("JSON");
+    assert_eq!(created["spec"]["autoReplay"]["canary"]["maxReturned"], "100%");
+    let patch = async |user: &str, patch: &Value| {
+        let patch = patch.to_string();
+        fixture
+            .kubectl_as(user, &["patch", "sgdlq", "orders", "--dry-run=server", "--type", "merge", "-p", &patch])
+            .await
+    };
+    for spec in [json!({"kafka": {"bootstrapServers": "elsewhere:9092"}}), json!({"autoReplay": null})] {
+        let change = json!({"spec": spec});
+        assert_denied("change without replay", patch("previewer", &change).await, NEEDS_REPLAY);
+        assert_allowed("change", patch("replayer", &change).await);
+    }
+    assert_allowed("label", patch("basic", &json!({"metadata": {"labels": {"team": "shop"}}})).await);
+    fixture.cluster.kubectl(&["-n", NAMESPACE, "delete", "sgdlq", "orders"]).await.expect("delete the queue");
+
+    let metadata = |name| json!({"name": name, "labels": {"redrive.dev/auto-replay-run": "1"}});
+    let spec = replay_spec(json!({"dlqRef": {"name": "orders"}}));
+    assert_denied("forged", create("publisher", "DLQReplay", metadata("forged"), spec.clone()).await, OPERATOR_ONLY);
+    assert_allowed("operator replays", create(OPERATOR, "DLQReplay", metadata("automatic"), spec).await);
+    assert_allowed(
+        "operator cancels",
+        fixture.patch_replay(OPERATOR, "automatic", json!({"spec": {"cancel": true}})).await,
+    );
+    let elsewhere = replay_spec(json!({"target": {"topic": "scratch"}}));
+    let created = fixture.create_replay(OPERATOR, "elsewhere", elsewhere, json!({})).await;
+    assert_denied("operator replays elsewhere", created, "targettopics/scratch");
 }
 
 async fn check_dlq_status(fixture: &Fixture) {

@@ -84,6 +84,7 @@ async fn invalid_spec_is_rejected_with_a_message() {
     let kafka = |kafka: Value| json!({"kafka": kafka});
     let servers = |servers: &str| json!({"kafka": {"bootstrapServers": servers}});
     let topic = |topic: Value| json!({"topic": topic});
+    let auto_replay = |policy: Value| json!({"autoReplay": policy});
     let token_endpoint = |endpoint: &str| {
         let oauth = json!({"tokenEndpoint": endpoint});
         json!({"kafka": {"sasl": {"mechanism": "OAUTHBEARER", "secret": {"name": "a"}, "oauth": oauth}}})
@@ -96,6 +97,13 @@ async fn invalid_spec_is_rejected_with_a_message() {
     let too_few_replicas = out_of_range("topic.replicationFactor", "greater than or equal to 1");
     let too_many_replicas = out_of_range("topic.replicationFactor", "less than");
     let rows = vec![
+        ("a delay without a unit", auto_replay(json!({"delay": "60"})), "write a duration like 30s"),
+        ("no delay", auto_replay(json!({"delay": "0s"})), "delay must be at least 1s"),
+        ("a delay above maxDelay", auto_replay(json!({"delay": "2h"})), "must be at least delay"),
+        ("a long maxDelay", auto_replay(json!({"maxDelay": "169h"})), "maxDelay must be at most 168h"),
+        ("no attempts", auto_replay(json!({"maxAttempts": 0})), "spec.autoReplay.maxAttempts"),
+        ("a payload filter", auto_replay(json!({"selection": {"where": [".a"]}})), "filters only by causes"),
+        ("unconfirmed messages", auto_replay(json!({"selection": {"unconfirmed": true}})), "filters only by causes"),
         ("no connection method", kafka(json!({"bootstrapServers": null})), one_of),
         ("two connection methods", kafka(json!({"strimziCluster": {"name": "a"}})), one_of),
         (

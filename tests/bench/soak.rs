@@ -1,11 +1,13 @@
 //! Compresses a day of work into an hour while evaluating the chart's alerts: more than a day's worth of resyncs, and 240
-//! incidents on ten queues.
+//! incidents on ten queues. With each incident, automatic replay also recovers from an outage on another queue.
 
-use super::{env_number, queues};
+use super::{TIMEOUT, env_number, queues};
 use crate::install::alerts::{Prometheus, rule_file};
 use crate::query::round_trip;
-use crate::support::{ApiGate, Cluster, Kafka, KafkaOptions, Operator, Scenario};
+use crate::support::{ApiGate, Cluster, Kafka, KafkaOptions, Operator, Scenario, until_within};
+use kube::api::{ListParams, Patch, PatchParams};
 use redrive::api::dlq_query::{MessagesQuestion, QueryPager};
+use redrive::api::{AUTO_REPLAY_RUN, ShareGroupDLQStatus};
 use serde_json::json;
 use std::time::Duration;
 
@@ -13,6 +15,8 @@ const NAME: &str = "bench-soak";
 const MESSAGES: usize = 50;
 const INCIDENTS_PER_MINUTE: usize = 4;
 const REPORTS: usize = 6;
+/// The operator keeps three finished runs, and one more may be ending.
+const MAX_AUTOMATIC_REPLAYS: usize = 4;
 
 /// Simulates an incident: messages fail, and a user browses them, previews a replay and starts it.
 async fn incident(scenario: &Scenario, queue: &str, name: &str) {
@@ -25,12 +29,32 @@ async fn incident(scenario: &Scenario, queue: &str, name: &str) {
     queues::until_settled(scenario, name, MESSAGES).await;
 }
 
-fn report(scenario: &Scenario, gate: &ApiGate, incidents: usize) {
+/// Lets messages fail on a queue with automatic replay, and waits until they have been replayed.
+async fn outage(scenario: &Scenario, queue: &str) {
+    let status = async || scenario.dlqs().get(queue).await.expect("the queue").status.unwrap_or_default();
+    let before = status().await.backlog.map_or(0, |backlog| backlog.messages);
+    queues::produce_dead_letters(scenario, queue, MESSAGES).await;
+    let has_recovered = |status: &ShareGroupDLQStatus| {
+        let backlog = status.backlog.clone().unwrap_or_default();
+        backlog.messages >= before + MESSAGES as i64 && backlog.not_replayed == Some(0) && !backlog.provisional
+    };
+    until_within(TIMEOUT, "the automatic replay", status, has_recovered).await;
+}
+
+async fn enable_auto_replay(scenario: &Scenario, queue: &str) {
+    let patch = json!({"spec": {"autoReplay": {"delay": "2s", "selection": {"causes": ["Rejected"]}}}});
+    scenario.dlqs().patch(queue, &PatchParams::default(), &Patch::Merge(patch)).await.expect("set autoReplay");
+}
+
+async fn report(scenario: &Scenario, gate: &ApiGate, incidents: usize) {
+    let automatic = scenario.replays().list_metadata(&ListParams::default().labels(AUTO_REPLAY_RUN)).await;
+    let automatic = automatic.expect("list the replays").items.len();
+    assert!(automatic <= MAX_AUTOMATIC_REPLAYS, "{automatic} automatic DLQReplays exist");
     let memory = scenario.operator.peak_memory() >> 20;
     let files = scenario.operator.open_files();
     let kafka: usize = scenario.kafka.proxy.take_request_counts().values().sum();
     let api = gate.take_requests().len();
-    println!("| {incidents} | {memory} MiB | {files} | {kafka} | {api} |");
+    println!("| {incidents} | {memory} MiB | {files} | {kafka} | {api} | {automatic} |");
 }
 
 #[tokio::test]
@@ -43,16 +67,21 @@ async fn sustained_load_fires_no_alerts() {
     let operator = Operator::start_behind(&gate, NAME, &["--resync-seconds", "2"]).await;
     let scenario = Scenario::start_with_operator(kafka, NAME, 1, operator).await;
     let prometheus = Prometheus::start(&scenario.operator, rule_file("prometheusRule.enabled=true").await);
-    let names = queues::declare(&scenario, 10, &kafka.proxied()).await;
+    let mut names = queues::declare(&scenario, 11, &kafka.proxied()).await;
+    let automatic = names.pop().expect("a queue");
+    enable_auto_replay(&scenario, &automatic).await;
     let incidents = env_number("BENCH_MINUTES", 60) * INCIDENTS_PER_MINUTE;
     let mut interval = tokio::time::interval(Duration::from_secs(60) / INCIDENTS_PER_MINUTE as u32);
     interval.tick().await;
-    println!("\n| incidents | peak memory | open files | requests to Kafka | to the API server |");
+    println!(
+        "\n| incidents | peak memory | open files | requests to Kafka | to the API server | automatic DLQReplays |"
+    );
     for (index, queue) in (1..=incidents).zip(names.iter().cycle()) {
-        incident(&scenario, queue, &format!("incident-{index}")).await;
+        let name = format!("incident-{index}");
+        tokio::join!(incident(&scenario, queue, &name), outage(&scenario, &automatic));
         interval.tick().await;
         if index % incidents.div_ceil(REPORTS) == 0 {
-            report(&scenario, &gate, index);
+            report(&scenario, &gate, index).await;
         }
     }
     prometheus.finds("max_over_time(redrive_open_messages[30d]) > 0").await;

@@ -1,6 +1,7 @@
 //! Tests `kubectl redrive` the way users run it: through kubectl, from a shell, with and without a terminal.
 
 mod access;
+mod auto_replay;
 mod explaining;
 mod exporting;
 mod filtering;

@@ -2,6 +2,7 @@
 //! time. A seed determines the whole run. See docs/design/simulation.md.
 
 mod api_server;
+mod auto_replay;
 mod conformance;
 mod faults;
 mod kafka;
@@ -16,6 +17,7 @@ mod schemas;
 mod system;
 mod world;
 
+use self::auto_replay::AutoReplays;
 use self::queues::Queues;
 use self::replays::Replays;
 use self::rng::Rng;
@@ -41,6 +43,11 @@ fn replay_invariants_hold() {
 #[test]
 fn queue_invariants_hold() {
     run_seeds::<Queues>();
+}
+
+#[test]
+fn auto_replay_invariants_hold() {
+    run_seeds::<AutoReplays>();
 }
 
 fn run_seeds<W: Workload>() {
@@ -79,7 +86,8 @@ fn run_seeds<W: Workload>() {
 /// A trace ends with a checksum of all Kafka traffic, so this test compares the traffic too.
 #[test]
 fn same_seed_gives_same_trace() {
-    for (test, seed) in (0..10).flat_map(|seed| [(Replays::TEST_NAME, seed), (Queues::TEST_NAME, seed)]) {
+    let runs = (0..10).flat_map(|seed| [(Replays::TEST_NAME, seed), (Queues::TEST_NAME, seed)]);
+    for (test, seed) in runs.chain((0..3).map(|seed| (AutoReplays::TEST_NAME, seed))) {
         let trace = Run::in_child(test, seed).trace;
         assert!(trace.contains("checksum"), "{test}, seed {seed}: {trace}");
         assert_eq!(trace, Run::in_child(test, seed).trace, "{test}, seed {seed}");

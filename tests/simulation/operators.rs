@@ -215,6 +215,7 @@ fn context(identity: &str, operators: &Operators, api: &ApiServer) -> Context {
         clusters: Default::default(),
         corrections: Default::default(),
         histories: Default::default(),
+        replays: Default::default(),
         ownerships: Default::default(),
     }
 }

@@ -6,7 +6,7 @@ mod invariants;
 mod message_invariants;
 mod messages;
 mod open_count;
-mod oracle;
+pub mod oracle;
 mod user;
 
 use self::cluster::EarlierSend;

@@ -74,6 +74,13 @@ annotations: {{- toYaml . | nindent 2 }}
 - apiGroups: [redrive.dev]
   resources: [dlqreplays, dlqqueries]
   verbs: [get, list, watch, delete]
+# For spec.autoReplay. These allow replays only to the source topics, and without edits.
+- apiGroups: [redrive.dev]
+  resources: [dlqreplays]
+  verbs: [create, patch]
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs]
+  verbs: [preview, replay, publish]
 - apiGroups: [redrive.dev]
   resources: [sharegroupdlqs/status, dlqreplays/status]
   verbs: [patch]

@@ -80,6 +80,12 @@ schemas! {
         "pattern": r"^(write a count like 20 or a percentage like 5%){0}([0-9]{1,9}|(100|[0-9]{1,2}(\.[0-9]{1,2})?) ?%)$",
     };
 
+    /// A duration in whole seconds. As in `Ranges`, the pattern starts with a hint.
+    Duration = {
+        "type": "string", "minLength": 2, "maxLength": 20,
+        "pattern": r"^(write a duration like 30s, 5m or 1h30m){0}([0-9]{1,4}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$",
+    };
+
     /// A timestamp entered by a user. CEL rules do not run on a malformed value, so the pattern carries the hint.
     TypedTime = {
         "type": "string", "format": "date-time",

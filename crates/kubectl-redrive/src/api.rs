@@ -1,5 +1,6 @@
 //! All calls to Kubernetes, shared by the commands and the dashboard. Nothing here prints or renders.
 
+mod auto_replay;
 pub mod check;
 mod cluster;
 mod diagnosis;
@@ -17,6 +18,7 @@ pub mod status;
 mod watch;
 mod why;
 
+pub use auto_replay::AutoReplayView;
 pub use cluster::{Cluster, OPERATOR_TIMEOUT, Object, Scope, call, object_json, qualified_name};
 pub use diagnosis::diagnose;
 pub use live::Liveness;

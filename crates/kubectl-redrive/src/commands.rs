@@ -1,6 +1,7 @@
 //! The commands. Each calls the [`Cluster`] and prints the result as a [`Page`] or as structured data.
 
 mod advice;
+mod auto_replay;
 mod check;
 pub mod complete;
 mod control;

@@ -8,6 +8,7 @@ mod actions;
 mod activity;
 mod assets;
 mod auth;
+mod auto_replay;
 mod charts;
 mod check;
 mod choices;

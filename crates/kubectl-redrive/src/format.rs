@@ -1,5 +1,6 @@
 //! Formatting: text that the commands and the dashboard share, and terminal output.
 
+pub mod auto_replay;
 pub mod flags;
 pub mod json_lines;
 pub mod open;

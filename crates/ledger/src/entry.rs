@@ -48,6 +48,9 @@ pub struct Start {
     pub reason: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested_by: Option<String>,
+    /// Whether the operator started the replay for `spec.autoReplay`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub automatic: bool,
     pub strategy: String,
     /// Whether the messages are dismissed rather than sent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

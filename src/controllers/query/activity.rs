@@ -41,6 +41,7 @@ fn row(start: &Start, replay: &ReplayHistory) -> Activity {
         uid: start.uid.clone(),
         action: if start.dismisses { Action::Dismiss } else { Action::Replay },
         by: start.requested_by.clone(),
+        automatic: start.automatic,
         reason: start.reason.clone(),
         started_at: time(start.at),
         targets: targets.into_iter().cloned().collect(),

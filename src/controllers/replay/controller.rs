@@ -90,7 +90,9 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
             let store = kube_controller.store();
             let replay_store = store.clone();
             let to_replays = move |dlq: PartialObjectMeta<ShareGroupDLQ>| {
-                let replays = referring_to((dlq.namespace(), &dlq.name_any()), &replay_store, |_| true);
+                let mut replays = referring_to((dlq.namespace(), &dlq.name_any()), &replay_store, |_| true);
+                // The store's order depends on memory addresses, which would make a simulation unrepeatable.
+                replays.sort_by_cached_key(|replay| replay.name_any());
                 replays.iter().map(|replay| ObjectRef::from_obj(&**replay)).collect::<Vec<_>>()
             };
             (store, kube_controller.watches(dlqs, watch_config(), to_replays))
@@ -98,6 +100,7 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
         .collect();
     let (stores, kube_controllers): (Vec<_>, Vec<_>) = kube_controllers.into_iter().unzip();
     context.metrics.watch_replays(stores.clone());
+    context.replays.set(stores.clone());
     let controller = Arc::new(Controller {
         context,
         stores,

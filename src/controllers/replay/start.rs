@@ -132,6 +132,7 @@ fn start_entry(queue: &Queue, object: &DLQReplay, spec: &DLQReplaySpec, referenc
         spec_digest: digest(&object.spec),
         reason: object.spec.reason.clone(),
         requested_by: object.annotations().get(api::REPLAY_REQUESTED_BY).cloned(),
+        automatic: object.auto_replay_run().is_some(),
         strategy: format!("{:?}", object.spec.strategy),
         dismisses: spec.action == Action::Dismiss,
         dead_letter_topic: queue.dead_letter_topic.clone(),

@@ -11,7 +11,7 @@ use super::observe::open_counts::OpenCounts;
 use super::observe::snapshot::{KafkaObservation, Observed, RecentActivity};
 use super::observe::{self, Caches};
 use super::plan::{self, Plan, Requeue};
-use super::{CONTROLLER, status};
+use super::{CONTROLLER, auto_replay, status};
 use crate::api::{ShareGroupDLQ, ShareGroupDLQStatus};
 use crate::controllers::context::Context;
 use crate::runtime::{Outcome, Shutdown, spawn_reconcile, throttled, watch_config};
@@ -230,6 +230,10 @@ impl Controller {
             (plan, applied) = self.reconcile_after_change(updated, &plan).await?;
         }
         drop(permit);
+        let mut next_run = None;
+        if auto_replay::applies_to(current) {
+            next_run = Box::pin(auto_replay::reconcile(&self.context, current, &mut plan)).await;
+        }
         let object = updated.as_deref().unwrap_or(current);
         let written = self.report(object, current.status.as_ref(), &plan, &applied).await?;
         if has_changed && !written && Box::pin(self.is_gone(object)).await? {
@@ -237,7 +241,7 @@ impl Controller {
             return Box::pin(self.clean_up_after_deletion(deleted)).await;
         }
         self.context.metrics.reconciled(CONTROLLER, outcome(&plan, &applied, written));
-        Ok(Action::requeue(self.requeue_delay(object, &plan, &applied)))
+        Ok(Action::requeue(self.requeue_delay(object, &plan, &applied, next_run)))
     }
 
     /// Waits for the `previous` plan's changes to become visible, so that they are not repeated or reported as pending.
@@ -317,11 +321,19 @@ impl Controller {
         }
     }
 
-    fn requeue_delay(&self, object: &ShareGroupDLQ, plan: &Plan, applied: &Applied) -> Duration {
+    /// `next_run` is when automatic replay needs the next reconcile.
+    fn requeue_delay(
+        &self,
+        object: &ShareGroupDLQ,
+        plan: &Plan,
+        applied: &Applied,
+        next_run: Option<Duration>,
+    ) -> Duration {
         if applied.failure.is_some() || plan.requeue == Requeue::BackOff {
             return self.states.failed(object);
         }
-        let resync = until_next_resync(self.context.config.resync(), self.started_at.elapsed());
+        let interval = auto_replay::resync_interval(object, self.context.config.resync());
+        let resync = until_next_resync(interval, self.started_at.elapsed()).min(next_run.unwrap_or(interval));
         if plan.requeue == Requeue::AwaitExternal {
             return self.states.failed(object).min(resync);
         }

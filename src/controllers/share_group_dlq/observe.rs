@@ -160,6 +160,7 @@ async fn open_count(
             spans: stats.spans.clone(),
             ledger_id: view.ledger_id,
             ledger_revision: view.revision,
+            auto_replay: queue.auto_replay.clone(),
             retention: Retention::of_dead_letter_topic(kafka),
             recorded_sources: queue.sources.clone(),
             source_ids: kafka.source_ids.clone(),

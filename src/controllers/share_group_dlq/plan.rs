@@ -36,11 +36,11 @@ pub use reverts::Restores;
 pub use topic::topic_keys;
 
 use super::observe::related_objects::Relation;
-use super::observe::snapshot::{KafkaObservation, KafkaState, Observed};
+use super::observe::snapshot::{KafkaObservation, KafkaState, Observed, OpenCount};
 use super::strimzi::kafka_topic::DesiredKafkaTopic;
 use crate::api::{
-    ACCEPT_CLUSTER, ACCEPT_LEDGER, Backlog, BrokerStatus, FIELD_MANAGER_FLAG, Provisioner, ShareGroupDLQ,
-    ShareGroupDLQStatus, SourceStatus, Time, TopicStatus,
+    ACCEPT_CLUSTER, ACCEPT_LEDGER, AutoReplayStatus, Backlog, BrokerStatus, FIELD_MANAGER_FLAG, Provisioner,
+    ShareGroupDLQ, ShareGroupDLQStatus, SourceStatus, Time, TopicStatus,
 };
 use crate::kafka::admin::{ConfigChange, NewTopic, TopicLookup};
 use crate::kafka::{TopicId, parse_topic_id, topic_id_text};
@@ -118,6 +118,9 @@ pub struct Plan {
     pub broker: Option<BrokerStatus>,
     pub topic: StatusUpdate<TopicStatus>,
     pub backlog: StatusUpdate<Backlog>,
+    /// The count behind `backlog`. It is set only for a queue with automatic replay, whose stage then fills in `auto_replay`.
+    pub count: Option<Box<OpenCount>>,
+    pub auto_replay: StatusUpdate<Box<AutoReplayStatus>>,
     /// `None` keeps the current value.
     pub sources: Option<Vec<SourceStatus>>,
     /// The group configs that Redrive set and may have to reset. `None` keeps the current value.
@@ -193,6 +196,8 @@ fn no_changes(object: &ShareGroupDLQ, check: Check, requeue: Requeue) -> Plan {
         broker: None,
         topic: StatusUpdate::Keep,
         backlog: StatusUpdate::Keep,
+        count: None,
+        auto_replay: StatusUpdate::Keep,
         sources: None,
         group_configs: None,
         retained_by: StatusUpdate::Keep,
@@ -250,7 +255,23 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSta
     let loss = topic_loss(object, kafka);
     let has_ledger = kafka.cluster.hidden_ledger.is_none() && accepted_ledger(object, kafka) == kafka.cluster.ledger;
     let checks = reverts::report(checks, object, observed, kafka);
-    Plan { actions, checks, broker, topic, backlog, sources, group_configs, retained_by, loss, has_ledger, requeue }
+    let count = backlog::count_for_auto_replay(object, kafka);
+    let auto_replay = StatusUpdate::Keep;
+    Plan {
+        actions,
+        checks,
+        broker,
+        topic,
+        backlog,
+        count,
+        auto_replay,
+        sources,
+        group_configs,
+        retained_by,
+        loss,
+        has_ledger,
+        requeue,
+    }
 }
 
 fn check_topic_and_group(

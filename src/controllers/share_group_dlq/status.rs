@@ -2,9 +2,9 @@
 
 mod events;
 
-use super::CONTROLLER;
 use super::apply::Applied;
 use super::plan::{Action, Checks, Plan, Reason, Requeue, StatusUpdate, is_pending};
+use super::{CONTROLLER, auto_replay};
 use crate::api::conditions::{self, ConditionStatus};
 use crate::api::{BrokerStatus, ShareGroupDLQ, ShareGroupDLQStatus, Time, TopicOrigin, TopicStatus};
 use crate::controllers::context::Context;
@@ -34,6 +34,11 @@ pub async fn report(
     }
     if let Some(degraded) = condition(conditions::DEGRADED) {
         events::publish_degraded(context, object, current, degraded);
+    }
+    if written.is_some()
+        && let Some(after) = &status.auto_replay
+    {
+        auto_replay::events::publish(context, object, current.and_then(|status| status.auto_replay.as_deref()), after);
     }
     Ok(written)
 }
@@ -83,6 +88,7 @@ fn build_at(object: &ShareGroupDLQ, plan: &Plan, applied: &Applied, now: &Time) 
     }
     status.topic = topic(status.topic, plan, applied);
     status.backlog = updated(status.backlog, &plan.backlog);
+    status.auto_replay = updated(status.auto_replay, &plan.auto_replay);
     status.retained_by = updated(status.retained_by, &plan.retained_by);
     status.sources = plan.sources.clone().unwrap_or(status.sources);
     status.group_configs = group_configs(status.group_configs, plan, applied);

@@ -1,6 +1,6 @@
 //! Per-object metrics. They are read from the statuses on each scrape, so that no series outlives its object.
 
-use crate::api::{Backlog, DLQReplay, ShareGroupDLQ, Time, conditions, outcome};
+use crate::api::{AutoReplayStatus, Backlog, DLQReplay, ShareGroupDLQ, Time, conditions, outcome};
 use kube::ResourceExt;
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::Store;
@@ -15,6 +15,7 @@ use std::sync::Arc;
 pub type Stores<K> = Vec<Store<DeserializeGuard<K>>>;
 type Labels = Vec<(&'static str, String)>;
 type BacklogValue = fn(&Backlog) -> Option<i64>;
+type AutoReplayValue = fn(&AutoReplayStatus) -> Option<i64>;
 
 const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 7] = [
     ("backlog_messages", "Dead letters in the topic of a ShareGroupDLQ.", |backlog| Some(backlog.messages)),
@@ -34,6 +35,27 @@ const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 7] = [
     ("open_expiry_timestamp_seconds", "When retention may make an open message impossible to replay.", |backlog| {
         backlog.expiry_time.as_ref().map(seconds)
     }),
+];
+
+const AUTO_REPLAY_GAUGES: [(&str, &str, AutoReplayValue); 6] = [
+    ("parked_messages", "Open messages that have used up their automatic attempts.", |status| Some(status.parked)),
+    ("auto_replay_waiting_messages", "Open messages that are waiting for an automatic attempt.", |status| {
+        Some(status.waiting)
+    }),
+    ("auto_replay_unselected_messages", "Open messages outside the selection of automatic replay.", |status| {
+        Some(status.outside_selection)
+    }),
+    ("auto_replay_blocked", "1 while automatic replay cannot continue until a user acts.", |status| {
+        Some(status.is_blocked().into())
+    }),
+    ("auto_replay_next_run_timestamp_seconds", "When the next automatic replay starts.", |status| {
+        status.next_run_time.as_ref().map(seconds)
+    }),
+    (
+        "oldest_manual_timestamp_seconds",
+        "When the oldest message that automatic replay leaves open first failed.",
+        |status| status.oldest_manual_time.as_ref().map(seconds),
+    ),
 ];
 
 const CONDITION_GAUGES: [(&str, &str, &str); 3] = [
@@ -80,6 +102,10 @@ fn encode_queues(encoder: &mut DescriptorEncoder, queues: &[&ShareGroupDLQ]) -> 
             queues.iter().filter_map(|queue| Some((queue_labels(queue), value(backlog(queue)?)?))),
         )?;
     }
+    for (name, help, value) in AUTO_REPLAY_GAUGES {
+        let sample = |queue: &&ShareGroupDLQ| value(auto_replay(queue)?).map(|value| (queue_labels(queue), value));
+        gauge(encoder, name, help, queues.iter().filter_map(sample))?;
+    }
     let help = "Always 1. The topic is the one whose retention sets the expiry time.";
     gauge(encoder, "open_expiry_info", help, queues.iter().filter_map(|queue| expiry_topic(queue)))?;
     for (name, help, type_) in CONDITION_GAUGES {
@@ -94,6 +120,12 @@ fn backlog(queue: &ShareGroupDLQ) -> Option<&Backlog> {
         return None;
     }
     queue.status.as_ref()?.backlog.as_ref()
+}
+
+/// Its numbers are parts of the open count, and unknown whenever that is.
+fn auto_replay(queue: &ShareGroupDLQ) -> Option<&AutoReplayStatus> {
+    let status = queue.status.as_ref()?.auto_replay.as_deref()?;
+    backlog(queue)?.not_replayed.map(|_| status)
 }
 
 fn expiry_topic(queue: &ShareGroupDLQ) -> Option<(Labels, i64)> {
@@ -138,7 +170,10 @@ fn state(replay: &DLQReplay) -> Option<(Labels, Option<i64>)> {
         ("state", format!("{:?}", reason.stage())),
         ("reason", reason.to_string()),
     ];
-    Some((labels, status.completion_time.as_ref().map(seconds)))
+    // Automatic replay expects returns during an outage, so they must not raise the alert for a failed replay.
+    let is_expected = replay.auto_replay_run().is_some() && reason == outcome::Reason::MessagesReturned;
+    let completion = if is_expected { None } else { status.completion_time.as_ref().map(seconds) };
+    Some((labels, completion))
 }
 
 fn gauge(

@@ -75,6 +75,7 @@ impl Misses {
             Filter::SourcePartitions => ("sourcePartitions", format!(": they came from partition {examples}")),
             Filter::DeadLettered => ("deadLettered", format!(": they are from {} to {}", time(first), time(last))),
             Filter::MaxAttempts => ("maxAttempts", ": they have reached that many attempts".into()),
+            Filter::MinAttempts => ("minAttempts", ": they have had fewer attempts".into()),
             Filter::Keys => (
                 "keys",
                 ": a key must match exactly. Write a binary key as 0x and hex digits, or set selection.keyEncoding"

@@ -88,6 +88,35 @@ tests:
     - {value: 1, labels: '{alertname="RedriveReplayStuck",name="stuck"}'}
     - {value: 2, labels: '{alertname="RedriveStatusStale"}'}
 
+- name: automatic replay alerts only when a user must act
+  interval: 1m
+  input_series:
+  - {series: redrive_leader, values: 1x60}
+  # A long outage, in which the consumers are also restarted.
+  - {series: 'redrive_oldest_open_timestamp_seconds{name="outage"}', values: -400000x60}
+  - {series: 'redrive_auto_replay_waiting_messages{name="outage"}', values: 1000x60}
+  - {series: 'redrive_queue_suspended{name="outage",reason="NotSuspended"}', values: 0x60}
+  - {series: 'redrive_parked_messages{name="outage"}', values: 0x60}
+  - {series: 'redrive_auto_replay_blocked{name="outage"}', values: 0x30 1x10 0x20}
+  - {series: 'redrive_oldest_manual_timestamp_seconds{name="outage"}', values: 0x60}
+  - {series: 'redrive_oldest_open_timestamp_seconds{name="unselected"}', values: -400000x60}
+  - {series: 'redrive_auto_replay_waiting_messages{name="unselected"}', values: 5x60}
+  - {series: 'redrive_oldest_manual_timestamp_seconds{name="unselected"}', values: -300000x60}
+  - {series: 'redrive_oldest_open_timestamp_seconds{name="suspended"}', values: -400000x60}
+  - {series: 'redrive_auto_replay_waiting_messages{name="suspended"}', values: 5x60}
+  - {series: 'redrive_oldest_manual_timestamp_seconds{name="suspended"}', values: 0x60}
+  - {series: 'redrive_queue_suspended{name="suspended",reason="Suspended"}', values: 1x60}
+  - {series: 'redrive_parked_messages{name="poison"}', values: 0x30 1x30}
+  - {series: 'redrive_auto_replay_blocked{name="blocked"}', values: 1x60}
+  promql_expr_test:
+  - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
+    eval_time: 40m
+    exp_samples:
+    - {value: 1, labels: '{alertname="RedriveDeadLettersWaiting",name="unselected"}'}
+    - {value: 1, labels: '{alertname="RedriveDeadLettersWaiting",name="suspended"}'}
+    - {value: 1, labels: '{alertname="RedriveMessagesParked",name="poison"}'}
+    - {value: 1, labels: '{alertname="RedriveAutoReplayBlocked",name="blocked"}'}
+
 - name: no replica is the leader, and then none can be scraped
   interval: 1m
   input_series:

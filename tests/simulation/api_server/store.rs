@@ -56,7 +56,7 @@ impl<K> Default for Store<K> {
     }
 }
 
-impl<K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Serialize> Store<K> {
+impl<K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Serialize + DeserializeOwned> Store<K> {
     /// Handles a request. `path` is the part of the URL path after the resource name, such as `dlqreplays`.
     pub(super) fn handle(&mut self, method: &str, path: &[&str], query: &str, body: &[u8]) -> Result<Body, u16> {
         let numeric_param = |key: &str| query.split('&').find_map(|pair| pair.strip_prefix(key)?.parse::<usize>().ok());
@@ -66,6 +66,10 @@ impl<K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Seria
             }
             ("GET", []) => Ok(self.list(numeric_param("limit="), numeric_param("continue="))),
             ("GET", [name]) => Ok(json!(self.objects.get(*name).ok_or(404_u16)?).to_string().into()),
+            ("POST", []) => self.create_from(body),
+            ("DELETE", [name]) if self.objects.contains_key(*name) => Ok(json!(self.delete(name)).to_string().into()),
+            ("DELETE", [_]) => Err(404),
+            ("PATCH", [name]) if body.starts_with(br#"{"spec""#) => self.merge_spec(name, body),
             ("PATCH", [name]) => {
                 let (mut object, patch) = self.admit(name, body)?;
                 object.meta_mut().finalizers = Some(patch.metadata.finalizers.expect("a patch of the finalizers"));
@@ -79,6 +83,28 @@ impl<K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Seria
             }
             _ => panic!("the model API server does not support {method} {path:?}"),
         }
+    }
+
+    fn create_from(&mut self, body: &[u8]) -> Result<Body, u16> {
+        let object: K = serde_json::from_slice(body).expect("an object");
+        let name = object.name_any();
+        if self.objects.contains_key(&name) {
+            return Err(409);
+        }
+        self.create(object, &format!("uid-{}", self.watch_events.len()));
+        Ok(json!(self.objects[&name]).to_string().into())
+    }
+
+    /// Applies a merge patch of the spec's top-level fields.
+    fn merge_spec(&mut self, name: &str, body: &[u8]) -> Result<Body, u16> {
+        let mut object = json!(self.objects.get(name).ok_or(404_u16)?);
+        let patch: serde_json::Value = serde_json::from_slice(body).expect("a patch");
+        for (field, value) in patch["spec"].as_object().expect("a patch of the spec") {
+            object["spec"][field] = value.clone();
+        }
+        let mut object: K = serde_json::from_value(object).expect("an object");
+        *object.meta_mut().generation.get_or_insert(0) += 1;
+        Ok(self.store(object).into())
     }
 
     fn admit(&mut self, name: &str, patch: &[u8]) -> Result<(K, Patch<K::Status>), u16> {

@@ -38,6 +38,8 @@ pub enum ConsumerBehavior {
 #[derive(Default)]
 pub struct ShareGroup {
     pub behavior: ConsumerBehavior,
+    /// The values that the consumer releases, whatever its behavior.
+    pub poison: BTreeSet<Bytes>,
     pub is_empty: bool,
     pub epoch: i32,
     /// Whether some dead letters are written twice, as can happen after a broker crash.
@@ -219,6 +221,8 @@ impl Kafka {
             let is_hidden = read_committed && log.is_aborted(record);
             if !is_gap && !is_hidden {
                 let value = if record.control { None } else { record.value.clone() };
+                let is_poison = value.as_ref().is_some_and(|value| self.share_group(group).poison.contains(value));
+                let behavior = if is_poison { ConsumerBehavior::Releases } else { behavior };
                 share.acquired.insert(record.offset, behavior.deliver(value, self.now, &mut self.rng));
             }
             share.next = record.offset + 1;

@@ -445,6 +445,14 @@ spec:
                     maxLength: 256
                     minLength: 1
                     type: string
+                  minAttempts:
+                    description: >-
+                      Select only messages that were replayed and dead-lettered again at least this
+                      many times, such as parked ones.
+                    format: int32
+                    maximum: 32767
+                    minimum: 1
+                    type: integer
                   minDeliveries:
                     description: Minimum delivery count.
                     format: int32

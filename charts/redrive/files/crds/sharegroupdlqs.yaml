@@ -62,6 +62,536 @@ spec:
           spec:
             description: The desired dead-letter topic and group configs.
             properties:
+              autoReplay:
+                description: >-
+                  Replay failed messages automatically, with exponential backoff. If omitted,
+                  only users start replays. While it is set, any change to the spec requires the verbs
+                  replay and publish.
+                properties:
+                  allowOtherReaders:
+                    description: >-
+                      Other groups that are allowed to receive the replayed messages. Any other group
+                      that reads a source topic blocks automatic replay. A trailing * matches a prefix.
+                    items:
+                      maxLength: 249
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: set
+                  canary:
+                    default:
+                      initialStepSize: 10
+                      maxReturned: 100%
+                      maxStepSize: 1000
+                      stepTimeoutSeconds: 60
+                    description: Step sizes, timeouts, and how many messages may return in each replay.
+                    properties:
+                      consumerWaitSeconds:
+                        description: >-
+                          Seconds to wait in addition to stepTimeoutSeconds while the group has no
+                          consumers. Defaults to five times stepTimeoutSeconds.
+                        format: int32
+                        maximum: 86400
+                        minimum: 0
+                        type: integer
+                      initialStepSize:
+                        default: 10
+                        description: "Number of messages in the first step, capped at maxStepSize. Default: 10."
+                        format: int32
+                        maximum: 1000000
+                        minimum: 1
+                        type: integer
+                      maxReturned:
+                        default: 100%
+                        description: "How many messages may be dead-lettered again before a replay stops: a count such as 20, or a percentage such as 5%. With a percentage, a step of five or more in which every message returns stops the replay regardless. Default: 100%."
+                        maxLength: 16
+                        maximum: 1000000000
+                        minimum: 0
+                        pattern: >-
+                          ^(write a count like 20 or a percentage like
+                          5%){0}([0-9]{1,9}|(100|[0-9]{1,2}(\.[0-9]{1,2})?) ?%)$
+                        x-kubernetes-int-or-string: true
+                      maxStepSize:
+                        default: 1000
+                        description: "Maximum number of messages in a step. The step size doubles until it reaches this limit. Default: 1000."
+                        format: int32
+                        maximum: 1000000
+                        minimum: 1
+                        type: integer
+                      stepTimeoutSeconds:
+                        default: 60
+                        description: "Seconds to wait for a step to settle, counted from its last acknowledged send. Default: 60."
+                        format: int32
+                        maximum: 86400
+                        minimum: 1
+                        type: integer
+                    type: object
+                  delay:
+                    default: 1m
+                    description: "How long to wait after the last failure, such as 30s or 5m. A message's delay doubles with each attempt. Default: 1m."
+                    maxLength: 20
+                    minLength: 2
+                    pattern: >-
+                      ^(write a duration like 30s, 5m or
+                      1h30m){0}([0-9]{1,4}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$
+                    type: string
+                  maxAttempts:
+                    default: 5
+                    description: "A message that has returned from this many replays is parked: it stays open until a user replays or dismisses it. Default: 5."
+                    format: int32
+                    maximum: 100
+                    minimum: 1
+                    type: integer
+                  maxDelay:
+                    default: 1h
+                    description: "Upper limit of the delay, at most 168h. A message that has waited this long is sent even while others keep failing. Default: 1h."
+                    maxLength: 20
+                    minLength: 2
+                    pattern: >-
+                      ^(write a duration like 30s, 5m or
+                      1h30m){0}([0-9]{1,4}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$
+                    type: string
+                  messagesPerSecond:
+                    default: 100
+                    description: "Rate limit of each replay in messages per second; 1000000 means unlimited. Default: 100."
+                    format: int32
+                    maximum: 1000000
+                    minimum: 1
+                    type: integer
+                  selection:
+                    default: {}
+                    description: >-
+                      Filters that a message must all match. causes defaults to [DeliveryLimit],
+                      because a reject is the consumer's verdict.
+                    properties:
+                      causes:
+                        description: Why the messages were dead-lettered.
+                        items:
+                          enum:
+                          - Rejected
+                          - DeliveryLimit
+                          - Other
+                          type: string
+                        maxItems: 8
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: set
+                      contains:
+                        description: Not allowed in automatic replay.
+                        items:
+                          maxLength: 1024
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: >-
+                              must be a string; put it in quotes, or YAML reads it as a number and 007
+                              becomes 7
+                            rule: type(self) in [string]
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      deadLettered:
+                        description: Not allowed in automatic replay.
+                        minProperties: 1
+                        properties:
+                          from:
+                            description: "Start of the range, inclusive, with a time zone. Example: 2026-12-24T19:00:00Z. If omitted, there is no lower bound."
+                            format: date-time
+                            pattern: >-
+                              ^(write a time with its zone like
+                              2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
+                            type: string
+                          until:
+                            description: "End of the range, exclusive, with a time zone. Example: 2026-12-24T21:00:00+01:00. If omitted, there is no upper bound."
+                            format: date-time
+                            pattern: >-
+                              ^(write a time with its zone like
+                              2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
+                            type: string
+                        type: object
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      errorContains:
+                        description: >-
+                          Text to find in the broker's error message (the __dlq.errors.message header),
+                          ignoring case.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                      excludeOffsets:
+                        description: Not allowed in automatic replay.
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the dead-letter topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                          required:
+                          - partition
+                          - ranges
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - partition
+                        x-kubernetes-list-type: map
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      excludeSourceOffsets:
+                        description: Not allowed in automatic replay.
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the source topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                            topic:
+                              description: Name of the source topic.
+                              maxLength: 249
+                              minLength: 1
+                              type: string
+                          required:
+                          - partition
+                          - ranges
+                          - topic
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - topic
+                        - partition
+                        x-kubernetes-list-type: map
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      headers:
+                        description: Not allowed in automatic replay.
+                        items:
+                          properties:
+                            name:
+                              description: Name of the header.
+                              maxLength: 249
+                              minLength: 1
+                              type: string
+                            value:
+                              description: "Value of the header as Redrive displays it: text, or 0x and hex digits if it is binary."
+                              maxLength: 1024
+                              x-kubernetes-int-or-string: true
+                              x-kubernetes-validations:
+                              - message: >-
+                                  must be a string; put it in quotes, or YAML reads it as a number and 007
+                                  becomes 7
+                                rule: type(self) in [string]
+                          required:
+                          - name
+                          - value
+                          type: object
+                        maxItems: 64
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      includeReplayed:
+                        description: Not allowed in automatic replay.
+                        type: boolean
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      keyEncoding:
+                        description: Not allowed in automatic replay.
+                        enum:
+                        - Text
+                        - Hex
+                        - Base64
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      keys:
+                        description: Not allowed in automatic replay.
+                        items:
+                          maxLength: 1024
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: >-
+                              must be a string; put it in quotes, or YAML reads it as a number and 007
+                              becomes 7
+                            rule: type(self) in [string]
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: set
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      limit:
+                        description: Not allowed in automatic replay.
+                        format: int32
+                        maximum: 1000000000
+                        minimum: 1
+                        type: integer
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      maxAttempts:
+                        description: Not allowed in automatic replay.
+                        format: int32
+                        maximum: 32767
+                        minimum: 1
+                        type: integer
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      messageContains:
+                        description: Not allowed in automatic replay.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      minAttempts:
+                        description: Not allowed in automatic replay.
+                        format: int32
+                        maximum: 32767
+                        minimum: 1
+                        type: integer
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      minDeliveries:
+                        description: Minimum delivery count.
+                        format: int32
+                        maximum: 32767
+                        minimum: 1
+                        type: integer
+                      offsets:
+                        description: Not allowed in automatic replay.
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the dead-letter topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                          required:
+                          - partition
+                          - ranges
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - partition
+                        x-kubernetes-list-type: map
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      payloadContains:
+                        description: Not allowed in automatic replay.
+                        maxLength: 256
+                        minLength: 1
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      remainderOf:
+                        description: Not allowed in automatic replay.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      returned:
+                        description: Not allowed in automatic replay.
+                        type: boolean
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      skipSuperseded:
+                        description: Not allowed in automatic replay.
+                        type: boolean
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      sourceOffsets:
+                        description: Not allowed in automatic replay.
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the source topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                            topic:
+                              description: Name of the source topic.
+                              maxLength: 249
+                              minLength: 1
+                              type: string
+                          required:
+                          - partition
+                          - ranges
+                          - topic
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - topic
+                        - partition
+                        x-kubernetes-list-type: map
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      sourcePartitions:
+                        description: Partitions the messages came from.
+                        items:
+                          format: int32
+                          maximum: 1000000
+                          minimum: 0
+                          type: integer
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: set
+                      sourceTopics:
+                        description: Topics the messages came from.
+                        items:
+                          maxLength: 249
+                          minLength: 1
+                          type: string
+                        maxItems: 256
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: set
+                      unconfirmed:
+                        description: Not allowed in automatic replay.
+                        type: boolean
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                      where:
+                        description: Not allowed in automatic replay.
+                        items:
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        maxItems: 16
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
+                    type: object
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .delay
+                  message: delay must be at least 1s
+                  rule: duration(self.delay) >= duration('1s')
+                - fieldPath: .maxDelay
+                  message: maxDelay, which defaults to 1h, must be at least delay
+                  rule: duration(self.maxDelay) >= duration(self.delay)
+                - fieldPath: .maxDelay
+                  message: maxDelay must be at most 168h
+                  rule: duration(self.maxDelay) <= duration('168h')
               copyRecords:
                 default: false
                 description: "Embed the original key and value in each dead letter, so that a message can be read and replayed after its source topic has deleted it. A message larger than max.message.bytes of the dead-letter topic is not embedded. Redrive sizes the topics it creates for the largest source message; for other topics, the Degraded condition warns if the limit is too low. Default: false."
@@ -489,7 +1019,7 @@ spec:
                 type: object
               suspend:
                 default: false
-                description: "Keep reporting status, but change nothing in Kafka. Default: false."
+                description: "Keep reporting status, but change nothing in Kafka. This also stops automatic replay. Default: false."
                 type: boolean
               topic:
                 default:
@@ -581,6 +1111,105 @@ spec:
               observedGeneration: -1
             description: The last observed state of the topic, the group and the cluster.
             properties:
+              autoReplay:
+                description: What automatic replay is doing or waiting for. Omitted without spec.autoReplay.
+                properties:
+                  blockedBy:
+                    description: >-
+                      The preview problem or the reason that blocked the last replay. It stays set
+                      until a replay gets past it.
+                    maxLength: 64
+                    type: string
+                  lastRun:
+                    description: The latest automatic DLQReplay.
+                    properties:
+                      endTime:
+                        description: When it finished. Omitted while it is running.
+                        format: date-time
+                        type: string
+                      name:
+                        description: Name of the DLQReplay.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      number:
+                        description: Number of the run, starting at 1.
+                        format: int32
+                        maximum: 2147483647
+                        minimum: 1
+                        type: integer
+                    required:
+                    - name
+                    - number
+                    type: object
+                  message:
+                    description: The state in words, with a remedy if one is needed.
+                    maxLength: 2048
+                    type: string
+                  nextAttempt:
+                    description: Which attempt the next replay is for its messages, starting at 1.
+                    format: int32
+                    maximum: 2147483647
+                    minimum: 1
+                    type: integer
+                  nextRunTime:
+                    description: When the next replay starts, unless more messages fail until then.
+                    format: date-time
+                    type: string
+                  oldestManualTime:
+                    description: >-
+                      When the oldest open message that is not waiting for an automatic attempt first
+                      failed.
+                    format: date-time
+                    type: string
+                  outsideSelection:
+                    description: >-
+                      Open messages that do not match the selection, and wait for a user. Excludes
+                      unconfirmed and lost ones.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
+                  parked:
+                    description: Open messages that have reached maxAttempts, and wait for a user.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
+                  replay:
+                    description: The DLQReplay that is running, paused or blocked, if the state is about one.
+                    maxLength: 253
+                    type: string
+                  state:
+                    description: >-
+                      One of Idle, Scheduled, StillFailing, BackingOff, Running, WaitingForReplay,
+                      Counting, Blocked, NoConsumer, ReplayPaused, QueueNotReady and Suspended.
+                    maxLength: 64
+                    minLength: 1
+                    type: string
+                  stoppedRuns:
+                    description: >-
+                      Replays that have stopped early since one last delivered a message. Each
+                      doubles the wait for the next. A change to the spec resets this.
+                    format: int32
+                    maximum: 2147483647
+                    minimum: 0
+                    type: integer
+                  waiting:
+                    description: Open messages that are waiting for an automatic attempt.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
+                required:
+                - message
+                - outsideSelection
+                - parked
+                - state
+                - stoppedRuns
+                - waiting
+                type: object
+                x-kubernetes-map-type: atomic
               backlog:
                 description: The dead letters in the topic.
                 properties:

@@ -41,6 +41,22 @@
     summary: Replayed messages may never have been processed.
     description: "Check whether they were, then replay or dismiss them: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
 
+- alert: RedriveMessagesParked
+  expr: max by (namespace, name) (redrive_parked_messages) > 0
+  for: 5m
+  labels: {severity: warning}
+  annotations:
+    summary: Messages have failed every automatic attempt.
+    description: "Fix the cause and replay them, or dismiss them: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+
+- alert: RedriveAutoReplayBlocked
+  expr: max by (namespace, name) (redrive_auto_replay_blocked) == 1
+  for: 15m
+  labels: {severity: warning}
+  annotations:
+    summary: Automatic replay can't send the messages that are waiting for it.
+    description: "For the cause and the remedy: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+
 - alert: RedriveOpenCountStale
   expr: max by (namespace, name) (redrive_open_count_provisional) == 1
   for: 30m
@@ -50,7 +66,13 @@
     description: "It is catching up with {{ $labels.name }}, or its log in the namespace RELEASE_NAMESPACE has the error."
 
 - alert: RedriveDeadLettersWaiting
-  expr: time() - min by (namespace, name) (redrive_oldest_open_timestamp_seconds) > OPEN_FOR_SECONDS
+  # Messages that are waiting for an automatic attempt don't count, unless their queue is suspended.
+  expr: |-
+    time() - min by (namespace, name) (
+      redrive_oldest_open_timestamp_seconds
+      unless on (namespace, name) (redrive_auto_replay_waiting_messages > 0 unless on (namespace, name) redrive_queue_suspended == 1)
+      or redrive_oldest_manual_timestamp_seconds
+    ) > OPEN_FOR_SECONDS
   for: 5m
   labels: {severity: warning}
   annotations:

@@ -277,6 +277,9 @@ pub struct Activity {
     pub uid: String,
     pub action: crate::Action,
     pub by: Option<String>,
+    /// Whether the operator started it for `spec.autoReplay`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub automatic: bool,
     pub reason: Option<String>,
     pub started_at: Time,
     /// Topics that messages were sent to.

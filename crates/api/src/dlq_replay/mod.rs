@@ -192,11 +192,17 @@ pub struct DLQReplaySpec {
     pub ttl_seconds_after_finished: Option<i32>,
 }
 
-fn default_rate() -> i32 {
+pub(crate) fn default_rate() -> i32 {
     100
 }
 
 impl DLQReplay {
+    /// Returns the number of an automatic replay, or `None` for a user's.
+    pub fn auto_replay_run(&self) -> Option<u32> {
+        let number: u32 = self.metadata.labels.as_ref()?.get(crate::AUTO_REPLAY_RUN)?.parse().ok()?;
+        (1..i32::MAX.cast_unsigned()).contains(&number).then_some(number)
+    }
+
     /// Whether an operator process has started the replay and it has not finished.
     pub fn is_running(&self) -> bool {
         self.status.as_ref().is_some_and(|status| status.owner.is_some() && !outcome::is_finished(&status.conditions))

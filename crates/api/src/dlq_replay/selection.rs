@@ -114,6 +114,11 @@ pub struct Selection {
     #[schemars(range(min = 1, max = 32767))]
     pub max_attempts: Option<i32>,
 
+    /// Select only messages that were replayed and dead-lettered again at least this many times, such as parked ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 32767))]
+    pub min_attempts: Option<i32>,
+
     /// Topics the messages came from.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(

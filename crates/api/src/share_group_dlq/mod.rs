@@ -1,11 +1,17 @@
 //! ShareGroupDLQ: a share group's dead-letter topic and the group configs that send dead letters to it (KIP-1191).
 
+mod auto_replay;
+mod auto_replay_status;
 mod configs;
+mod delay;
 mod kafka;
 mod payload;
 mod reason;
 mod status;
 
+pub use auto_replay::*;
+pub use auto_replay_status::*;
+pub use delay::Delay;
 pub use kafka::*;
 pub use payload::*;
 pub use reason::DlqReason;
@@ -87,6 +93,11 @@ pub struct ShareGroupDLQSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payload: Option<PayloadSpec>,
 
+    /// Replay failed messages automatically, with exponential backoff. If omitted, only users start replays. While it is set,
+    /// any change to the spec requires the verbs replay and publish.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub auto_replay: Option<Box<AutoReplay>>,
+
     /// What happens in Kafka when this object is deleted. Retain keeps the topic and the group configs. Delete resets the
     /// group configs and deletes the topic with all its dead letters, provided that Redrive created or adopted it and nothing
     /// else uses it. With topic.provisioner KafkaTopic, Delete deletes the KafkaTopic if Redrive created it. Delete waits while
@@ -94,7 +105,7 @@ pub struct ShareGroupDLQSpec {
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
 
-    /// Keep reporting status, but change nothing in Kafka.
+    /// Keep reporting status, but change nothing in Kafka. This also stops automatic replay.
     #[serde(default)]
     pub suspend: bool,
 }

@@ -1,6 +1,6 @@
 //! The status of a ShareGroupDLQ.
 
-use super::{super::Condition, super::Time, schema};
+use super::{super::Condition, super::Time, AutoReplayStatus, schema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -35,6 +35,10 @@ pub struct ShareGroupDLQStatus {
     /// The dead letters in the topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backlog: Option<Backlog>,
+
+    /// What automatic replay is doing or waiting for. Omitted without spec.autoReplay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub auto_replay: Option<Box<AutoReplayStatus>>,
 
     /// The topics that the group reads or has read. A dead letter identifies its source topic only by name, and a recreated
     /// topic restarts at offset 0, so a replay uses these topic IDs to detect recreation.

@@ -1,6 +1,6 @@
 //! The plugin's view of a queue. Code outside `api` does not depend on the queue's Kubernetes kind.
 
-use super::{Cluster, OpenSummary, Scope, object_json, qualified_name, status};
+use super::{AutoReplayView, Cluster, OpenSummary, Scope, object_json, qualified_name, status};
 use crate::args::resolve_dead_letter_topic;
 use crate::failure::Failure;
 use crate::format::text::sentence;
@@ -107,6 +107,16 @@ impl QueueView {
             Some(ready) => (ready.status != "True").then_some(&ready.message),
             None => Some("the operator has not reconciled it yet"),
         }
+    }
+
+    /// Returns `None` if automatic replay is off.
+    pub fn auto_replay(&self) -> Option<AutoReplayView<'_>> {
+        let status = self.0.status.as_ref().and_then(|status| status.auto_replay.as_deref());
+        Some(AutoReplayView { policy: self.0.spec.auto_replay.as_ref()?, status })
+    }
+
+    pub fn parked_count(&self) -> i64 {
+        self.auto_replay().map_or(0, AutoReplayView::parked)
     }
 
     pub fn copies_records(&self) -> bool {

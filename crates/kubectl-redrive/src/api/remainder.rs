@@ -85,6 +85,8 @@ fn remainder_selection(earlier: &DLQReplay, previewed: &DLQReplaySpec) -> Select
         Some(topic) if !source_topics.is_empty() => distinct(&[source_topics, vec![topic]].concat()),
         _ => Vec::new(),
     };
+    // An automatic replay's limit only chose its attempt, and would leave out the messages that returned from it.
+    let max_attempts = if earlier.auto_replay_run().is_some() { None } else { max_attempts };
     Selection { remainder_of: earlier.uid(), max_attempts, skip_superseded, source_topics, ..Selection::default() }
 }
 

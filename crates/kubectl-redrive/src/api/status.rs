@@ -2,6 +2,7 @@
 
 use crate::failure::Failure;
 use jiff::{SignedDuration, Timestamp};
+use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::{self, Reason};
 use redrive_api::{Action, Condition, DLQReplay, DLQReplaySpec, Preview, Progress, Selection, Step, Strategy};
 use redrive_api::{Problem, ProblemType, REPLAY_REQUESTED_BY, Returned, conditions};
@@ -81,7 +82,18 @@ pub fn progress(replay: &DLQReplay) -> Progress {
     replay.status.as_ref().and_then(|status| status.progress.clone()).unwrap_or_default()
 }
 
+/// Stands in for the user of an automatic replay, which would otherwise be the operator's ServiceAccount.
+const AUTOMATIC: &str = "automatic replay";
+
+/// Returns who started a replay that the ledger records.
+pub fn recorded_requester(activity: &Activity) -> Option<&str> {
+    if activity.automatic { Some(AUTOMATIC) } else { activity.by.as_deref() }
+}
+
 pub fn requested_by(replay: &DLQReplay) -> Option<&str> {
+    if replay.auto_replay_run().is_some() {
+        return Some(AUTOMATIC);
+    }
     replay.metadata.annotations.as_ref()?.get(REPLAY_REQUESTED_BY).map(String::as_str)
 }
 

@@ -59,6 +59,9 @@ pub struct Filters {
     /// Skip messages that have returned from this many replays
     #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_attempts: Option<i32>,
+    /// Only messages that have returned from this many replays or more, such as parked ones
+    #[arg(long, value_name = "N", hide_short_help = true)]
+    pub min_attempts: Option<i32>,
     /// Only messages that returned from a replay
     #[arg(long, conflicts_with = "skip_returned")]
     pub returned: bool,
@@ -101,6 +104,7 @@ impl Filters {
             error_contains: self.error_contains.clone(),
             min_deliveries: self.min_deliveries,
             max_attempts: self.max_attempts,
+            min_attempts: self.min_attempts,
             source_topics: distinct(&self.source_topic),
             source_partitions: distinct(&self.source_partition),
             dead_lettered: self.period(now)?,

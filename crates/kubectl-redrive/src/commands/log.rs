@@ -1,7 +1,7 @@
 //! The `log` command. It reads the ledger, which also covers replays whose objects were deleted.
 
 use super::{Exit, Session, or_dash};
-use crate::api::{Cluster, QueueView, Scope};
+use crate::api::{Cluster, QueueView, Scope, status};
 use crate::failure::Failure;
 use crate::format::summary;
 use crate::format::terminal::{Column::*, Page, Stream, Table};
@@ -99,7 +99,7 @@ fn table(session: &Session, entries: &[Entry], has_several_queues: bool) -> Tabl
         [
             activity.namespace.clone(),
             activity.name.clone(),
-            or_dash(activity.by.as_ref()),
+            or_dash(status::recorded_requester(activity)),
             ago(activity.started_at.0, Timestamp::now()),
             outcome.clone(),
             or_dash(activity.reason.as_ref()),

@@ -5,9 +5,9 @@ use crate::api::{
     Cluster, Freshness, Liveness, OpenSummary, QueueView, Scope, groups_without_dlq, object_json, status,
 };
 use crate::failure::Failure;
-use crate::format::summary;
 use crate::format::terminal::{Column::*, Page, Table, Tone};
 use crate::format::text::{self, age, ago, number};
+use crate::format::{auto_replay, summary};
 use futures::future::join_all;
 use jiff::Timestamp;
 use redrive_api::dlq_query::{GroupsQuestion, OpenCount};
@@ -120,6 +120,7 @@ fn table(session: &Session, rows: &[Row<'_>]) -> Table {
         Optional("OLDEST"),
         Optional("MAIN CAUSE"),
         Text("LAST REPLAY"),
+        Text("AUTO REPLAY").only_if(rows.iter().any(|row| row.queue.auto_replay().is_some())),
         Wide("GROUP"),
         Wide("TOPIC"),
     ];
@@ -149,7 +150,12 @@ fn add_problems(page: &mut Page, cluster: &Cluster, row: &Row<'_>) {
         }
         (None, None) => None,
     };
-    let counts = row.open.iter().flat_map(|open| [(open.unconfirmed, "unconfirmed"), (open.lost, "lost")]);
+    let blocked = queue.auto_replay().and_then(auto_replay::blocked);
+    let condition =
+        condition.or(blocked.map(|cause| (Tone::Warning, format!("{name} cannot replay automatically. {cause}"))));
+    let counts = row.open.iter().flat_map(|open| {
+        [(open.unconfirmed, "unconfirmed"), (open.lost, "lost"), (queue.parked_count().min(open.messages), "parked")]
+    });
     let counts: Vec<_> =
         counts.filter(|(count, _)| *count > 0).map(|(count, state)| format!("{} {state}", number(count))).collect();
     if condition.is_none() && counts.is_empty() {
@@ -176,7 +182,7 @@ fn add_stale_replay(page: &mut Page, cluster: &Cluster, row: &Row<'_>) {
 }
 
 impl Row<'_> {
-    fn cells(&self, now: Timestamp) -> [String; 8] {
+    fn cells(&self, now: Timestamp) -> [String; 9] {
         let queue = self.queue;
         let open = self.open.as_ref();
         let count = open.map(|open| {
@@ -191,6 +197,7 @@ impl Row<'_> {
             or_dash(open.and_then(|open| open.oldest_time).map(|time| age(time, now))),
             self.cause.map_or(if has_cause { "?" } else { "-" }, text::cause).into(),
             or_dash(self.replay.map(|replay| last_replay(replay, now))),
+            queue.auto_replay().map_or("off".into(), |view| auto_replay::brief(view, now).0),
             queue.group_id().into(),
             or_dash(queue.topic()),
         ]
@@ -203,6 +210,7 @@ impl Row<'_> {
             "open": self.open.as_ref().map(|open| open.messages),
             "unconfirmed": self.open.as_ref().map(|open| open.unconfirmed),
             "lost": self.open.as_ref().map(|open| open.lost),
+            "parked": self.queue.auto_replay().map(|view| view.parked()),
             "freshness": self.open.as_ref().map(|open| open.freshness),
             "mainCause": self.cause,
             "queue": self.queue.to_json(),

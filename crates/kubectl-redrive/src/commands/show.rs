@@ -1,6 +1,6 @@
 //! The `show` command: a queue's open messages by cause, what they have in common, and its replays.
 
-use super::{Exit, Session, hints, lost, or_dash, why};
+use super::{Exit, Session, auto_replay, hints, lost, or_dash, why};
 use crate::api::{Cluster, OpenSummary, QueueView, Scope, object_json, status};
 use crate::failure::{Failure, FailureKind};
 use crate::format::terminal::{Column::*, LiveView, Page, Stream, Table, Tone};
@@ -59,6 +59,7 @@ pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
     if groups.as_ref().is_ok_and(|groups| !groups.is_empty()) {
         page.blank_line().text(format!("List them:   {}", cluster.command(&format!("messages {name}"))));
     }
+    auto_replay::add(&mut page, cluster, &queue, open.as_ref().map(|open| open.messages));
     if let Some(open) = open.as_ref().filter(|_| session.printer.is_text()) {
         hints::add_unconfirmed(&mut page, cluster, name, open.unconfirmed);
         lost::add(&mut page, cluster, &queue, open, groups.is_ok()).await;

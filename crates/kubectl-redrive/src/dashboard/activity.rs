@@ -151,7 +151,7 @@ fn ledger_row(entry: &Activity, queue: &str) -> Row {
         at: entry.started_at.0,
         link: None,
         queue: queue.into(),
-        by: entry.by.clone().unwrap_or_default(),
+        by: status::recorded_requester(entry).unwrap_or_default().into(),
         summary: summary(entry.action, entry.selected.cast_signed(), &entry.targets),
         reason: entry.reason.clone().unwrap_or_default(),
         tone: Tone::for_reason(entry.end.as_ref().and_then(|end| end.reason.parse().ok())),

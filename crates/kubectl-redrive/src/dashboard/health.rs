@@ -1,8 +1,8 @@
 //! Classifies whether a queue needs attention, and why. No I/O.
 
 use super::view::{self, Tone};
-use crate::api::{QueueView, status};
-use crate::format::{open, summary};
+use crate::api::{AutoReplayView, QueueView, status};
+use crate::format::{auto_replay, open, summary};
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::DLQReplay;
 
@@ -16,12 +16,15 @@ pub enum Health {
     Unhealthy,
     ReplayStalled,
     Expiring,
+    AutoReplayBlocked,
     ReplayFailed,
     Unconfirmed,
     Lost,
+    Parked,
     FailingNow,
     Failing,
     Replaying,
+    Recovering,
     Open,
     Empty,
 }
@@ -34,14 +37,20 @@ impl Health {
         let is_open = queue.open_count() != Some(0);
         let open = queue.open(None, false);
         let has_failed_within = |period| queue.newest_time().is_some_and(|time| now.duration_since(time) < period);
+        let is_automatic = replay.is_some_and(|replay| replay.auto_replay_run().is_some());
+        let auto_replay = queue.auto_replay();
+        let is_recovering = auto_replay.zip(queue.open_count()).is_some_and(|(view, open)| view.is_recovering(open));
         let rules = [
             (queue.problem().is_some(), Self::Unhealthy),
             (is_running && is_stuck, Self::ReplayStalled),
-            (is_running, Self::Replaying),
+            (is_running && !is_automatic, Self::Replaying),
             (time_left(queue, now).is_some_and(|left| left < EXPIRY_WARNING), Self::Expiring),
-            (is_open && is_stuck, Self::ReplayFailed),
+            (auto_replay.is_some_and(AutoReplayView::is_blocked), Self::AutoReplayBlocked),
+            (is_recovering, Self::Recovering),
+            (is_open && is_stuck && !is_automatic, Self::ReplayFailed),
             (open.as_ref().is_some_and(|open| open.unconfirmed > 0), Self::Unconfirmed),
             (open.as_ref().is_some_and(|open| open.lost > 0), Self::Lost),
+            (queue.parked_count() > 0, Self::Parked),
             (is_open && has_failed_within(FAILING_NOW), Self::FailingNow),
             (is_open && has_failed_within(RECENT), Self::Failing),
             (is_open, Self::Open),
@@ -55,6 +64,7 @@ impl Health {
             Self::FailingNow => (Tone::Attention, "Failing now"),
             Self::Failing => (Tone::Attention, "Failed in the last hour"),
             Self::Replaying => (Tone::Running, "Being replayed"),
+            Self::Recovering => (Tone::Running, "Recovering automatically"),
             Self::Open => (Tone::Plain, "Failed earlier"),
             Self::Empty => (Tone::Plain, "Quiet"),
             _ => (Tone::Attention, "Needs attention"),
@@ -78,9 +88,15 @@ impl Health {
                 "Send or dismiss the unconfirmed messages.".into(),
             ),
             Self::Lost => ("Retention has deleted originals.".into(), open::lost(lost)),
+            Self::AutoReplayBlocked => (
+                "Automatic replay is blocked.".into(),
+                queue.auto_replay().and_then(auto_replay::blocked).unwrap_or_default(),
+            ),
             Self::ReplayFailed => ("The last replay failed.".into(), brief),
             Self::Replaying => (String::new(), brief),
-            Self::FailingNow | Self::Failing | Self::Open | Self::Empty => (String::new(), sentence(queue.warning())),
+            Self::Parked | Self::FailingNow | Self::Failing | Self::Recovering | Self::Open | Self::Empty => {
+                (String::new(), sentence(queue.warning()))
+            }
         }
     }
 }

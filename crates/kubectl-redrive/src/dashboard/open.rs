@@ -1,6 +1,7 @@
 //! The open count at the top of a queue's page. The page shows the queue's status, until the fragment that counts the
 //! failures replaces it. So the count and the buttons below it always come from the same query.
 
+use super::auto_replay::parked_params;
 use super::params::Params;
 use super::view;
 use crate::api::{OpenSummary, QueueView};
@@ -28,9 +29,11 @@ impl OpenHeadline {
     pub fn new(queue: &QueueView, open: Option<&OpenSummary>) -> Self {
         let path = view::queue_path(queue.namespace(), queue.name());
         let (unconfirmed, lost) = open.map_or((0, 0), |open| (open.unconfirmed, open.lost));
+        let parked = open.map_or(0, |open| queue.parked_count().min(open.messages));
         let parts = [
             (unconfirmed, "unconfirmed", Params::default().with("unconfirmed", "on").url(&path)),
             (lost, "lost", format!("{path}#lost")),
+            (parked, "parked", queue.auto_replay().map(parked_params).unwrap_or_default().url(&path)),
         ];
         let parts = parts.into_iter().filter(|(count, ..)| *count > 0);
         Self {

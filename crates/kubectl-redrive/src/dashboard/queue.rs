@@ -1,5 +1,6 @@
 //! The page of one queue. Its timeline, findings, message list and open message load as fragments.
 
+use super::auto_replay::{self, AutoReplayFact};
 use super::context::RequestContext;
 use super::fact::Fact;
 use super::filter_bar::{self, FilterBar};
@@ -34,6 +35,9 @@ struct QueuePage<'a> {
     last_failure: Option<Fact>,
     oldest: Option<Fact>,
     deadline: Option<Fact>,
+    auto_replay: AutoReplayFact,
+    /// Set on the view that lists the parked messages.
+    parked: Option<String>,
     replay: Option<LatestReplay>,
     problem: Option<(&'static str, String)>,
     warning: Option<String>,
@@ -83,6 +87,8 @@ pub async fn page(context: RequestContext) -> Result<Response, Failure> {
         last_failure: queue.newest_time().map(|time| Fact::last_failure(time, now)),
         oldest: queue.oldest_open_time().map(|time| Fact::past(time, now)),
         deadline: open.as_ref().and_then(|open| Fact::deadline(open, now)),
+        auto_replay: AutoReplayFact::new(&queue, now),
+        parked: auto_replay::parked_note(&queue, params),
         replay: queue.latest_replay(&replays).map(latest_replay),
         problem: problem.map(|message| (health::problem_title(&queue), sentence(message))),
         warning: warning(&queue, denial.is_none()).map(|warning| sentence(&warning)),
@@ -104,7 +110,7 @@ pub fn version(queue: &QueueView, replays: &[DLQReplay]) -> String {
     let started = queue.replays(replays);
     let ended = started.iter().filter(|replay| status::is_finished(replay)).count();
     let backlog = queue.backlog().map(|backlog| (backlog.messages, &backlog.newest_time));
-    format!("{backlog:?} {:?} {ended}/{}", queue.open(None, false), started.len())
+    format!("{backlog:?} {:?} {} {ended}/{}", queue.open(None, false), queue.parked_count(), started.len())
 }
 
 /// Leaves out what the page shows elsewhere. Lost messages appear with the counts, for a user who may see those.

@@ -1,5 +1,6 @@
 //! The start page: all queues, most urgent first.
 
+use super::auto_replay::AutoReplayFact;
 use super::charts::{Bar, Trend};
 use super::context::{RequestContext, VisibleObjects};
 use super::fact::Fact;
@@ -29,6 +30,8 @@ struct QueuesPage {
     sections: Vec<(Tone, &'static str, Vec<Row>)>,
     /// The queues on this page that have nothing to report.
     quiet: Vec<Row>,
+    /// Whether any queue has automatic replay, which then gets a column.
+    has_auto_replay: bool,
     pager: Pager,
     flags: String,
     /// Share groups without a dead-letter topic.
@@ -49,6 +52,7 @@ struct Row {
     last_failure: Option<Fact>,
     trend: Option<Trend>,
     deadline: Option<Fact>,
+    auto_replay: AutoReplayFact,
     /// The URL and version of the top finding's fragment. Set if there are open messages and no other news.
     finding: Option<(String, String)>,
 }
@@ -75,6 +79,7 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
         params: context.params,
         sections: shown.chunk_by(|a, b| a.0.heading() == b.0.heading()).map(section).collect(),
         quiet: quiet.into_iter().map(|ranked| row(ranked, now)).collect(),
+        has_auto_replay: visible.queues.iter().any(|queue| queue.auto_replay().is_some()),
         pager,
         flags: context.cluster.flags,
         without_dlq: without_dlq(&visible.queues),
@@ -100,7 +105,9 @@ fn title(ranked: &[RankedQueue<'_>], visible: &VisibleObjects) -> String {
         0 if visible.namespaces.as_ref().is_some_and(Vec::is_empty) => "Enter your namespace".into(),
         0 if visible.queues.is_empty() => "No queues yet".into(),
         0 if ranked.is_empty() => "No queues match".into(),
-        0 if ranked.iter().any(|(health, ..)| *health == Health::Open) => "Nothing is urgent".into(),
+        0 if ranked.iter().any(|(health, ..)| matches!(health, Health::Open | Health::Recovering)) => {
+            "Nothing is urgent".into()
+        }
         0 => "Nothing needs attention".into(),
         1 => "1 queue needs attention".into(),
         many => format!("{} queues need attention", text::number(many as i64)),
@@ -148,23 +155,27 @@ fn row((health, queue, replay): RankedQueue<'_>, now: Timestamp) -> Row {
             Bar::new(progress.selected, progress.sent, progress.settled, progress.returned, progress.selected)
         }),
         open: open.as_ref().map_or("?".into(), |open| text::number(open.messages)),
-        open_notes: open.as_ref().map(open_notes).unwrap_or_default(),
+        open_notes: open.as_ref().map(|open| open_notes(open, queue.parked_count())).unwrap_or_default(),
         last_failure: queue.newest_time().map(|time| with_rate(Fact::last_failure(time, now))),
         trend: backlog
             .filter(|backlog| backlog.not_replayed.is_some())
             .and_then(|backlog| Trend::new(&backlog.trend, now)),
         deadline: open.as_ref().and_then(|open| Fact::deadline(open, now)),
+        auto_replay: AutoReplayFact::new(queue, now),
     }
 }
 
-fn open_notes(open: &OpenSummary) -> Vec<String> {
+fn open_notes(open: &OpenSummary, parked: i64) -> Vec<String> {
     let part = |count, state| (count > 0).then(|| format!("{} {state}", text::number(count)));
     let caveat = match open.freshness {
         Freshness::Provisional => Some("provisional".into()),
         Freshness::Stale => Some("may be stale".into()),
         Freshness::Live | Freshness::Status => None,
     };
-    [caveat, part(open.unconfirmed, "unconfirmed"), part(open.lost, "lost")].into_iter().flatten().collect()
+    [caveat, part(open.unconfirmed, "unconfirmed"), part(open.lost, "lost"), part(parked, "parked")]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 fn without_dlq(queues: &[QueueView]) -> String {

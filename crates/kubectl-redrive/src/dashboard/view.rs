@@ -43,7 +43,11 @@ pub fn queue_path(namespace: &str, name: &str) -> String {
 }
 
 pub fn replay_path(replay: &DLQReplay) -> String {
-    format!("/replays/{}/{}", replay.namespace().unwrap_or_default(), replay.name_any())
+    replay_path_by_name(&replay.namespace().unwrap_or_default(), &replay.name_any())
+}
+
+pub fn replay_path_by_name(namespace: &str, name: &str) -> String {
+    format!("/replays/{namespace}/{name}")
 }
 
 pub fn capitalize(text: &str) -> String {

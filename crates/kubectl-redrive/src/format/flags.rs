@@ -5,7 +5,7 @@ use redrive_api::Target;
 use serde_json::{Value, json};
 
 /// The DLQReplay fields that have a flag. Fields of a ShareGroupDLQ have none, so they stay as they are.
-const FLAGS: [(&str, &str); 40] = [
+const FLAGS: [(&str, &str); 41] = [
     ("selection.offsets", "--message"),
     ("selection.sourceOffsets", "--message"),
     ("selection.excludeOffsets", "--exclude"),
@@ -22,6 +22,7 @@ const FLAGS: [(&str, &str); 40] = [
     ("selection.errorContains", "--error-contains"),
     ("selection.minDeliveries", "--min-deliveries"),
     ("selection.maxAttempts", "--max-attempts"),
+    ("selection.minAttempts", "--min-attempts"),
     ("selection.sourceTopics", "--source-topic"),
     ("selection.sourcePartitions", "--source-partition"),
     ("selection.deadLettered", "--since or --until"),

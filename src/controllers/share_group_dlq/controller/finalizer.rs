@@ -129,7 +129,7 @@ impl Controller {
         let plan = deletion::wait_for_replays(plan::plan(object, observed), running);
         let applied = self.apply(object, &plan).await?;
         self.report(object, object.status.as_ref(), &plan, &applied).await?;
-        let delay = self.requeue_delay(object, &plan, &applied);
+        let delay = self.requeue_delay(object, &plan, &applied, None);
         let has_failed = applied.failure.is_some() || plan.requeue == Requeue::BackOff;
         Ok(Action::requeue(if has_failed { delay } else { delay.min(REPLAY_POLL_INTERVAL) }))
     }

@@ -1,7 +1,7 @@
 //! What a queue's count of open messages depends on. Counting is expensive, so it is repeated only when one of these changes.
 
 use super::snapshot::KafkaState;
-use crate::api::SourceStatus;
+use crate::api::{AutoReplaySelection, SourceStatus};
 use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, OffsetSpec};
 use crate::kafka::{Span, TopicId, TopicPartition, config};
 use futures::future::try_join_all;
@@ -16,6 +16,7 @@ pub struct CountInputs {
     pub spans: Vec<Span>,
     pub ledger_id: Option<TopicId>,
     pub ledger_revision: i64,
+    pub auto_replay: Option<AutoReplaySelection>,
     pub retention: Retention,
     pub recorded_sources: Vec<SourceStatus>,
     pub source_ids: BTreeMap<String, TopicId>,
@@ -24,9 +25,12 @@ pub struct CountInputs {
 }
 
 impl CountInputs {
-    /// Whether there are the same dead letters and ledger entries. Other changes rarely affect the numbers.
+    /// Whether there are the same dead letters, ledger entries and selection. Other changes rarely affect the numbers.
     pub fn has_same_records(&self, other: &Self) -> bool {
-        self.spans == other.spans && self.ledger_id == other.ledger_id && self.ledger_revision == other.ledger_revision
+        self.spans == other.spans
+            && self.ledger_id == other.ledger_id
+            && self.ledger_revision == other.ledger_revision
+            && self.auto_replay == other.auto_replay
     }
 
     /// Whether a count that was made from these inputs still holds. A source that is no longer needed makes no difference.
@@ -40,6 +44,7 @@ impl CountInputs {
     pub fn matches_ignoring_offsets(&self, other: &Self) -> bool {
         self.ledger_id == other.ledger_id
             && self.ledger_revision == other.ledger_revision
+            && self.auto_replay == other.auto_replay
             && self.retention == other.retention
             && self.recorded_sources == other.recorded_sources
             && self.source_ids == other.source_ids

@@ -2,7 +2,7 @@
 
 use super::cluster::ClusterInfo;
 use super::related_objects::Relation;
-use crate::backlog::{Deadline, OpenMessages};
+use crate::backlog::{Attempts, Deadline, OpenMessages};
 use crate::connect::ConnectError;
 use crate::controllers::share_group_dlq::plan::Restores;
 use crate::controllers::share_group_dlq::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
@@ -152,6 +152,8 @@ pub struct OpenSummary {
     pub unconfirmed: u64,
     pub lost: u64,
     pub oldest_failure: Option<i64>,
+    pub newest_failure: Option<i64>,
+    pub attempts: Attempts,
     pub deadline: Option<Deadline>,
     pub size_limited_topic: Option<String>,
     pub needed_sources: BTreeSet<String>,
@@ -164,6 +166,8 @@ impl OpenSummary {
             unconfirmed: open.unconfirmed,
             lost: open.lost,
             oldest_failure: open.oldest_failure,
+            newest_failure: open.newest_failure,
+            attempts: open.attempts.clone(),
             deadline: open.deadline.clone(),
             size_limited_topic: open.size_limited_topic.clone(),
             needed_sources: open.needed_sources.clone(),

@@ -25,6 +25,14 @@ pub fn after<'a>(object: &'a ShareGroupDLQ, update: &'a StatusUpdate<Backlog>) -
     }
 }
 
+/// Returns `None` if the ledger was lost, because the attempts are then unknown.
+pub fn count_for_auto_replay(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Box<OpenCount>> {
+    if object.spec.auto_replay.is_none() || accepted_ledger(object, kafka) != kafka.cluster.ledger {
+        return None;
+    }
+    Some(Box::new(kafka.backlog.as_ref()?.open.clone()))
+}
+
 /// If the ledger was lost, nothing shows what was replayed, so the fields on open messages are omitted.
 fn build(object: &ShareGroupDLQ, kafka: &KafkaState, stats: &BacklogStats, now: i64) -> Backlog {
     let has_ledger = accepted_ledger(object, kafka) == kafka.cluster.ledger;

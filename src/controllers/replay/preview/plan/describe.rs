@@ -46,6 +46,7 @@ fn describe_filters(selection: &Selection) -> String {
         period.until.map(|time| format!("before {}", time.0)),
         selection.min_deliveries.map(|count| format!("with {count} or more deliveries")),
         selection.max_attempts.map(|count| format!("with fewer than {count} earlier replays")),
+        selection.min_attempts.map(|count| format!("with {count} or more earlier replays")),
         selection.message_contains.as_ref().map(|text| format!("with {text:?} in the broker's error")),
         selection.error_contains.as_ref().map(|text| format!("with {text:?} in the broker's error")),
         if_any(selection.keys.len(), "with the given keys"),

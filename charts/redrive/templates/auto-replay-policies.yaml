@@ -1,0 +1,89 @@
+{{- include "redrive.defaults" . }}
+{{- $name := include "redrive.name" . }}
+{{- if .Values.policies.enabled }}
+# The operator replays on behalf of whoever writes the spec. Any change counts, because a new address or group config alone
+# would change what it sends.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ $name }}-auto-replay
+  {{- include "redrive.plainMetadata" . | nindent 2 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups: [redrive.dev]
+      apiVersions: ["*"]
+      resources: [sharegroupdlqs]
+      operations: [CREATE, UPDATE]
+      scope: "*"
+  variables:
+  - name: dlq
+    expression: "authorizer.group('redrive.dev').resource('sharegroupdlqs').namespace(request.namespace).name(object.metadata.name)"
+  - name: changed
+    expression: >-
+      oldObject == null ? has(object.spec.autoReplay)
+      : (has(object.spec.autoReplay) || has(oldObject.spec.autoReplay)) && object.spec != oldObject.spec
+  validations:
+  - expression: "!variables.changed || variables.dlq.check('replay').allowed()"
+    messageExpression: "request.userInfo.username + ' may not set spec.autoReplay, or change a queue that has it: the verb replay on sharegroupdlqs/' + object.metadata.name + ' (redrive.dev) is not granted'"
+    reason: Forbidden
+  - expression: "!variables.changed || variables.dlq.check('publish').allowed()"
+    messageExpression: "request.userInfo.username + ' may not set spec.autoReplay, or change a queue that has it: the verb publish on sharegroupdlqs/' + object.metadata.name + ' (redrive.dev) is not granted'"
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ $name }}-auto-replay
+  {{- include "redrive.plainMetadata" . | nindent 2 }}
+spec:
+  policyName: {{ $name }}-auto-replay
+  validationActions: [Deny]
+  {{- include "redrive.matchResources" . | nindent 2 }}
+---
+# Only the operator may mark a replay as automatic, because the log then shows no user for it.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ $name }}-auto-replay-label
+  {{- include "redrive.plainMetadata" . | nindent 2 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups: [redrive.dev]
+      apiVersions: ["*"]
+      resources: [dlqreplays]
+      operations: [CREATE, UPDATE]
+      scope: "*"
+  variables:
+  - name: changed
+    expression: >-
+      object.metadata.?labels[?'redrive.dev/auto-replay-run'].orValue('')
+      != (oldObject == null ? '' : oldObject.metadata.?labels[?'redrive.dev/auto-replay-run'].orValue(''))
+  validations:
+  {{- if not .Values.policies.anyName }}
+  - expression: "!variables.changed || request.userInfo.username == 'system:serviceaccount:{{ .Release.Namespace }}:{{ include "redrive.serviceAccount" . }}'"
+  {{- else }}
+  - expression: "!variables.changed || request.userInfo.username.startsWith('system:serviceaccount:') && authorizer.group('redrive.dev').resource('dlqreplays').subresource('status').check('patch').allowed()"
+  {{- end }}
+    message: "only the operator sets or changes the label redrive.dev/auto-replay-run; leave it out of a copied DLQReplay"
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ $name }}-auto-replay-label
+  {{- include "redrive.plainMetadata" . | nindent 2 }}
+spec:
+  policyName: {{ $name }}-auto-replay-label
+  validationActions: [Deny]
+  {{- include "redrive.matchResources" . | nindent 2 }}
+{{- end }}

@@ -1,0 +1,125 @@
+//! `status.autoReplay` of a ShareGroupDLQ.
+
+use super::schema;
+use crate::Time;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// What automatic replay is doing or waiting for.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct AutoReplayStatus {
+    /// One of Idle, Scheduled, StillFailing, BackingOff, Running, WaitingForReplay, Counting, Blocked, NoConsumer,
+    /// ReplayPaused, QueueNotReady and Suspended.
+    #[schemars(with = "String", length(min = 1, max = 64))]
+    pub state: AutoReplayState,
+
+    /// The state in words, with a remedy if one is needed.
+    #[schemars(length(max = 2048))]
+    pub message: String,
+
+    /// The DLQReplay that is running, paused or blocked, if the state is about one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    pub replay: Option<String>,
+
+    /// Open messages that are waiting for an automatic attempt.
+    #[schemars(range(min = 0))]
+    pub waiting: i64,
+
+    /// Open messages that have reached maxAttempts, and wait for a user.
+    #[schemars(range(min = 0))]
+    pub parked: i64,
+
+    /// Open messages that do not match the selection, and wait for a user. Excludes unconfirmed and lost ones.
+    #[schemars(range(min = 0))]
+    pub outside_selection: i64,
+
+    /// When the oldest open message that is not waiting for an automatic attempt first failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::DateTime>")]
+    pub oldest_manual_time: Option<Time>,
+
+    /// When the next replay starts, unless more messages fail until then.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::DateTime>")]
+    pub next_run_time: Option<Time>,
+
+    /// Which attempt the next replay is for its messages, starting at 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<i32>", range(min = 1))]
+    pub next_attempt: Option<u32>,
+
+    /// Replays that have stopped early since one last delivered a message. Each doubles the wait for the next. A change to the
+    /// spec resets this.
+    #[schemars(with = "i32", range(min = 0))]
+    pub stopped_runs: u32,
+
+    /// The preview problem or the reason that blocked the last replay. It stays set until a replay gets past it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub blocked_by: Option<String>,
+
+    /// The latest automatic DLQReplay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_run: Option<AutoReplayRun>,
+}
+
+impl AutoReplayStatus {
+    /// Whether waiting messages will not be sent until a user acts. This stays true while a blocked replay is retried.
+    pub fn is_blocked(&self) -> bool {
+        use AutoReplayState::{Blocked, NoConsumer, ReplayPaused, Suspended};
+        match self.state {
+            Blocked | NoConsumer | ReplayPaused => true,
+            Suspended => false,
+            _ => self.blocked_by.is_some(),
+        }
+    }
+}
+
+/// Users and alerts rely on these names.
+#[derive(Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, strum::Display)]
+pub enum AutoReplayState {
+    /// No message is waiting for an attempt.
+    #[default]
+    Idle,
+    /// The messages' delay has not passed yet.
+    Scheduled,
+    /// Other messages have failed within the delay.
+    StillFailing,
+    /// The last replay stopped early.
+    BackingOff,
+    Running,
+    /// A user's replay goes first.
+    WaitingForReplay,
+    /// The open messages are being counted.
+    Counting,
+    /// The last replay could not start, or could not be created.
+    Blocked,
+    NoConsumer,
+    /// A paused replay keeps others from starting.
+    ReplayPaused,
+    QueueNotReady,
+    Suspended,
+    /// A state that only a newer operator knows.
+    #[serde(other)]
+    Unknown,
+}
+
+/// A DLQReplay that the operator created.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct AutoReplayRun {
+    /// Name of the DLQReplay.
+    #[schemars(length(min = 1, max = 253))]
+    pub name: String,
+
+    /// Number of the run, starting at 1.
+    #[schemars(with = "i32", range(min = 1))]
+    pub number: u32,
+
+    /// When it finished. Omitted while it is running.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::DateTime>")]
+    pub end_time: Option<Time>,
+}

@@ -1,0 +1,43 @@
+//! Words `status.autoReplay.message`. It has no counts or times, which have their own fields.
+
+use crate::api::{AutoReplayState as State, AutoReplayStatus, MAX_QUOTED_CHARS, ProblemType, clip};
+
+pub fn describe(status: &AutoReplayStatus) -> String {
+    let replay = status.replay.as_deref().unwrap_or_default();
+    match status.state {
+        State::Idle | State::Unknown => "no message is waiting for an automatic attempt".into(),
+        State::Scheduled => "the next replay starts when the delay of its messages has passed".into(),
+        State::StillFailing => "other messages have failed since. The next replay starts once none has for \
+             spec.autoReplay.delay, or once a message has waited for spec.autoReplay.maxDelay"
+            .into(),
+        State::BackingOff => "the last replay stopped early, so the next one waits longer".into(),
+        State::Running => format!("DLQReplay {replay} is running"),
+        State::WaitingForReplay => format!("DLQReplay {replay} was started by a user, and goes first"),
+        State::Counting => "the open messages are being counted".into(),
+        State::Blocked => blocked(replay, status.blocked_by.as_deref().unwrap_or_default()),
+        State::NoConsumer => "the group has no consumer. Start one, and the replay follows".into(),
+        State::ReplayPaused => format!("DLQReplay {replay} is paused, and no other can start. Resume or cancel it"),
+        State::QueueNotReady => {
+            "the queue is not Ready, or its group or ledger cannot be read. See the Ready and Degraded conditions"
+                .into()
+        }
+        State::Suspended => "spec.suspend is set, so nothing is replayed".into(),
+    }
+}
+
+fn blocked(replay: &str, cause: &str) -> String {
+    let remedy = if cause == ProblemType::OtherReaders.to_string() {
+        "If the groups that its status names may receive the messages again, add them to spec.autoReplay.allowOtherReaders"
+    } else {
+        "Fix what its status reports, or replay or dismiss the affected messages yourself"
+    };
+    format!("DLQReplay {replay} was blocked by {cause}. {remedy}. It is retried automatically")
+}
+
+pub fn creation_failed(error: &str) -> String {
+    format!(
+        "cannot create a DLQReplay: {}. Check the namespace's quotas and admission policies, and that the operator has the RBAC \
+         permissions of its version. It is retried automatically",
+        clip(error, 2 * MAX_QUOTED_CHARS)
+    )
+}

@@ -1,0 +1,129 @@
+//! Follows a queue's automatic replays: how the last one ended, and which old ones can go. Pure.
+
+use crate::api::outcome::{self, Reason, Stage};
+use crate::api::{Action, AutoReplayRun, AutoReplayStatus, DLQReplay, DLQReplayStatus, Time};
+use kube::ResourceExt;
+
+/// How many finished automatic replays are kept. The ledger has them all.
+const KEPT_RUNS: usize = 3;
+
+/// A run can select nothing because the count was just out of date, but not this often in a row.
+const MAX_EMPTY_RUNS: u32 = 3;
+
+/// What automatic replay needs to know of a replay or dismissal.
+#[derive(Clone, Debug, Default)]
+pub struct ReplaySummary {
+    pub name: String,
+    /// The number of an automatic replay. `None` for a user's.
+    pub run: Option<u32>,
+    pub has_started: bool,
+    pub is_paused: bool,
+    pub is_canceled: bool,
+    pub end: Option<End>,
+    /// Whether the operator still needs the object to find out what happened to its messages.
+    pub is_watched: bool,
+}
+
+#[derive(Clone, Debug)]
+pub struct End {
+    pub at: Time,
+    pub reason: Reason,
+    pub settled: i64,
+    /// The first blocking problem of the preview.
+    pub problem: Option<String>,
+}
+
+impl ReplaySummary {
+    /// Returns `None` for a preview, and for a replay that is being deleted.
+    pub fn new(replay: &DLQReplay) -> Option<Self> {
+        if replay.spec.action == Action::Preview || replay.metadata.deletion_timestamp.is_some() {
+            return None;
+        }
+        let status = replay.status.as_ref();
+        let is_watched = |status: &DLQReplayStatus| {
+            !status.in_doubt.is_empty() || status.watch.as_ref().is_some_and(|watch| watch.active)
+        };
+        Some(Self {
+            name: replay.name_any(),
+            run: replay.auto_replay_run(),
+            has_started: status.is_some_and(|status| status.owner.is_some()),
+            is_paused: replay.spec.suspend,
+            is_canceled: replay.spec.cancel,
+            end: status.and_then(End::new),
+            is_watched: status.is_some_and(is_watched),
+        })
+    }
+
+    /// Whether the replay is running or about to. One that was paused before it started holds nothing up.
+    pub fn is_active(&self) -> bool {
+        self.end.is_none() && (self.has_started || !self.is_paused || self.run.is_some())
+    }
+}
+
+impl End {
+    fn new(status: &DLQReplayStatus) -> Option<Self> {
+        let mut problems = status.preview.iter().flat_map(|preview| &preview.problems);
+        Some(Self {
+            at: status.completion_time.clone()?,
+            reason: outcome::reason_of(&status.conditions).unwrap_or(Reason::Failed),
+            settled: status.progress.as_ref().map_or(0, |progress| progress.settled),
+            problem: problems.find(|problem| problem.blocking).map(|problem| problem.type_.to_string()),
+        })
+    }
+}
+
+pub fn unfinished(status: &AutoReplayStatus) -> Option<&AutoReplayRun> {
+    status.last_run.as_ref().filter(|run| run.end_time.is_none())
+}
+
+/// Brings `lastRun`, `stoppedRuns` and `blockedBy` up to date. `replays` must be sorted by run.
+pub fn record(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now: &Time) {
+    record_last_run(status, replays, now);
+    // A run is missing from the status if the status write after its creation failed.
+    for replay in replays {
+        if let Some(number) = replay.run
+            && status.last_run.as_ref().is_none_or(|last| last.number < number)
+        {
+            status.last_run = Some(AutoReplayRun { name: replay.name.clone(), number, end_time: None });
+            record_last_run(status, replays, now);
+        }
+    }
+    // An end that a leader with a fast clock has recorded must not extend the backoff.
+    if let Some(end) = status.last_run.as_mut().and_then(|run| run.end_time.as_mut()) {
+        end.0 = end.0.min(now.0);
+    }
+}
+
+fn record_last_run(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now: &Time) {
+    let Some(run) = status.last_run.as_mut().filter(|run| run.end_time.is_none()) else { return };
+    let deleted = End { at: now.clone(), reason: Reason::Cancelled, settled: 0, problem: None };
+    let end = match replays.iter().find(|replay| replay.name == run.name && replay.run.is_some()) {
+        None => &deleted,
+        Some(ReplaySummary { end: Some(end), .. }) => end,
+        Some(running) => {
+            if running.has_started {
+                status.blocked_by = None;
+            }
+            return;
+        }
+    };
+    run.end_time = Some(end.at.clone());
+    if end.reason.stage() != Stage::Succeeded || end.reason == Reason::NothingSelected {
+        status.stopped_runs += 1;
+    } else if end.settled > 0 {
+        // A run of under five messages succeeds even if all of them return, which says nothing good about the consumer.
+        status.stopped_runs = 0;
+    }
+    status.blocked_by = match end.reason {
+        Reason::Blocked if end.problem.is_some() => end.problem.clone(),
+        Reason::Blocked | Reason::LedgerLost | Reason::Failed => Some(end.reason.to_string()),
+        Reason::NothingSelected if status.stopped_runs >= MAX_EMPTY_RUNS => Some(end.reason.to_string()),
+        _ => None,
+    };
+}
+
+/// Returns the names of the automatic replays to delete. `replays` must be sorted by run.
+pub fn outdated(replays: &[ReplaySummary]) -> Vec<String> {
+    let finished = replays.iter().rev().filter(|replay| replay.run.is_some() && replay.end.is_some());
+    finished.skip(KEPT_RUNS).filter(|replay| !replay.is_watched).map(|replay| replay.name.clone()).collect()
+}

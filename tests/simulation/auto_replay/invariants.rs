@@ -1,0 +1,181 @@
+//! The invariants of automatic replay. They are checked against the model's logs, where each message has a unique value.
+
+use super::AutoReplays;
+use crate::simulation::kafka::{GROUP, SOURCE};
+use crate::simulation::replays::oracle::WrittenRecord;
+use crate::simulation::system::{Millis, now, trace};
+use crate::simulation::world::World;
+use bytes::Bytes;
+use kube::ResourceExt;
+use redrive::api::outcome::{self, Reason, Stage};
+use redrive::api::{AutoReplay, DLQReplay};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The finished runs that the operator keeps, and a running one.
+const MAX_OBJECTS: usize = 4;
+/// The operator records the end of a run in whole seconds, and shortly before the API server receives it.
+const TOLERANCE: Millis = 1000;
+
+type Value = Option<Bytes>;
+
+#[derive(Default)]
+pub struct Invariants {
+    /// Set once the faults have ended. A jumping clock or a new spec can shorten any wait.
+    pub had_faults: bool,
+    /// The names of the runs so far, and whether each has ended.
+    runs: BTreeMap<String, bool>,
+    stopped_runs: u32,
+    /// When the last run ended.
+    ended_at: Millis,
+    last_state: String,
+}
+
+impl Invariants {
+    fn check_start(&self, name: &str, policy: &AutoReplay) {
+        assert!(self.runs.values().all(|has_ended| *has_ended), "one at a time: {name} was created during another run");
+        if self.stopped_runs > 0 {
+            let backoff = (policy.delay.as_millis() << self.stopped_runs.min(20)).min(policy.max_delay.as_millis());
+            let waited = now() - self.ended_at;
+            assert!(waited + TOLERANCE >= backoff, "backoff: {name} came after {waited} ms instead of {backoff} ms");
+            trace("END a run waited for the backoff");
+        }
+    }
+
+    fn record_end(&mut self, replay: &DLQReplay) {
+        let name = replay.name_any();
+        let status = replay.status.as_ref().expect("the status was just written");
+        let Some(reason) = outcome::reason_of(&status.conditions).filter(|reason| reason.is_final()) else { return };
+        if self.runs.insert(name.clone(), true) == Some(true) {
+            return;
+        }
+        let progress = status.progress.clone().unwrap_or_default();
+        trace(format!("{name} ends as {reason}: {} sent, {} returned", progress.sent, progress.returned));
+        self.ended_at = now();
+        if reason == Reason::MessagesReturned {
+            self.stopped_runs += 1;
+        } else if reason.stage() == Stage::Succeeded && progress.settled > 0 {
+            self.stopped_runs = 0;
+        }
+    }
+}
+
+impl World<AutoReplays> {
+    pub(super) fn check_runs(&mut self) {
+        let AutoReplays { policy, invariants } = &mut self.workload;
+        let is_undisturbed = !invariants.had_faults && !self.faults.any_injected();
+        for queue in std::mem::take(&mut self.api.queues.written) {
+            let Some(status) = queue.status.and_then(|status| status.auto_replay) else { continue };
+            let state = format!("{}: {} waiting, {} parked", status.state, status.waiting, status.parked);
+            if std::mem::replace(&mut invariants.last_state, state.clone()) != state {
+                trace(format!("automatic replay is {state}"));
+            }
+        }
+        std::mem::take(&mut self.api.replays.written).iter().for_each(|replay| invariants.record_end(replay));
+        for name in self.api.replays.objects.keys() {
+            if !invariants.runs.contains_key(name) {
+                trace(format!("the operator creates {name}"));
+                if is_undisturbed {
+                    invariants.check_start(name, policy);
+                }
+                invariants.runs.insert(name.clone(), false);
+            }
+        }
+    }
+
+    /// Returns the messages that have been neither processed nor parked. One that was last sent in an aborted transaction is
+    /// unconfirmed, and waits for a user.
+    pub(super) fn unresolved(&self) -> Vec<Value> {
+        let sends = self.sends();
+        let is_unconfirmed = |value: &Value| {
+            let last = sends.get(value).and_then(|sends| sends.last());
+            last.is_some_and(|last| !last.is_committed && !self.kafka.group.failed.contains(&last.position))
+        };
+        let mut values = self.values(|_| true);
+        for resolved in [self.delivered(), self.parked()] {
+            values.retain(|value| !resolved.contains(value));
+        }
+        values.into_iter().filter(|value| !is_unconfirmed(value)).collect()
+    }
+
+    pub(super) fn check_end(&self) {
+        let AutoReplays { policy, invariants } = &self.workload;
+        for (value, sends) in self.sends() {
+            assert!(
+                sends.len() <= policy.max_attempts as usize,
+                "maxAttempts: {value:?} was sent {} times",
+                sends.len()
+            );
+            self.check_delays(&value, &sends);
+        }
+        let parked = self.parked();
+        let status =
+            self.api.queues.objects[GROUP].status.clone().and_then(|status| status.auto_replay).expect("a status");
+        assert_eq!(
+            (status.waiting, status.parked as usize),
+            (0, parked.len()),
+            "accurate status: {parked:?} are parked"
+        );
+        let is_watched = |replay: &&DLQReplay| {
+            replay.status.as_ref().and_then(|status| status.watch.as_ref()).is_some_and(|watch| watch.active)
+        };
+        let objects = self.api.replays.objects.values().filter(|replay| !is_watched(replay)).count();
+        assert!(objects <= MAX_OBJECTS, "bounded history: {objects} DLQReplays are left");
+        for (has_happened, outcome) in [
+            (self.delivered().iter().any(|value| self.sends().contains_key(value)), "a message was delivered"),
+            (!parked.is_empty(), "a message was parked"),
+            (invariants.runs.len() > self.api.replays.objects.len(), "an old run was deleted"),
+        ] {
+            if has_happened {
+                trace(format!("END {outcome}"));
+            }
+        }
+    }
+
+    /// Each attempt must follow a failure of the previous one, by the delay for that attempt.
+    fn check_delays(&self, value: &Value, sends: &[WrittenRecord<'_>]) {
+        let AutoReplays { policy, invariants } = &self.workload;
+        for (attempts, send) in sends.iter().enumerate() {
+            let previous = attempts.checked_sub(1).map(|index| sends[index].position);
+            let mut dead_letters = self.kafka.group.dead_letters.iter();
+            let failure = dead_letters
+                .find(|dead_letter| dead_letter.value == *value && previous.is_none_or(|at| at == dead_letter.source));
+            let waited = failure.map_or(-1, |failure| send.origin.at - failure.written_at);
+            assert!(waited >= 0, "no duplicates: {value:?} was sent again without having failed");
+            let delay = (policy.delay.as_millis() << attempts).min(policy.max_delay.as_millis());
+            assert!(
+                invariants.had_faults || waited >= delay,
+                "delay: {value:?} waited {waited} ms instead of {delay} ms"
+            );
+        }
+    }
+
+    /// Returns the replayed records of each message, oldest first.
+    fn sends(&self) -> BTreeMap<Value, Vec<WrittenRecord<'_>>> {
+        let mut sends = BTreeMap::<_, Vec<_>>::new();
+        for written in self.kafka.messages() {
+            sends.entry(written.record.value.clone()).or_default().push(written);
+        }
+        sends
+    }
+
+    fn delivered(&self) -> BTreeSet<Value> {
+        let id = self.kafka.topics[SOURCE].id;
+        self.values(|(partition, offset)| self.kafka.group.accepted.contains(&(id, partition, offset)))
+    }
+
+    fn parked(&self) -> BTreeSet<Value> {
+        let is_parked = |sends: &[WrittenRecord<'_>]| {
+            sends.len() >= self.workload.policy.max_attempts as usize
+                && sends.last().is_some_and(|last| self.kafka.group.failed.contains(&last.position))
+        };
+        self.sends().into_iter().filter(|(_, sends)| is_parked(sends)).map(|(value, _)| value).collect()
+    }
+
+    /// Returns the values of the source records whose partition and offset satisfy `includes`.
+    fn values(&self, includes: impl Fn((usize, i64)) -> bool) -> BTreeSet<Value> {
+        let logs = self.kafka.topics[SOURCE].partitions.iter().enumerate();
+        let records = logs.flat_map(|(partition, log)| log.records().map(move |record| (partition, record)));
+        let included = records.filter(|(partition, record)| !record.control && includes((*partition, record.offset)));
+        included.map(|(_, record)| record.value.clone()).collect()
+    }
+}
