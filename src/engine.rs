@@ -40,7 +40,6 @@ use self::state::{Ending, Phase};
 use self::steps::ActiveSteps;
 use crate::api::StepVerdict;
 use crate::api::outcome::Reason;
-use crate::kafka::ErrorKind;
 use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{End, Entry, Release};
 use crate::runtime::now;
@@ -340,7 +339,7 @@ impl Run {
         let unwritable = progress::find_unwritable(&self.job.queue.admin, self.written_topics()).await;
         let (reason, cause) = if let Some(topics) = unwritable {
             (Reason::DLQNotReady, format!("no longer authorized to write to {topics}: grant Write again"))
-        } else if error.kind() == ErrorKind::Denied || error.action() == ErrorAction::LostLease {
+        } else if error.is_about_queue() || error.action() == ErrorAction::LostLease {
             (Reason::DLQNotReady, error.to_string())
         } else {
             (Reason::KafkaUnreachable, error.to_string())

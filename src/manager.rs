@@ -241,6 +241,7 @@ impl Manager {
             corrections: self.corrections.clone(),
             histories: Default::default(),
             replays: Default::default(),
+            edit_key: Default::default(),
             schemas: SchemaStore::new(self.client.clone(), self.connections.clone(), self.metrics.clone()),
             observations: Observations::for_interval(self.config.resync()),
             backlogs: Backlogs::new(&self.config.ledger_topic),

@@ -2,6 +2,7 @@
 
 pub mod added_partitions;
 pub mod classifier;
+pub mod edit;
 pub mod format;
 pub mod identity;
 pub mod message;

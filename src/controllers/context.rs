@@ -11,6 +11,7 @@ use crate::payload::SchemaStore;
 use crate::queue::corrections::Corrections;
 use crate::queue::handle::{Observations, Services};
 use crate::runtime::{Config, Events, Leadership, Metrics};
+use crate::scan::edit::EditKey;
 use kube::core::NamespaceResourceScope;
 use kube::core::error_boundary::InvalidObject;
 use kube::{Api, Client, Resource, ResourceExt};
@@ -36,6 +37,7 @@ pub struct Context {
     pub backlogs: Backlogs,
     pub replays: ReplayCache,
     pub ownerships: Ownerships,
+    pub edit_key: EditKey,
 }
 
 impl Context {

@@ -4,11 +4,12 @@
 //! - `messages`, `message`, `export`, `groups`, `why`, `activity` and `sent` each answer one type of query.
 //! - Every query starts from a `snapshot` of the queue and returns a `page`.
 //! - `ordered_scan` yields the selected dead letters in time order, starting at a `cursor`.
-//! - `rows` reads and decodes the records of a page, and `view` turns each into a row.
+//! - `rows` reads and decodes the records of a page, and `view` turns each into a row. `edit` adds diffs and drafts.
 
 mod activity;
 pub mod controller;
 mod cursor;
+mod edit;
 mod error;
 mod export;
 mod groups;

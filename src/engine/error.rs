@@ -68,6 +68,11 @@ impl RunError {
         }
     }
 
+    /// Whether the cause lies in the queue's permissions or schemas, rather than in reaching Kafka.
+    pub fn is_about_queue(&self) -> bool {
+        self.kind() == ErrorKind::Denied || matches!(self, Self::Batch(BuildBatchError::LoadSchemas(_)))
+    }
+
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Ownership(error) => error.kind(),
@@ -171,6 +176,7 @@ impl BuildBatchError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::FetchOriginals(error) => error.kind(),
+            Self::LoadSchemas(_) => ErrorKind::Transient,
             Self::ReadDeadLetters(error) => error.kind(),
         }
     }

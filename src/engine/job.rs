@@ -13,6 +13,7 @@ use crate::queue::corrections::Corrections;
 use crate::queue::handle::QueueHandle;
 use crate::runtime::Leadership;
 use crate::runtime::Millis;
+use crate::scan::edit::Editor;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -30,6 +31,8 @@ pub struct Job {
     /// The group whose progress settles a message. With `None`, messages are sent without a check.
     pub settling_group: Option<SettlingGroup>,
     pub route: Route,
+    /// Set if the replay has an edit.
+    pub editor: Option<Arc<Editor>>,
     pub policy: Policy,
     pub consumer_wait: ConsumerWait,
     pub start: Start,

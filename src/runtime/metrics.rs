@@ -67,6 +67,7 @@ pub struct Metrics {
     reconciles: Family<ReconcileLabels, Counter>,
     errors: Family<ErrorLabels, Counter>,
     sent: Counter,
+    sent_with_edit: Counter,
     settled: Counter,
     returned: Counter,
     queries: Family<QueryLabels, Counter>,
@@ -83,6 +84,7 @@ impl Default for Metrics {
         let reconciles = Family::default();
         let errors = Family::default();
         let sent = Counter::default();
+        let sent_with_edit = Counter::default();
         let settled = Counter::default();
         let returned = Counter::default();
         let queries = Family::default();
@@ -94,6 +96,7 @@ impl Default for Metrics {
         registry.register("reconciles", "Reconciles, by controller and outcome", reconciles.clone());
         registry.register("errors", "Errors, by controller and kind", errors.clone());
         registry.register("messages_sent", "Messages sent by replays", sent.clone());
+        registry.register("messages_sent_with_edit", "Messages sent by replays with an edit", sent_with_edit.clone());
         registry.register("messages_settled", "Replayed messages a consumer has settled", settled.clone());
         registry.register("messages_returned", "Replayed messages that were dead-lettered again", returned.clone());
         registry.register("queries", "Finished DLQQueries, by query type and reason", queries.clone());
@@ -116,6 +119,7 @@ impl Default for Metrics {
             reconciles,
             errors,
             sent,
+            sent_with_edit,
             settled,
             returned,
             queries,
@@ -140,6 +144,10 @@ impl Metrics {
 
     pub fn sent(&self, messages: u64) {
         self.sent.inc_by(messages);
+    }
+
+    pub fn sent_with_edit(&self, messages: u64) {
+        self.sent_with_edit.inc_by(messages);
     }
 
     pub fn settled(&self, messages: u64) {

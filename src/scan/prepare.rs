@@ -1,7 +1,7 @@
 //! Builds the record that a replay sends, and checks it against the limits of the target topic. Pure.
 //!
-//! The record is the original, byte for byte, plus a few provenance headers. A preview keeps no records, so it checks the
-//! same [`TargetLimits`] with an upper bound for the size of those headers.
+//! The record is the original or its edit, byte for byte, plus a few provenance headers. A preview keeps no records, so it
+//! checks the same [`TargetLimits`] with an upper bound for the size of those headers.
 
 mod limits;
 
@@ -24,6 +24,8 @@ pub const DEAD_LETTER: &str = "redrive.dead_letter";
 pub const REPLAY: &str = "redrive.replay";
 pub const ATTEMPT: &str = "redrive.attempt";
 pub const ORIGINAL_TIMESTAMP: &str = "redrive.original_timestamp";
+/// The digest of the latest edit that changed the message.
+pub const EDITED: &str = "redrive.edited";
 
 /// Builds replayed records. Their headers share one buffer, which avoids an allocation per record.
 pub struct RecordBuilder<'p> {
@@ -58,7 +60,10 @@ impl<'p> RecordBuilder<'p> {
         let is_overridden = |key: &[u8]| {
             key.starts_with(CONTEXT_PREFIX) && dead_letter.error_headers.iter().any(|header| header.key == key)
         };
-        self.build(dead_letter, original, timestamp, to, |key| !key.starts_with(REDRIVE_PREFIX) && !is_overridden(key))
+        let is_inherited = |key: &[u8]| key == EDITED.as_bytes() && dead_letter.replayed_from.is_some();
+        self.build(dead_letter, original, timestamp, to, |key| {
+            (!key.starts_with(REDRIVE_PREFIX) || is_inherited(key)) && !is_overridden(key)
+        })
     }
 
     /// Builds the record from the dead letter itself. The broker embeds the key and value but no headers, so every context
@@ -72,6 +77,14 @@ impl<'p> RecordBuilder<'p> {
         self.build(dead_letter, embedded, None, to, |key| {
             !key.starts_with(REDRIVE_PREFIX) && !key.starts_with(CONTEXT_PREFIX)
         })
+    }
+
+    /// Marks a built record as changed by the edit with this digest.
+    pub fn mark_edited(&mut self, record: &mut OutgoingRecord, digest: &str) {
+        let others = record.headers.iter().filter(|header| header.key != EDITED.as_bytes());
+        others.for_each(|header| self.headers.push(header));
+        self.headers.push(Header::new(EDITED, Some(digest.as_bytes())));
+        record.headers = self.headers.take();
     }
 
     fn build(

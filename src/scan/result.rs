@@ -4,6 +4,7 @@
 //! exception is a message of which only the embedded payload is left, which takes about twenty bytes.
 
 use super::added_partitions::{AddedPartitions, HashedKey};
+use super::edit::pass::EditResult;
 use super::identity::MessageSet;
 use super::message::{Message, State};
 use super::newer_records::KeyedMessages;
@@ -93,6 +94,8 @@ pub struct ScanResult {
     pub misses: Misses,
     /// Set if the selection has `where` or `contains`.
     pub filters: Option<FilterReport>,
+    /// Set if the replay has an edit.
+    pub edit: Option<EditResult>,
     /// When the group's newest dead letter was written, matching or not.
     pub newest_failure: Option<i64>,
     /// Matching dead letters, including duplicates of a message.

@@ -24,6 +24,8 @@ pub enum ScanError {
     InvalidSelection(#[from] ParseSelectionError),
     #[error("cannot load the schemas that the filters need: {0}")]
     LoadSchemas(#[from] PayloadError),
+    #[error("cannot load the schemas that the edit needs: {0}")]
+    LoadEditSchemas(#[source] PayloadError),
     #[error("dead-letter topic {topic} was not found ({lookup:?}); check the conditions of the ShareGroupDLQ")]
     DeadLetterTopicNotFound { topic: String, lookup: Option<TopicLookup> },
     #[error("cannot read the offsets of {partition}: {error}")]

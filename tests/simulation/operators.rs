@@ -216,6 +216,7 @@ fn context(identity: &str, operators: &Operators, api: &ApiServer) -> Context {
         corrections: Default::default(),
         histories: Default::default(),
         replays: Default::default(),
+        edit_key: Default::default(),
         ownerships: Default::default(),
     }
 }

@@ -5,7 +5,7 @@
 {{- if and .Values.policies.anyName .Values.watchNamespaces }}
 {{- fail "policies.anyName identifies the operator by its permission in all namespaces, which it does not have with watchNamespaces: unset one of them" }}
 {{- end }}
-# Checks who may preview, and who may replay to which topic. DELETE is not checked, because deleting a namespace would then hang.
+# Checks who may preview, edit, and replay to which topic. DELETE is not checked, because deleting a namespace would then hang.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -41,12 +41,20 @@ spec:
       has(object.spec.previewToken) && !has(object.spec.target) && !has(object.spec.selection)
       && !(oldObject != null && has(oldObject.status) && has(oldObject.status.preview) && !has(oldObject.status.preview.quotes)
       && oldObject.status.preview.token == object.spec.previewToken)
+  # An edit is never inherited, so every edited replay has spec.edit. Pausing or canceling one needs no permission to edit.
+  - name: sendsEdit
+    expression: >-
+      variables.action == 'Replay' && has(object.spec.edit)
+      && !(oldObject != null && oldObject.spec.action == 'Replay' && (object.spec.suspend || object.spec.cancel))
   validations:
   - expression: "!variables.changed || variables.dlq.check('preview').allowed()"
     messageExpression: "request.userInfo.username + ' may not preview: the verb preview on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.changed || variables.action == 'Preview' || variables.dlq.check('replay').allowed()"
     messageExpression: "request.userInfo.username + ' may not replay or dismiss: the verb replay on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
+    reason: Forbidden
+  - expression: "!variables.changed || !variables.sendsEdit || variables.dlq.check('edit').allowed()"
+    messageExpression: "request.userInfo.username + ' may not send edited messages: the verb edit on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.changed || variables.action != 'Replay' || variables.topic != '' || variables.dlq.check('publish').allowed()"
     messageExpression: "request.userInfo.username + ' may not replay to the source topics: the verb publish on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
@@ -198,7 +206,7 @@ spec:
   {{- include "redrive.matchResources" . | nindent 2 }}
 {{- end }}
 {{- if not .Values.watchNamespaces }}
-{{- range $role := list "viewer" "previewer" "replayer" "admin" }}
+{{- range $role := list "viewer" "previewer" "replayer" "editor" "admin" }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -224,10 +232,15 @@ rules:
   resources: [sharegroupdlqs]
   verbs: [preview]
 {{- end }}
-{{- if or (eq $role "replayer") (eq $role "admin") }}
+{{- if has $role (list "replayer" "editor" "admin") }}
 - apiGroups: [redrive.dev]
   resources: [sharegroupdlqs]
   verbs: [replay, publish]
+{{- end }}
+{{- if has $role (list "editor" "admin") }}
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs]
+  verbs: [edit]
 {{- end }}
 {{- if eq $role "admin" }}
 - apiGroups: [redrive.dev]

@@ -35,6 +35,9 @@ pub const FIELD_MANAGER_FLAG: &str = "--field-manager=redrive-cli";
 /// Annotation on a DLQReplay: the user who requested the replay, as recorded by the API server.
 pub const REPLAY_REQUESTED_BY: &str = "redrive.dev/replay-requested-by";
 
+/// Annotation on a DLQReplay with an edit: the user who created it, as recorded by the API server.
+pub const EDITED_BY: &str = "redrive.dev/edited-by";
+
 /// Maximum characters of external text (a broker error, a dead letter's cause) that a status list quotes.
 pub const MAX_QUOTED_CHARS: usize = 256;
 

@@ -64,13 +64,15 @@ pub fn encode(entry: &Entry) -> Vec<u8> {
     }
 }
 
-/// A reader of format 1 would pair reordered dead letters with the wrong records, and would count a tolerated return as settled.
+/// A reader of format 1 would pair reordered dead letters with the wrong records, count a tolerated return as settled, and
+/// resume an edited replay without its edit.
 fn version_of(entry: &Entry) -> u32 {
     let is_reordered = |moves: &[Move]| moves.iter().any(|sent| !sent.dlq_order.is_empty());
     let needs_format_2 = match entry {
         Entry::Outcome(outcome) => is_reordered(&outcome.moves),
         Entry::Uncertain(uncertain) => is_reordered(&uncertain.moves),
         Entry::Intent(intent) => intent.settled.as_ref().is_some_and(|settled| !settled.returned.is_empty()),
+        Entry::Start(start) => start.edit.is_some(),
         Entry::Unconfirmed(_) => true,
         _ => false,
     };

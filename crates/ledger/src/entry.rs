@@ -74,6 +74,8 @@ pub struct Start {
     /// Older versions omit this even when the target is another topic.
     #[serde(default, skip_serializing_if = "Destination::is_source")]
     pub destination: Destination,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edit: Option<Edit>,
     /// The group whose progress settles a message. Empty if settlement is not checked.
     pub settling_group: String,
     /// The end offsets of the dead-letter topic before the first send. Returned messages appear after them.
@@ -82,6 +84,18 @@ pub struct Start {
     #[serde(rename = "tails", default, skip_serializing_if = "Vec::is_empty")]
     pub watch_starts: Vec<WatchStart>,
     pub at: i64,
+}
+
+/// The edit that a replay applies. Its rules and values are payload data, so the ledger has only their digest.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Edit {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
+    pub digest: String,
+    /// The kinds of change, such as "2 rules and 1 header".
+    pub description: String,
+    /// How many of the selected messages it changes.
+    pub changed: u64,
 }
 
 /// Where a replay sends its messages. This is stored because it comes from the previewed DLQReplay, which may have been deleted.

@@ -23,7 +23,7 @@ mod topic;
 pub use cache::HistoryCache;
 pub use codec::{DecodeError, VERSION};
 pub use entry::{
-    Claim, Destination, Dismissal, Dismissed, End, Entry, Intent, IntentTarget, Invalidation, Outcome, Owned, Release,
+    Claim, Destination, Dismissal, Dismissed, Edit, End, Entry, Intent, IntentTarget, Invalidation, Outcome, Owned, Release,
     Settled, Start, Uncertain, Unconfirmed, WatchStart,
 };
 pub use error::LedgerError;

@@ -15,6 +15,8 @@ pub struct ReplayRef {
     pub dlq_id: TopicId,
     /// The end offsets of the dead-letter topic before the first send, if the replay watched that topic.
     pub dlq_ends: BTreeMap<i32, i64>,
+    /// Set if the replay had an edit.
+    pub edit_digest: Option<String>,
     /// Milliseconds since the epoch.
     pub started_at: i64,
 }
@@ -28,6 +30,7 @@ impl ReplayRef {
             dlq_topic: start.dead_letter_topic.clone(),
             dlq_id,
             dlq_ends: start.dead_letter_ends.clone(),
+            edit_digest: start.edit.as_ref().map(|edit| edit.digest.clone()),
             started_at: start.at,
         }
     }

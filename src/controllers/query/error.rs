@@ -3,6 +3,7 @@
 use crate::api::dlq_query::{QueryReason, SealError};
 use crate::kafka::Coordinates;
 use crate::payload::PayloadError;
+use crate::scan::edit::InvalidEdit;
 use crate::scan::newer_records::MAX_MESSAGES;
 use crate::scan::scope::ScanError;
 use crate::scan::select::ParseSelectionError;
@@ -14,6 +15,8 @@ pub enum QueryError {
     InvalidSpec(String),
     #[error(transparent)]
     InvalidSelection(#[from] ParseSelectionError),
+    #[error(transparent)]
+    InvalidEdit(#[from] InvalidEdit),
     #[error("contains and selection.payloadContains are the same filter: set only one of them")]
     DuplicateSearch,
     #[error("columns[{index}] is not valid: {source}")]
@@ -73,6 +76,7 @@ impl QueryError {
         match self {
             Self::InvalidSpec(_)
             | Self::InvalidSelection(_)
+            | Self::InvalidEdit(_)
             | Self::DuplicateSearch
             | Self::InvalidColumn { .. }
             | Self::SupersededUnknown

@@ -1,5 +1,6 @@
 //! Answers `spec.message`: one complete message, in parts if it is large, and its replay history.
 
+use super::edit;
 use super::error::QueryError;
 use super::page::{Page, fit};
 use super::returned::{dead_letter_sent_to, moves};
@@ -33,7 +34,11 @@ pub async fn answer(
     let resolved = scanner.resolve(std::slice::from_ref(&at), Record::clone).await?.pop().flatten();
     let resolved =
         resolved.ok_or_else(|| not_found("the record belongs to another group or is not a dead letter".into()))?;
-    let mut full_message = view.message(&resolved, &snapshot.decoding([&resolved]).await)?;
+    let decoding = snapshot.decoding([&resolved]).await;
+    let mut full_message = view.message(&resolved, &decoding)?;
+    if request.draft {
+        full_message.draft = Some(edit::draft(&resolved, &decoding, snapshot.edit_key.public(), snapshot.queue_name()));
+    }
     if request.cursor.is_none() {
         full_message.attempts = attempts(snapshot, &mut scanner, &resolved).await?;
     }
@@ -109,6 +114,7 @@ fn attempts_at(snapshot: &Snapshot<'_>, at: &Coordinates, returned_record: Optio
             at: time(start.at),
             came_back: returned_record.is_some() && target.as_ref() == returned_record,
             target,
+            edited: start.edit.is_some(),
             cut_off: replay.uncertain_moves().any(|(sent, ..)| target_of(sent, at).is_some()),
         })
     };

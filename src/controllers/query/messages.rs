@@ -1,5 +1,6 @@
 //! Answers `spec.messages`: a list of messages with an excerpt of each key and value.
 
+use super::edit;
 use super::error::QueryError;
 use super::ordered_scan::OrderedScan;
 use super::page::Page;
@@ -7,7 +8,8 @@ use super::rows::Rows;
 use super::snapshot::Snapshot;
 use super::view::{View, parse_columns};
 use crate::api::Selection;
-use crate::api::dlq_query::{DEFAULT_LIMIT, MessagesAnswer, MessagesQuestion, Recipient};
+use crate::api::dlq_query::{DEFAULT_LIMIT, Message, MessagesAnswer, MessagesQuestion, Recipient};
+use crate::scan::edit::Editor;
 use crate::scan::select::Matcher;
 use redrive_payload::Column;
 
@@ -22,10 +24,16 @@ pub async fn answer(
     let selection = selection(request)?;
     let view = view(request, &selection)?;
     let replay = request.returned_from.as_deref().map(|name| snapshot.replay(name)).transpose()?;
+    let editor = |edit| Editor::new(edit, snapshot.edit_key, &snapshot.queue_name());
+    let editor = request.edit.as_ref().map(editor).transpose()?;
     let rows = async {
         let scan = OrderedScan::start(snapshot, &selection, request.order, request.cursor.as_deref()).await?;
         let limit = request.limit.unwrap_or(DEFAULT_LIMIT) as usize;
-        Rows::read(snapshot, scan, limit, replay, |resolved, decoding| view.row(resolved, decoding)).await
+        Rows::read(snapshot, scan, limit, replay, |resolved, decoding| {
+            let edit = editor.as_ref().map(|editor| edit::diff(editor, resolved, decoding));
+            Ok(Message { edit, ..view.row(resolved, decoding)? })
+        })
+        .await
     };
     let (rows, (open, uncertain)) = tokio::join!(rows, snapshot.count_open());
     rows?.page(recipient, |messages, position| MessagesAnswer {

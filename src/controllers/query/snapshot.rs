@@ -14,6 +14,7 @@ use crate::kafka::{Coordinates, Span};
 use crate::ledger::{Ledger, ReplayHistory, Start};
 use crate::payload::RecordRef;
 use crate::queue::Queue;
+use crate::scan::edit::{self, EditKey};
 use crate::scan::past::Past;
 use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
 use crate::scan::scope::{ScanError, Scope};
@@ -34,6 +35,7 @@ pub struct Snapshot<'a> {
     pub spans: Vec<Span>,
     pub past: Past,
     pub superseded: &'a SupersededCache,
+    pub edit_key: &'a EditKey,
     queue: &'a Queue,
     backlogs: &'a Backlogs,
     /// The topics that the group reads or has read.
@@ -78,7 +80,8 @@ impl<'a> Snapshot<'a> {
             Past::read(&scope, topic.id, ledger.as_ref(), &context.histories).await
         };
         let (log, sources, past) = tokio::try_join!(log_ranges(admin, &topic), source_topics(queue), past)?;
-        Ok(Self { scope, spans: full_spans(&log), past, superseded, queue, backlogs: &context.backlogs, sources })
+        let Context { edit_key, backlogs, .. } = context;
+        Ok(Self { scope, spans: full_spans(&log), past, superseded, edit_key, queue, backlogs, sources })
     }
 
     pub fn scanner(&self, matcher: Matcher) -> Result<IncrementalScanner<'_>, QueryError> {
@@ -94,6 +97,11 @@ impl<'a> Snapshot<'a> {
         }
         let (decoder, failure) = self.queue.payloads.load(records).await;
         Decoding { decoder, failure }
+    }
+
+    /// The name that binds a new value to this queue.
+    pub fn queue_name(&self) -> String {
+        edit::queue_name(&self.queue.connector.namespace, self.past.dlq_id, self.scope.group)
     }
 
     /// The coordinates of an offset in the dead-letter topic.

@@ -64,6 +64,7 @@ impl View {
             produced_at: original.filter(|record| record.timestamp >= 0).map(|record| time(record.timestamp)),
             headers: original.iter().flat_map(|record| record.headers.iter()).map(header).collect(),
             attempts: Vec::new(),
+            draft: None,
         })
     }
 
@@ -162,6 +163,7 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
         decoded_value: None,
         columns: Vec::new(),
         matches: Vec::new(),
+        edit: None,
     }
 }
 

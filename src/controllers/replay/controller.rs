@@ -37,6 +37,7 @@ use crate::controllers::context::Context;
 use crate::engine::requests;
 use crate::queue::Queue;
 use crate::runtime::{Outcome, Shutdown, spawn_reconcile, unpaged_watch_config, watch_config};
+use crate::scan::edit::Editor;
 use crate::scan::select::Matcher;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
@@ -226,6 +227,9 @@ impl Controller {
     /// Returns an error message if the spec can never be run, whatever the state of Kafka.
     fn validate(&self, spec: &DLQReplaySpec) -> Option<String> {
         if let Err(error) = Matcher::new(spec.selection.as_ref()) {
+            return Some(error.to_string());
+        }
+        if let Some(Err(error)) = spec.edit.as_ref().map(Editor::validate) {
             return Some(error.to_string());
         }
         let ledger = &self.context.config.ledger_topic;

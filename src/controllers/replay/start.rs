@@ -1,5 +1,6 @@
 //! Decides whether a DLQReplay may start. The queue is scanned again, and only what the preview showed is run.
 
+mod edit;
 mod error;
 mod job;
 mod scan;
@@ -93,7 +94,7 @@ async fn decide_first_start(
             format!("the replay did not start: {}", plan::ledger_unwritable_message(&ledger)),
         ));
     }
-    let start = start_entry(queue, object, &spec, referenced);
+    let start = Start { edit: edit::ledger_entry(object, &observed), ..start_entry(queue, object, &spec, referenced) };
     Ok(Decision::Run(Box::new(new_job(context, queue, &spec, start, ledger, &observed, planned).await?)))
 }
 
@@ -174,7 +175,9 @@ fn reason_not_to_start(
     }
     // Without a token the user has not reviewed a preview, and accepts whatever is there.
     spec.preview_token.as_ref()?;
-    lost_headers(&referenced.preview, &planned.preview).map(|message| (Reason::SelectionChanged, message))
+    let (before, after) = (&referenced.preview, &planned.preview);
+    let change = lost_headers(before, after).or_else(|| edit::explain_change(before, after));
+    change.map(|message| (Reason::SelectionChanged, message))
 }
 
 /// Reports messages that have lost their original record since the preview, so that only the embedded payload is left.
@@ -278,7 +281,7 @@ fn explain_blocked(before: &[Problem], after: &[Problem]) -> String {
     let new = plan::new_blocking(before, after);
     let describe = |problem: &Problem| {
         let mark = if new.contains(&problem) { "new since the preview: " } else { "" };
-        format!("{mark}{}: {}", problem.type_, problem.message)
+        format!("{mark}{}: {}", problem.name(), problem.message)
     };
     let text: Vec<String> = after.iter().filter(|problem| problem.blocking).map(describe).collect();
     format!(
@@ -289,7 +292,11 @@ fn explain_blocked(before: &[Problem], after: &[Problem]) -> String {
 
 /// Hashes the immutable fields of a spec, to recognize an object recreated from the same manifest.
 fn digest(spec: &DLQReplaySpec) -> String {
-    token::digest(&json!([spec.dlq_ref, spec.selection, spec.target, spec.strategy, spec.canary, spec.reason]))
+    let fields = json!([spec.dlq_ref, spec.selection, spec.target, spec.strategy, spec.canary, spec.reason]);
+    match &spec.edit {
+        Some(edit) => token::digest(&json!([fields, edit])),
+        None => token::digest(&fields),
+    }
 }
 
 #[cfg(test)]

@@ -32,6 +32,8 @@ pub enum UnsendableReason {
         "the record at {original} is a different message (the topic was recreated, or the dead letter is forged), and the dead letter has no embedded payload"
     )]
     OriginalReplaced { original: Coordinates },
+    #[error("it cannot be edited: {0}")]
+    EditFailed(String),
     #[error(transparent)]
     UnknownTarget(#[from] UnknownTargetError),
     #[error("{0}")]

@@ -1,6 +1,6 @@
 //! The content of `status.answer` for each kind of query.
 
-use super::{Content, Decoded};
+use super::{ActivityEdit, Content, Decoded, Draft, EditDiff};
 use crate::{Cause, FilterReport, PartitionRanges, Time};
 use serde::{Deserialize, Serialize};
 use std::{cmp::Reverse, collections::BTreeMap, fmt};
@@ -90,6 +90,9 @@ pub struct Message {
     /// The text around each match of `selection.contains`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub matches: Vec<Content>,
+    /// Present if the query has an edit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edit: Option<EditDiff>,
 }
 
 /// The location of a record, displayed as `orders-1@51920`.
@@ -150,6 +153,9 @@ pub struct MessageAnswer {
     pub headers: Vec<MessageHeader>,
     /// The replays and dismissals of the message, oldest first.
     pub attempts: Vec<Attempt>,
+    /// Present if the query asked for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub draft: Option<Draft>,
 }
 
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -174,6 +180,9 @@ pub struct Attempt {
     /// The transaction was aborted, so only `read_uncommitted` consumers can have received the record at `target`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cut_off: bool,
+    /// The replay had an edit.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub edited: bool,
 }
 
 impl MessageAnswer {
@@ -183,7 +192,8 @@ impl MessageAnswer {
         let Message { key, value, decoded_key, decoded_value, columns, .. } = &mut self.message;
         let headers = self.headers.iter_mut().flat_map(|header| &mut header.value);
         let decoded = decoded_key.iter_mut().chain(decoded_value).flat_map(|decoded| &mut decoded.json);
-        key.iter_mut().chain(headers).chain(value).chain(decoded).chain(columns.iter_mut().flatten())
+        let document = self.draft.iter_mut().flat_map(|draft| &mut draft.document);
+        key.iter_mut().chain(headers).chain(value).chain(decoded).chain(columns.iter_mut().flatten()).chain(document)
     }
 }
 
@@ -290,6 +300,8 @@ pub struct Activity {
     /// The selected dead letters, truncated if there are too many ranges.
     pub offsets: Vec<PartitionRanges>,
     pub offsets_complete: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edit: Option<ActivityEdit>,
     /// `None` while the replay is running.
     pub end: Option<ActivityEnd>,
 }

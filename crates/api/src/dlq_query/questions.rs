@@ -1,6 +1,6 @@
 //! The queries that list and count.
 
-use crate::{Selection, schema};
+use crate::{Edit, Selection, schema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -48,6 +48,10 @@ pub struct MessagesQuestion {
     #[schemars(length(min = 1, max = MAX_COLUMNS), inner(length(min = 1, max = 1024)), extend("x-kubernetes-list-type" = "atomic"))]
     pub columns: Vec<String>,
 
+    /// Also return what this edit would change in each message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub edit: Option<Edit>,
+
     /// The status.cursor of the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 65536))]
@@ -76,6 +80,10 @@ pub struct MessageQuestion {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = MAX_COLUMNS), inner(length(min = 1, max = 1024)), extend("x-kubernetes-list-type" = "atomic"))]
     pub columns: Vec<String>,
+
+    /// Also return the value as text to edit, and the public key for spec.edit.sealedValue of a DLQReplay.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub draft: bool,
 
     /// The status.cursor of the previous page, for a message that spans several pages.
     #[serde(skip_serializing_if = "Option::is_none")]

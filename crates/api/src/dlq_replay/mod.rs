@@ -1,6 +1,7 @@
 //! DLQReplay: previews a replay of dead letters, then runs it at most once.
 
 mod diagnosis;
+mod edit;
 mod filter_report;
 mod preview;
 mod problem;
@@ -10,6 +11,7 @@ pub mod successor;
 mod tolerance;
 
 pub use diagnosis::*;
+pub use edit::*;
 pub use filter_report::*;
 pub use preview::*;
 pub use problem::*;
@@ -36,6 +38,8 @@ use serde::{Deserialize, Serialize};
     derive = "PartialEq",
     shortname = "replay",
     category = "redrive",
+    validation = Rule::new("!has(self.spec.edit) || self.spec.action != 'Replay' || !has(self.status) || !has(self.status.preview) || has(self.status.preview.edit)")
+        .message("the preview comes from an operator that ignores spec.edit, so nothing is sent; upgrade the operator, then create a new DLQReplay"),
     printcolumn = r#"{"name": "State", "type": "string", "jsonPath": ".status.conditions[?(@.type==\"Succeeded\")].reason"}"#,
     printcolumn = r#"{"name": "Step", "type": "integer", "jsonPath": ".status.step.number"}"#,
     printcolumn = r#"{"name": "Sent", "type": "integer", "jsonPath": ".status.progress.sent"}"#,
@@ -63,6 +67,10 @@ use serde::{Deserialize, Serialize};
 #[x_kube(validation = Rule::new("has(self.target) == has(oldSelf.target) && (!has(self.target) || self.target == oldSelf.target)")
     .message("target cannot change, because the preview is based on it; create a new DLQReplay")
     .field_path(".target")
+    .reason(Reason::FieldValueForbidden))]
+#[x_kube(validation = Rule::new("has(self.edit) == has(oldSelf.edit) && (!has(self.edit) || self.edit == oldSelf.edit)")
+    .message("edit cannot change, because the preview is based on it; create a new DLQReplay")
+    .field_path(".edit")
     .reason(Reason::FieldValueForbidden))]
 #[x_kube(validation = Rule::new("oldSelf.action == 'Preview' || self.action == oldSelf.action")
     .message("action cannot change once it is Replay or Dismiss; set cancel: true to stop a replay")
@@ -124,6 +132,11 @@ pub struct DLQReplaySpec {
     /// Where to send the messages. If omitted, each message goes back to its source topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target: Option<Target>,
+
+    /// Changes to make to each message before it is sent. Starting such a replay requires the verb edit on the ShareGroupDLQ.
+    /// An edit is never inherited through previewToken or selection.remainderOf: state the same one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub edit: Option<Edit>,
 
     /// Other groups that are allowed to receive the replayed messages. Any other group that reads a target topic blocks the
     /// replay. A trailing * matches a prefix, as in cache-*; write \* for a literal one. Can change while action is Preview.
@@ -219,6 +232,7 @@ impl DLQReplaySpec {
             reason: None,
             selection: None,
             target: None,
+            edit: None,
             allow_other_readers: Vec::new(),
             trust_sources: Vec::new(),
             strategy: Strategy::default(),

@@ -1,6 +1,6 @@
 //! The preview in a DLQReplay's status: what a replay would do.
 
-use super::{super::Time, Cause, FilterReport, PartitionRanges, Problem, schema};
+use super::{super::Time, Cause, EditPreview, FilterReport, PartitionRanges, Problem, schema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -90,6 +90,10 @@ pub struct Preview {
     /// Present if the selection has where or contains, which confirms that the operator applied them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub filters: Option<FilterReport>,
+
+    /// Present if the spec has an edit, which confirms that the operator applies it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub edit: Option<EditPreview>,
 
     /// Problems that a replay would have, blocking ones first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

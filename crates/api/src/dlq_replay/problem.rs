@@ -11,6 +11,11 @@ pub struct Problem {
     #[serde(rename = "type")]
     pub type_: ProblemType,
 
+    /// A more specific name for a problem with an edit: EditFailed, EditMismatch, EditUnused or OtherVersionSent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub subtype: Option<String>,
+
     /// Whether the problem prevents the replay from starting.
     pub blocking: bool,
 
@@ -26,7 +31,12 @@ pub struct Problem {
 impl Problem {
     /// Creates a problem that blocks if its type does. A preview downgrades it to a warning if the affected messages are skipped.
     pub fn new(type_: ProblemType, messages: i64, message: impl Into<String>) -> Self {
-        Self { type_, blocking: type_.blocks(), messages, message: message.into() }
+        Self { type_, subtype: None, blocking: type_.blocks(), messages, message: message.into() }
+    }
+
+    /// Returns the subtype, or else the type.
+    pub fn name(&self) -> String {
+        self.subtype.clone().unwrap_or_else(|| self.type_.to_string())
     }
 }
 

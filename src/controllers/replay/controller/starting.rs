@@ -10,10 +10,12 @@ use crate::controllers::replay::start::{self, Decision, StartError};
 use crate::controllers::replay::status::report;
 use crate::controllers::replay::status::state::{has_started, wait_reason};
 use crate::engine::{self, requests};
+use crate::ledger;
 use crate::queue::Queue;
+use crate::runtime::plural::counted;
 use futures::FutureExt;
 use jiff::Timestamp;
-use kube::ResourceExt;
+use kube::{Resource, ResourceExt};
 use kube::runtime::controller::Action;
 
 impl Controller {
@@ -91,10 +93,21 @@ impl Controller {
             (Reason::Sending, engine::STARTING_MESSAGE)
         };
         let object = self.write(object, status, reason, message).await?;
+        if let Some(edit) = job.start.edit.as_ref().filter(|_| !job.is_started) {
+            self.report_edit(&object, edit);
+        }
         self.backoff.reset(&object.uid().unwrap_or_default());
         let requests = requests::from_spec(&object.spec, requests::dlq_state(Some(dlq)));
         self.runs.start(self.context.clone(), object, queue.clone(), slot, job, requests);
         Ok(Action::requeue(RUNNING_REQUEUE))
+    }
+
+    fn report_edit(&self, object: &DLQReplay, edit: &ledger::Edit) {
+        let ledger::Edit { by, digest, description, changed } = edit;
+        let by = by.as_ref().map(|user| format!(" by {user}")).unwrap_or_default();
+        let note = format!("the edit{by} ({description}, digest {digest}) changes {}", counted(*changed, "message"));
+        tracing::info!(replay = %object.name_any(), "{note}");
+        self.context.events.normal(&object.object_ref(&()), "Editing", "Replay", note);
     }
 
     /// Finds another DLQReplay of the same ShareGroupDLQ that has started and not finished.

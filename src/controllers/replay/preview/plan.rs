@@ -1,6 +1,7 @@
 //! Plans a preview: turns observed state into what a replay would do and what would go wrong. It does no I/O.
 
 mod describe;
+mod edit;
 mod input;
 pub mod problems;
 mod summary;
@@ -86,6 +87,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
             .map(time),
         received: observed.received.as_ref().map(received),
         filters: observed.scan.filters.clone().map(without_unchecked_paths),
+        edit: observed.scan.edit.as_ref().map(edit::preview),
         breakdown: breakdown(&observed.scan),
         already_replayed: already_replayed(&observed.scan),
         payload: Some(payload(&observed.scan)),
@@ -153,6 +155,7 @@ fn token(request: &PreviewRequest<'_>, observed: &Observed) -> Result<String, se
         bounds: &observed.bounds,
         offsets: &observed.scan.selected,
         replayed: includes_replayed.then_some(&observed.scan.replayed_by),
+        edit: request.spec.edit.as_ref(),
     })
 }
 

@@ -69,6 +69,12 @@ pub fn referenced_from_other(
             "spec.previewToken belongs to DLQReplay {name}, whose selection and target would apply, but this one sets its own; nothing is sent. Create a new DLQReplay, with its own token or without spec.selection and spec.target"
         ));
     }
+    // Admission checks the edit of this object only, so an edit must never come from the other.
+    if object.spec.edit != spec.edit {
+        return Err(format!(
+            "spec.previewToken belongs to DLQReplay {name}, whose spec.edit differs from this one's; nothing is sent. An edit is never inherited: create a new DLQReplay with exactly the same spec.edit, or start {name} itself"
+        ));
+    }
     Ok(Some(ReferencedPreview { name: Some(name), preview, selection: spec.selection, target: spec.target }))
 }
 

@@ -3,6 +3,7 @@
 //! It hashes everything that determines what a replay would send and where. A replay that quotes it sends that set or
 //! nothing. Newer dead letters do not change it, because the verifying scan stays within the preview's bounds.
 
+use crate::api::Edit;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Span, TopicId};
 use serde::Serialize;
@@ -33,6 +34,8 @@ pub struct TokenInput<'a> {
     /// are selected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replayed: Option<&'a BTreeMap<String, PartitionSets>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub edit: Option<&'a Edit>,
 }
 
 /// Returns `pv1-` followed by 32 hexadecimal digits.
@@ -85,6 +88,7 @@ mod tests {
             bounds: &case.bounds,
             offsets: &case.offsets,
             replayed: Some(&case.replayed),
+            edit: None,
         };
         token(&input).expect("plain data serializes")
     }

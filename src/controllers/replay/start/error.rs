@@ -5,6 +5,7 @@ use crate::controllers::replay::preview::plan::TokenError;
 use crate::engine::ownership::claim::OwnershipError;
 use crate::kafka::admin::AdminError;
 use crate::ledger::LedgerError;
+use crate::scan::edit::InvalidEdit;
 use crate::scan::scope::ScanError;
 
 #[derive(Debug, thiserror::Error)]
@@ -17,6 +18,8 @@ pub enum StartError {
     ReadLedger(#[from] LedgerError),
     #[error(transparent)]
     Token(#[from] TokenError),
+    #[error(transparent)]
+    InvalidEdit(#[from] InvalidEdit),
     #[error(transparent)]
     Recovery(#[from] OwnershipError),
     #[error("{0}")]
@@ -34,7 +37,7 @@ impl StartError {
 
     /// Whether a retry would only read the same records and fail again.
     pub fn is_terminal(&self) -> bool {
-        matches!(self, Self::Scan(ScanError::TooManySources { .. } | ScanError::ReplayNotFound(_)))
+        matches!(self, Self::InvalidEdit(_) | Self::Scan(ScanError::TooManySources { .. } | ScanError::ReplayNotFound(_)))
     }
 
     /// Whether Kafka did not respond, as opposed to responding with an error.
@@ -43,7 +46,7 @@ impl StartError {
             Self::Scan(error) => error.is_unreachable(),
             Self::Admin(error) => error.is_unreachable(),
             Self::ReadLedger(error) => error.is_unreachable(),
-            Self::Token(_) | Self::Recovery(_) | Self::ClusterNotReady(_) | Self::ClusterChanged { .. } => false,
+            Self::Token(_) | Self::InvalidEdit(_) | Self::Recovery(_) | Self::ClusterNotReady(_) | Self::ClusterChanged { .. } => false,
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Builds the engine's job, either from a fresh scan or from the ledger entries of a replay that has already started.
 
+use super::edit;
 use super::error::StartError;
 use crate::api::outcome::Reason;
 use crate::api::{Action, DLQReplay, DLQReplaySpec, OnInterruption, OnUnsendable, Partitioning};
@@ -183,6 +184,7 @@ fn job(
     };
     Job {
         prior_progress: recorded_progress(history, &start),
+        editor: edit::for_job(context, queue, queue_handle.dead_letter_topic_id, spec, &start),
         queue: queue_handle,
         leadership: context.leadership.clone(),
         corrections: context.corrections.clone(),

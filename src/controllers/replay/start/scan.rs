@@ -1,5 +1,6 @@
 //! Scans a queue for a DLQReplay and plans the result, either as a new preview or to verify an earlier one.
 
+use super::edit;
 use super::error::StartError;
 use crate::api::{self, DLQReplaySpec, Preview};
 use crate::controllers::context::Context;
@@ -14,6 +15,7 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::queue::Queue;
 use crate::scan::scope::{PreviewSkips, ScanError, Scope, SendOptions};
 use crate::scan::select::Matcher;
+use futures::FutureExt;
 use jiff::Timestamp;
 
 /// Why a scan is made. A scan that follows an earlier preview stays within its bounds.
@@ -109,7 +111,8 @@ impl PreviewScan<'_> {
             target,
             settling_group: spec.target.as_ref().and_then(|target| target.settling_group()),
         };
-        let observed = observe::observe(request, context, queue).await?;
+        let mut observed = observe::observe(request, context, queue).await?;
+        edit::try_on_selection(context, queue, spec, send, &mut observed).boxed().await?;
         let input = PreviewRequest {
             spec,
             group: &queue.group,

@@ -163,6 +163,7 @@ fn after_returns(diagnosis: Diagnosis, progress: &Progress, object: &DLQReplay) 
         Diagnosis::Messages { tolerance } => {
             sentences.push("Nearly all messages settled, so the returned ones are probably at fault".into());
             sentences.extend(handle_returned(object));
+            sentences.extend(edit_returned(object));
             sentences.extend(tolerate(tolerance, progress, object));
         }
         Diagnosis::Unclear => {
@@ -189,6 +190,11 @@ fn handle_returned(object: &DLQReplay) -> Option<String> {
     ))
 }
 
+fn edit_returned(object: &DLQReplay) -> Option<String> {
+    let advice = "To repair them, replay them with spec.edit, or with the plugin's edit command";
+    (!has_target_topic(object)).then(|| advice.into())
+}
+
 fn tolerate(tolerance: Tolerance, progress: &Progress, object: &DLQReplay) -> Option<String> {
     if progress.remaining <= 0 {
         return None;
@@ -208,8 +214,9 @@ fn replay_remainder(intro: &str, progress: &Progress, object: &DLQReplay) -> Opt
     }
     let name = kubectl_args(object);
     let replay = object.name_any();
+    let same = if object.spec.edit.is_some() { "target and edit," } else { "target" };
     Some(format!(
-        "{intro}: kubectl redrive rest {name}, or create a DLQReplay with the same target and selection.remainderOf set to {replay}"
+        "{intro}: kubectl redrive rest {name}, or create a DLQReplay with the same {same} and selection.remainderOf set to {replay}"
     ))
 }
 

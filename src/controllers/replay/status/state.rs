@@ -94,7 +94,7 @@ pub fn start_instructions(object: &DLQReplay, preview: &Preview) -> String {
     let plugin_command = format!("kubectl redrive start {name} -n {namespace} --token {token}");
     let start = format!("To replay exactly these messages, run `{plugin_command}` or, without the plugin: {command}");
     let blocking = preview.problems.iter().filter(|problem| problem.blocking);
-    let types: Vec<String> = blocking.map(|problem| problem.type_.to_string()).collect();
+    let types: Vec<String> = blocking.map(|problem| problem.name()).collect();
     if types.is_empty() {
         return with_summary(preview, &start);
     }

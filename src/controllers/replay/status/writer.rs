@@ -218,10 +218,14 @@ impl StatusWriter {
 
 /// Adds the progress between two statuses to the metrics.
 pub fn record_progress(context: &Context, before: &DLQReplayStatus, after: &DLQReplayStatus) {
+    let has_edit = after.preview.as_ref().is_some_and(|preview| preview.edit.is_some());
     let before = before.progress.clone().unwrap_or_default();
     let after = after.progress.clone().unwrap_or_default();
     let increase = |before: i64, after: i64| u64::try_from(after - before).unwrap_or(0);
     context.metrics.sent(increase(before.sent, after.sent));
+    if has_edit {
+        context.metrics.sent_with_edit(increase(before.sent, after.sent));
+    }
     context.metrics.settled(increase(before.settled, after.settled));
     context.metrics.returned(increase(before.returned, after.returned));
 }

@@ -1,6 +1,7 @@
 //! Finds what would go wrong in a replay, with one small rule per problem. The type of a problem normally decides whether it
 //! blocks, but `onUnsendable: Skip` turns problems with specific messages into warnings.
 
+mod edits;
 mod groups;
 mod messages;
 mod partitioning;
@@ -26,7 +27,7 @@ pub struct Evaluation {
 }
 
 /// Rules for problems that can be avoided by skipping the affected messages.
-const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 9] = [
+const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 12] = [
     messages::target_missing,
     messages::not_authorized,
     messages::filtered_content_unreadable,
@@ -36,10 +37,13 @@ const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 9] = [
     messages::key_required,
     messages::source_recreated,
     messages::unknown_source,
+    edits::edit_failed,
+    edits::remainder_has_other_edit,
+    edits::other_version_sent,
 ];
 
 /// Rules for problems with the replay as a whole. They run only if at least one message is selected.
-const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 25] = [
+const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 26] = [
     safety::target_is_dead_letter_topic,
     readers::other_readers,
     groups::dead_letters_would_be_lost,
@@ -65,6 +69,7 @@ const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 25] = [
     warnings::source_address_unmatched,
     partitioning::tolerance_reorders_keys,
     warnings::original_timestamps,
+    edits::edit_unused,
 ];
 
 pub fn find(input: &RuleInput<'_>) -> Evaluation {
@@ -78,10 +83,7 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
         // This explains an empty selection if every message is superseded.
         replay_problems.extend(warnings::newer_record_same_key(input));
     }
-    let mut always_skipped = PartitionSets::new();
-    if spec.action != Action::Dismiss {
-        by_partition::add(&mut always_skipped, &input.observed.scan.compacted_away);
-    }
+    let always_skipped = always_skipped(input);
     let mut unsendable = always_skipped.clone();
     for entry in &message_problems {
         by_partition::add(&mut unsendable, &entry.dead_letters);
@@ -98,7 +100,7 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
     if sendable == 0
         && spec.action != Action::Dismiss
         && let Some(entry) =
-            message_problems.iter_mut().rfind(|entry| entry.problem.type_ == ProblemType::PayloadUnavailable)
+            message_problems.iter_mut().rfind(|entry| is_payload_gone(&entry.problem))
     {
         entry.problem.message += ". No selected message can be sent; to close them, dismiss them instead";
     }
@@ -108,4 +110,23 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
         skipped: if skips { unsendable } else { always_skipped },
         sendable: skip_would_unblock.then_some(sendable),
     }
+}
+
+/// The dead letters that are skipped whatever `onUnsendable` says.
+fn always_skipped(input: &RuleInput<'_>) -> PartitionSets {
+    let (spec, scan) = (input.request.spec, &input.observed.scan);
+    let mut skipped = PartitionSets::new();
+    if spec.action != Action::Dismiss {
+        by_partition::add(&mut skipped, &scan.compacted_away);
+    }
+    if let Some(edit) = &scan.edit
+        && spec.edit.as_ref().is_some_and(|edit| edit.skip_unchanged)
+    {
+        by_partition::add(&mut skipped, &edit.unchanged);
+    }
+    skipped
+}
+
+fn is_payload_gone(problem: &Problem) -> bool {
+    problem.type_ == ProblemType::PayloadUnavailable && problem.subtype.is_none()
 }

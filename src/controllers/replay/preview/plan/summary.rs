@@ -43,6 +43,9 @@ pub fn summary(
     if scan.messages == 0 && (scan.already_handled() == 0 || other_open > 0) {
         parts.extend(scan.misses.explain());
     }
+    if scan.messages > 0 {
+        parts.extend(preview.edit.as_ref().map(super::edit::summary));
+    }
     parts.extend(preview.filters.iter().flat_map(FilterReport::notes));
     if let Some(count) = sendable {
         parts.push(format!("set spec.onUnsendable: Skip to replay the {count} that can be sent"));

@@ -218,7 +218,7 @@ fn dead_letters_from(input: &RuleInput<'_>, matches: impl Fn(&TopicPartition) ->
 }
 
 /// Builds one problem unless `dead_letters` is empty. `message` receives their count and the spec text that excludes them.
-fn for_dead_letters(
+pub(super) fn for_dead_letters(
     type_: ProblemType,
     dead_letters: &PartitionSets,
     message: impl FnOnce(u64, &str) -> String,

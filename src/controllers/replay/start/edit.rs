@@ -1,0 +1,75 @@
+//! Connects `spec.edit` to a replay: tries it for a preview, records it in the ledger, and gives it to the engine.
+
+use super::error::StartError;
+use crate::api::{self, Action, DLQReplay, DLQReplaySpec, Preview};
+use crate::controllers::context::Context;
+use crate::controllers::replay::preview::observe::Observed;
+use crate::kafka::TopicId;
+use crate::kafka::offset_set::by_partition::count;
+use crate::ledger::{self, Start};
+use crate::queue::Queue;
+use crate::scan::edit::pass::EditPass;
+use crate::scan::edit::{Editor, InvalidEdit, queue_name};
+use crate::scan::scope::{Scope, SendOptions};
+use kube::ResourceExt;
+use std::sync::Arc;
+
+fn editor(context: &Context, queue: &Queue, topic: TopicId, edit: &api::Edit) -> Result<Editor, InvalidEdit> {
+    Editor::new(edit, &context.edit_key, &queue_name(&queue.connector.namespace, topic, &queue.group))
+}
+
+/// Tries the edit on the selected messages. A dismissal sends nothing, so it ignores the edit.
+pub async fn try_on_selection(
+    context: &Context,
+    queue: &Queue,
+    spec: &DLQReplaySpec,
+    send: SendOptions<'_>,
+    observed: &mut Observed,
+) -> Result<(), StartError> {
+    let Some(edit) = spec.edit.as_ref().filter(|_| spec.action != Action::Dismiss) else { return Ok(()) };
+    let pass = EditPass {
+        editor: editor(context, queue, observed.dead_letter_topic.id, edit)?.into(),
+        scope: &Scope { send: Some(send), ..Scope::new(queue) },
+        scan: &observed.scan,
+        topics: &observed.topics,
+        lineage: &observed.lineage,
+    };
+    let result = pass.run().await?;
+    observed.scan.add_edit(result);
+    Ok(())
+}
+
+/// Explains why the edit no longer does what the preview showed, which a changed schema can cause.
+pub fn explain_change(before: &Preview, after: &Preview) -> Option<String> {
+    let (before, after) = before.edit.as_ref().zip(after.edit.as_ref())?;
+    (after.changed > before.changed || after.unchanged > before.unchanged).then(|| {
+        format!(
+            "the edit now changes {} of the messages and leaves {} unchanged, but the preview showed {} and {}: a schema may have changed. Nothing is sent; create a new DLQReplay",
+            after.changed, after.unchanged, before.changed, before.unchanged
+        )
+    })
+}
+
+pub fn ledger_entry(object: &DLQReplay, observed: &Observed) -> Option<ledger::Edit> {
+    let (edit, result) = object.spec.edit.as_ref().zip(observed.scan.edit.as_ref())?;
+    let annotation = |name| object.annotations().get(name).cloned();
+    Some(ledger::Edit {
+        by: annotation(api::EDITED_BY).or_else(|| annotation(api::REPLAY_REQUESTED_BY)),
+        digest: result.digest.clone(),
+        description: edit.describe(),
+        changed: count(&result.changed),
+    })
+}
+
+/// The ledger decides whether a replay edits. If the spec no longer yields that edit, no further message can be sent.
+pub fn for_job(
+    context: &Context,
+    queue: &Queue,
+    topic: TopicId,
+    spec: &DLQReplaySpec,
+    start: &Start,
+) -> Option<Arc<Editor>> {
+    let digest = &start.edit.as_ref()?.digest;
+    let stated = spec.edit.as_ref().and_then(|edit| editor(context, queue, topic, edit).ok());
+    Some(stated.filter(|editor| editor.digest == *digest).unwrap_or_else(|| Editor::unavailable(digest)).into())
+}
