@@ -5,9 +5,11 @@
 
 pub mod batch;
 pub mod dead_letters;
+pub mod editing;
 mod intent;
 pub mod moves;
 mod parse;
+mod payloads;
 pub mod rate;
 mod reorder;
 pub mod route;

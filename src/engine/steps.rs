@@ -10,6 +10,7 @@ use super::clock::Clock;
 use super::counts::{Outstanding, StepCounts};
 use super::send::batch::BatchBuilder;
 use super::send::dead_letters::DeadLetterReader;
+use super::send::editing::BatchEditor;
 use super::send::rate::RateLimiter;
 use super::send::unsendable::Unsendable;
 use super::settle::loss_detection::LossDetector;
@@ -110,7 +111,7 @@ impl ActiveSteps {
     }
 
     fn new(job: &Job, canary: Canary, last_sample: Sample, returns: ReturnWatcher, remaining: PartitionSets) -> Self {
-        let builder = BatchBuilder::new(&job.queue.settings, DeadLetterReader::new(job, remaining));
+        let builder = BatchBuilder::new(&job.queue.settings, DeadLetterReader::new(job, remaining), BatchEditor::for_job(job));
         Self {
             canary,
             clock: Clock::start(),

@@ -4,6 +4,7 @@ mod auto_replay;
 pub mod check;
 mod cluster;
 mod diagnosis;
+mod edit;
 #[cfg(test)]
 pub mod fixtures;
 mod live;
@@ -21,6 +22,7 @@ mod why;
 pub use auto_replay::AutoReplayView;
 pub use cluster::{Cluster, OPERATOR_TIMEOUT, Object, Scope, call, object_json, qualified_name};
 pub use diagnosis::diagnose;
+pub use edit::{Checked, MAX_DOCUMENT_BYTES, MessageToEdit};
 pub use live::Liveness;
 pub use open::{Freshness, OpenSummary};
 pub use permissions::Permission;

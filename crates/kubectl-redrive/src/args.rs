@@ -4,6 +4,7 @@ mod address;
 mod columns;
 mod connection;
 mod dashboard;
+mod edit;
 mod filters;
 mod replay;
 mod values;
@@ -13,6 +14,7 @@ pub use address::{Address, OffsetRange, by_partition, resolve_dead_letter_topic}
 pub use columns::ColumnsFlag;
 pub use connection::{ConnectionFlags, invalid_kubeconfig};
 pub use dashboard::{DashboardOptions, host_name};
+pub use edit::{EditArgs, EditFlags};
 pub use filters::Filters;
 pub use replay::{Overrides, StepFlags, TargetFlags};
 pub use values::distinct;
@@ -91,8 +93,11 @@ pub enum Command {
     /// Start an existing preview
     Start(StartArgs),
     /// Replay the unsent and returned messages of a finished replay
-    #[command(after_help = "The rate, step and tolerance flags default to the values of the finished replay.")]
+    #[command(after_help = "The edit, rate, step and tolerance flags default to the values of the finished replay.")]
     Rest(RestArgs),
+    /// Replace one message's value in $KUBE_EDITOR or $EDITOR, and send it
+    #[command(after_help = "To change many messages by one rule, use replay --edit.")]
+    Edit(EditArgs),
     /// Mark messages as handled without sending them
     Dismiss(DismissArgs),
     /// Show a replay's progress or result
@@ -206,6 +211,8 @@ pub struct ReplayArgs {
     #[command(flatten)]
     pub filters: Filters,
     #[command(flatten)]
+    pub edit: EditFlags,
+    #[command(flatten)]
     pub target: TargetFlags,
     #[command(flatten)]
     pub steps: StepFlags,
@@ -236,6 +243,8 @@ pub struct RestArgs {
     pub replay: ReplayArg,
     #[command(flatten)]
     pub filters: Filters,
+    #[command(flatten)]
+    pub edit: EditFlags,
     #[command(flatten)]
     pub steps: StepFlags,
     #[command(flatten)]

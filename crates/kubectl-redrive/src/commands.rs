@@ -5,6 +5,8 @@ mod auto_replay;
 mod check;
 pub mod complete;
 mod control;
+mod diffs;
+mod edit;
 mod ending;
 mod export;
 mod filter_notes;
@@ -96,6 +98,7 @@ pub async fn run(cli: Cli) -> Result<Exit, Failure> {
         Command::Replay { args, script } => replay::replay(&session.await?, &args, script).await,
         Command::Start(args) => replay::start(&session.await?, &args).await,
         Command::Rest(args) => replay::rest(&session.await?, &args).await,
+        Command::Edit(args) => edit::edit(&session.await?, &args).await,
         Command::Dismiss(args) => replay::dismiss(&session.await?, &args).await,
         Command::Status(args) => follow::status(&session.await?, &args).await,
         Command::Pause(replay) => control::control(&session.await?, &replay.name, Control::Pause).await,

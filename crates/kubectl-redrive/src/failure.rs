@@ -46,6 +46,10 @@ impl Failure {
         Self::new("The operator is too old to filter by field or by displayed text. Upgrade it.")
     }
 
+    pub fn cannot_edit() -> Self {
+        Self::new("The installed Redrive is too old to edit messages, so nothing was sent. Upgrade its CRDs and operator.")
+    }
+
     /// `operation` completes the sentence "Could not ...", as in "replay payments".
     pub fn from_kube(operation: &str, error: &kube::Error) -> Self {
         match error {

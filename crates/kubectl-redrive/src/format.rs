@@ -1,6 +1,7 @@
 //! Formatting: text that the commands and the dashboard share, and terminal output.
 
 pub mod auto_replay;
+pub mod edit;
 pub mod flags;
 pub mod json_lines;
 pub mod open;

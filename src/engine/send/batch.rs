@@ -1,20 +1,22 @@
 //! Builds a batch, the records of one transaction, before the transaction begins, and builds its ledger entries afterward.
 
-use super::dead_letters::{DeadLetterReader, ParsedDeadLetter, PendingDeadLetter, ReadDeadLettersError};
+use super::dead_letters::{DeadLetterReader, PendingDeadLetter, ReadDeadLettersError};
+use super::editing::BatchEditor;
 use super::moves::MovesBuilder;
+use super::payloads::{Content, FetchedPayloads};
 use super::route::{LimitsByTopic, Route};
 use super::unsendable::{Unsendable, UnsendableReason, offsets_of};
 use crate::kafka::offset_set::{PartitionSets, by_partition};
-use crate::kafka::reader::{Fetched, Fetcher, ReadError};
-use crate::kafka::record::Record;
+use crate::kafka::reader::{Fetcher, ReadError};
 use crate::kafka::sender::{Acknowledgment, OutgoingRecord};
 use crate::kafka::settings::Settings;
-use crate::kafka::{Coordinates, TopicPartition};
+use crate::kafka::TopicPartition;
 use crate::ledger::Move;
+use crate::payload::PayloadError;
 use crate::scan::prepare::{RecordBuilder, original_timestamp};
-use crate::scan::resolve::{PayloadSource, SourceRecord, choose_payload, fingerprint};
 use crate::scan::selected::SelectedDeadLetter;
-use std::collections::{BTreeMap, BTreeSet};
+use futures::StreamExt;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The approximate limit on the bytes of keys, values and headers in a batch.
@@ -30,6 +32,8 @@ pub enum BuildBatchError {
     FetchOriginals(#[from] ReadError),
     #[error(transparent)]
     ReadDeadLetters(#[from] ReadDeadLettersError),
+    #[error("cannot load the schemas that the edit needs: {0}")]
+    LoadSchemas(#[from] PayloadError),
 }
 
 /// The routing rules and limits for building a batch.
@@ -71,6 +75,70 @@ impl Batch {
         )
     }
 
+    fn add_all(&mut self, routing: Routing<'_>, messages: impl Iterator<Item = Resolved>) {
+        let mut builder = RecordBuilder::new(&routing.route.provenance);
+        for message in messages {
+            match message {
+                Ok((dead_letter, content)) => {
+                    let record = build_record(routing, &mut builder, &dead_letter, content, None);
+                    self.add(dead_letter, record);
+                }
+                Err(unsendable) => self.unsendable.push(unsendable),
+            }
+        }
+    }
+
+    /// Stops early if the batch is full, because an edit can make records far larger than they were fetched.
+    async fn add_edited(
+        &mut self,
+        routing: Routing<'_>,
+        editor: &BatchEditor,
+        messages: Vec<Resolved>,
+    ) -> Result<(), PayloadError> {
+        let mut editables = Vec::with_capacity(messages.len());
+        for (dead_letter, Content::Original(record) | Content::Embedded(record)) in messages.iter().flatten() {
+            editables.push(editor.editable(dead_letter, record));
+        }
+        let mut results = editor.apply(editables).await?;
+        let mut builder = RecordBuilder::new(&routing.route.provenance);
+        for message in messages {
+            let (dead_letter, mut content) = match message {
+                Ok(message) => message,
+                Err(unsendable) => {
+                    self.unsendable.push(unsendable);
+                    continue;
+                }
+            };
+            let Some(edited) = results.next().await else { break };
+            let record = edited.and_then(|edited| {
+                let digest = edited.is_some().then(|| editor.digest());
+                if let (Some(edited), Content::Original(record) | Content::Embedded(record)) = (edited, &mut content) {
+                    *record = edited;
+                }
+                build_record(routing, &mut builder, &dead_letter, content, digest)
+            });
+            self.add(dead_letter, record);
+            if self.bytes >= MAX_BATCH_BYTES {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, dead_letter: Arc<SelectedDeadLetter>, record: Result<OutgoingRecord, UnsendableReason>) {
+        match record {
+            Ok(record) => {
+                self.bytes += record.size();
+                self.dead_letters.push(dead_letter);
+                self.records.push(record);
+            }
+            Err(reason) => {
+                let SelectedDeadLetter { partition, offset, .. } = *dead_letter;
+                self.unsendable.push(Unsendable { partition, offset, reason });
+            }
+        }
+    }
+
     /// How many more records fit, whichever partition they go to. Returns `None` once a partition is nearly full, because
     /// every few further records would cost a fetch.
     fn room(&self, max_per_partition: usize) -> Option<usize> {
@@ -85,6 +153,7 @@ impl Batch {
 pub struct BatchBuilder {
     reader: DeadLetterReader,
     fetcher: Fetcher,
+    editor: Option<BatchEditor>,
     /// The next batch, built while the previous one was in flight.
     ahead: Option<Batch>,
     /// The estimated size of a message, which errs on the high side.
@@ -94,9 +163,10 @@ pub struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    pub fn new(settings: &Settings, reader: DeadLetterReader) -> Self {
+    pub fn new(settings: &Settings, reader: DeadLetterReader, editor: Option<BatchEditor>) -> Self {
         Self {
             reader,
+            editor,
             fetcher: Fetcher::new(settings),
             ahead: None,
             message_bytes: INITIAL_MESSAGE_BYTES,
@@ -166,43 +236,29 @@ impl BatchBuilder {
             }
             let bytes_before = batch.bytes;
             let count = pending.len();
-            let Some(payloads) = self.fetch(routing.route, &pending).await? else {
+            let Some(mut payloads) = self.fetch(routing.route, &pending).await? else {
                 self.message_bytes = MAX_FETCH_BYTES / count;
                 continue;
             };
-            self.add(routing, pending, payloads, &mut batch);
+            let resolved = pending.into_iter().map(|pending| self.resolve(pending, &mut payloads));
+            match &self.editor {
+                Some(editor) => batch.add_edited(routing, editor, resolved.collect()).await?,
+                None => batch.add_all(routing, resolved),
+            }
             // The estimate falls slowly, because a few small messages say little about the next ones.
             self.message_bytes = ((batch.bytes - bytes_before) / count).max(self.message_bytes / 8).max(64);
         }
         Ok(batch)
     }
 
-    fn add(
-        &self,
-        routing: Routing<'_>,
-        pending: Vec<PendingDeadLetter>,
-        mut payloads: FetchedPayloads<'_>,
-        batch: &mut Batch,
-    ) {
-        let mut builder = RecordBuilder::new(&routing.route.provenance);
-        for PendingDeadLetter { partition, offset, parsed, .. } in pending {
-            let parsed = match self.rejected.get(&(partition, offset)) {
-                Some(reason) => Err(reason.clone()),
-                None => parsed,
-            };
-            let built = parsed.and_then(|parsed| {
-                let record = build_record(routing, &mut builder, &parsed.dead_letter, payloads.take(&parsed)?)?;
-                Ok((parsed.dead_letter, record))
-            });
-            match built {
-                Ok((dead_letter, record)) => {
-                    batch.bytes += record.size();
-                    batch.dead_letters.push(dead_letter);
-                    batch.records.push(record);
-                }
-                Err(reason) => batch.unsendable.push(Unsendable { partition, offset, reason }),
-            }
-        }
+    fn resolve(&self, pending: PendingDeadLetter, payloads: &mut FetchedPayloads<'_>) -> Resolved {
+        let PendingDeadLetter { partition, offset, parsed, .. } = pending;
+        let parsed = match self.rejected.get(&(partition, offset)) {
+            Some(reason) => Err(reason.clone()),
+            None => parsed,
+        };
+        let resolved = parsed.and_then(|parsed| payloads.take(&parsed).map(|content| (parsed.dead_letter, content)));
+        resolved.map_err(|reason| Unsendable { partition, offset, reason })
     }
 
     /// Fetches the original records, then the embedded payloads of those that are gone or replaced. Returns `None` if several
@@ -226,102 +282,30 @@ impl BatchBuilder {
     }
 }
 
-/// The record that a message is rebuilt from.
-#[derive(Debug)]
-enum Content {
-    Original(Record),
-    Embedded(Record),
-}
+/// A message with the record that it is rebuilt from, or why it has none.
+type Resolved = Result<(Arc<SelectedDeadLetter>, Content), Unsendable>;
 
-/// The records fetched for a part of a batch.
-struct FetchedPayloads<'r> {
-    originals: Fetched<Record>,
-    embedded: Fetched<Record>,
-    /// The dead letters whose embedded payload is to be sent.
-    needs_embedded: BTreeSet<Coordinates>,
-    /// The dead letters without a usable payload, by partition and offset.
-    unavailable: BTreeMap<(i32, i64), UnsendableReason>,
-    route: &'r Route,
-}
-
-impl<'r> FetchedPayloads<'r> {
-    fn new(originals: Fetched<Record>, route: &'r Route) -> Self {
-        Self {
-            originals,
-            embedded: Fetched::default(),
-            needs_embedded: BTreeSet::new(),
-            unavailable: BTreeMap::new(),
-            route,
-        }
-    }
-
-    fn coordinates(&self, dead_letter: &SelectedDeadLetter) -> Coordinates {
-        Coordinates::new(&self.route.provenance.dead_letter_topic, dead_letter.partition, dead_letter.offset)
-    }
-
-    /// Decides where the message comes from, by the same rule as the preview.
-    fn resolve(&mut self, parsed: &ParsedDeadLetter) {
-        let dead_letter = &parsed.dead_letter;
-        // The original is the only candidate, and `take` reports it if it is missing. This saves a lookup for most records.
-        if parsed.embedded.is_none() && !self.route.is_replaced(dead_letter) {
-            return;
-        }
-        let source = match self.originals.get(&dead_letter.source) {
-            Some(record) => SourceRecord::Present(parsed.embedded.is_some().then(|| fingerprint(record))),
-            None => SourceRecord::Missing,
-        };
-        match choose_payload(parsed.embedded, source, self.route.is_replaced(dead_letter)).payload {
-            PayloadSource::Original => {}
-            PayloadSource::Embedded => {
-                self.needs_embedded.insert(self.coordinates(dead_letter));
-            }
-            PayloadSource::Unavailable => {
-                let original = dead_letter.source.clone();
-                let reason = match source {
-                    SourceRecord::Missing => UnsendableReason::OriginalMissing { original },
-                    SourceRecord::Present(_) => UnsendableReason::OriginalReplaced { original },
-                };
-                self.unavailable.insert((dead_letter.partition, dead_letter.offset), reason);
-            }
-        }
-    }
-
-    fn take(&mut self, parsed: &ParsedDeadLetter) -> Result<Content, UnsendableReason> {
-        let dead_letter = &parsed.dead_letter;
-        if let Some(reason) = self.unavailable.remove(&(dead_letter.partition, dead_letter.offset)) {
-            return Err(reason);
-        }
-        if let Some(expected) = parsed.embedded {
-            let position = self.coordinates(dead_letter);
-            if self.needs_embedded.contains(&position) {
-                // The record must be the same dead letter that was read from this offset before.
-                let embedded = self.embedded.take(&position).filter(|record| fingerprint(record) == expected);
-                return embedded.map(Content::Embedded).ok_or(UnsendableReason::DeadLetterDeleted);
-            }
-        }
-        let original = self.originals.take(&dead_letter.source);
-        original
-            .map(Content::Original)
-            .ok_or_else(|| UnsendableReason::OriginalMissing { original: dead_letter.source.clone() })
-    }
-}
-
+/// `edit_digest` is set if an edit has changed the content.
 fn build_record(
     routing: Routing<'_>,
     builder: &mut RecordBuilder<'_>,
     dead_letter: &SelectedDeadLetter,
     content: Content,
+    edit_digest: Option<&str>,
 ) -> Result<OutgoingRecord, UnsendableReason> {
     let (Content::Original(record) | Content::Embedded(record)) = &content;
     let to = routing.route.choose(dead_letter, record.key.as_deref())?;
     let codec = record.codec;
     let timestamp = if routing.route.keep_timestamp { original_timestamp(dead_letter, record) } else { None };
-    let record = match content {
+    let mut record = match content {
         Content::Original(original) => {
             OutgoingRecord { timestamp, ..builder.build_from_original(dead_letter, original, to) }
         }
         Content::Embedded(embedded) => builder.build_from_embedded(dead_letter, embedded, to),
     };
+    if let Some(digest) = edit_digest {
+        builder.mark_edited(&mut record, digest);
+    }
     Ok(routing.limits.fit(record, codec)?)
 }
 
@@ -339,76 +323,4 @@ pub fn moves(route: &Route, dead_letters: &[Arc<SelectedDeadLetter>], acknowledg
         moves.add(&dead_letters[acknowledged.index], &acknowledged.to, acknowledged.offset);
     }
     moves.finish()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::engine::send::route::samples;
-
-    fn source() -> Coordinates {
-        Coordinates::new("orders", 0, 7)
-    }
-
-    fn record(value: &str) -> Record {
-        let value = Some(value.as_bytes().to_vec().into());
-        Record { partition: 0, offset: 7, timestamp: -1, key: None, value, headers: Default::default(), codec: None }
-    }
-
-    fn parsed(embedded: Option<&str>) -> ParsedDeadLetter {
-        let dead_letter = SelectedDeadLetter::new(1, 9, source(), Default::default());
-        ParsedDeadLetter {
-            dead_letter: Arc::new(dead_letter),
-            embedded: embedded.map(|value| fingerprint(&record(value))),
-        }
-    }
-
-    /// Returns which payload is sent, or why none is. `reread` is the value found when the dead letter is fetched again.
-    fn payload_choice(
-        original: Option<&str>,
-        embedded: Option<&str>,
-        reread: Option<&str>,
-        is_replaced: bool,
-    ) -> String {
-        let mut route = samples::route();
-        if is_replaced {
-            route.replaced.insert(1, [9].into_iter().collect());
-        }
-        let parsed = parsed(embedded);
-        let originals = original.map(|value| (source(), record(value))).into_iter().collect();
-        let mut payloads = FetchedPayloads::new(originals, &route);
-        payloads.resolve(&parsed);
-        let fetched = payloads.needs_embedded.iter().filter_map(|at| Some((at.clone(), record(reread?))));
-        payloads.embedded = fetched.collect();
-        match payloads.take(&parsed) {
-            Ok(Content::Original(_)) => "original".into(),
-            Ok(Content::Embedded(_)) => "embedded".into(),
-            Err(UnsendableReason::OriginalMissing { .. }) => "missing".into(),
-            Err(UnsendableReason::OriginalReplaced { .. }) => "replaced".into(),
-            Err(UnsendableReason::DeadLetterDeleted) => "deleted".into(),
-            Err(other) => other.to_string(),
-        }
-    }
-
-    #[test]
-    fn sends_original_or_verified_embedded_payload() {
-        let table = [
-            (Some("a"), None, None, false, "original"),
-            (Some("a"), None, None, true, "replaced"),
-            (None, None, None, false, "missing"),
-            (None, Some("a"), Some("a"), false, "embedded"),
-            (Some("a"), Some("a"), Some("a"), false, "original"),
-            (Some("a"), Some("a"), Some("a"), true, "embedded"),
-            (Some("b"), Some("a"), Some("a"), false, "embedded"),
-            (Some("b"), Some("a"), None, false, "deleted"),
-            (Some("b"), Some("a"), Some("other"), false, "deleted"),
-        ];
-        for (original, embedded, reread, is_replaced, expected) in table {
-            assert_eq!(
-                payload_choice(original, embedded, reread, is_replaced),
-                expected,
-                "{original:?} {embedded:?} {is_replaced}"
-            );
-        }
-    }
 }

@@ -118,7 +118,7 @@ impl EditPass<'_> {
         let record = match choose_payload(embedded, original.map_or(SourceRecord::Missing, found), is_replaced).payload
         {
             PayloadSource::Original => original?.clone(),
-            PayloadSource::Embedded => Record { headers: Default::default(), ..dead_letter },
+            PayloadSource::Embedded => dead_letter,
             PayloadSource::Unavailable => return None,
         };
         let topic = if is_replaced { None } else { self.topics.get(&source.topic).and_then(TopicInfo::found) };

@@ -47,7 +47,7 @@ pub struct Edit {
     pub skip_unchanged: bool,
 }
 
-#[derive(JsonSchema, Serialize, Deserialize, Clone, PartialEq, Eq)]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 pub struct NewHeader {
     /// Name of the header.
     #[schemars(length(min = 1, max = 256))]

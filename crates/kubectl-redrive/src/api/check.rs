@@ -69,6 +69,7 @@ impl Cluster {
             Permission::Dismiss,
             Permission::Replay,
             Permission::ReplayTo(""),
+            Permission::Edit,
         ] {
             findings.push(match self.missing_permission(permission, queue).await? {
                 None => Verdict::Ok.finding(&permission.operation(), ""),

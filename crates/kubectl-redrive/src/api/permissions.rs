@@ -16,6 +16,8 @@ pub enum Permission<'a> {
     Dismiss,
     /// Replay to the source topics.
     Replay,
+    /// Send edited messages. The replay needs its own permission too.
+    Edit,
     /// Replay to this topic, or to any topic if it is empty.
     ReplayTo(&'a str),
 }
@@ -39,6 +41,7 @@ impl<'a> Permission<'a> {
             Self::Preview => "preview replays".into(),
             Self::Dismiss => "dismiss messages".into(),
             Self::Replay => "replay messages".into(),
+            Self::Edit => "edit messages".into(),
             Self::ReplayTo("") => "replay to any topic".into(),
             Self::ReplayTo(topic) => format!("replay to topic {topic}"),
         }
@@ -50,6 +53,7 @@ impl<'a> Permission<'a> {
             Self::View => "redrive-viewer",
             Self::ReadMessages | Self::Preview => "redrive-previewer",
             Self::Dismiss | Self::Replay => "redrive-replayer",
+            Self::Edit => "redrive-editor",
             Self::ReplayTo(_) => "redrive-admin",
         }
     }
@@ -63,6 +67,7 @@ impl<'a> Permission<'a> {
             Self::Preview => vec![on_queue("preview"), ["create", "dlqreplays", ""]],
             Self::Dismiss => vec![on_queue("preview"), on_queue("replay"), ["patch", "dlqreplays", ""]],
             Self::Replay => [Self::Dismiss.required_rules(queue), vec![on_queue("publish")]].concat(),
+            Self::Edit => vec![on_queue("edit")],
             Self::ReplayTo(topic) => {
                 [Self::Dismiss.required_rules(queue), vec![["publish", "targettopics", topic]]].concat()
             }

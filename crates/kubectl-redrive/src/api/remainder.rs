@@ -34,7 +34,11 @@ impl Cluster {
         // A selection without any of these would select every open message.
         let is_bounded =
             selection.remainder_of.is_some() || !selection.offsets.is_empty() || !selection.source_offsets.is_empty();
+        // A new value belongs to the old dead letter. If its message has returned, the new dead letter holds that value.
+        let has_returned = status::progress(earlier).returned > 0;
+        let edit = earlier.spec.edit.clone().filter(|edit| edit.sealed_value.is_none() || !has_returned);
         Ok(is_bounded.then(|| DLQReplaySpec {
+            edit,
             selection: Some(selection),
             target: previewed.target,
             action: Action::Preview,

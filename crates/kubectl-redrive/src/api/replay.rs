@@ -30,13 +30,18 @@ impl Cluster {
         if spec.selection.as_ref().is_some_and(names_topics) {
             spec.selection = self.queue(&queue).await?.resolve(spec.selection)?;
         }
+        let edit = spec.edit.clone();
         let requested = json!([spec.selection, spec.target, spec.canary.max_returned]);
         let ttl_seconds_after_finished = Some(PREVIEW_TTL_SECONDS);
         let mut object = DLQReplay::new("", DLQReplaySpec { ttl_seconds_after_finished, ..spec });
         object.labels_mut().insert(MANAGED_BY.into(), FIELD_MANAGER.into());
         let created = self.create(&format!("preview a replay of {queue}"), &queue, object).await;
         let created = self.explain_denial(created, Permission::Preview, &queue).await?;
-        // The API server drops fields that the CRD lacks, and a dropped filter would select more messages.
+        // The API server drops fields that the CRD lacks, which would send messages unedited, or select more of them.
+        if created.spec.edit != edit {
+            self.discard(&created).await?;
+            return Err(Failure::cannot_edit());
+        }
         if json!([created.spec.selection, created.spec.target, created.spec.canary.max_returned]) != requested {
             self.discard(&created).await?;
             return Err(Failure::outdated_crds());
@@ -107,7 +112,7 @@ impl Cluster {
     ) -> Result<Value, Failure> {
         self.ensure_not_started(preview)?;
         self.ensure_not_finished(preview)?;
-        status::ensure_filters_applied(preview)?;
+        status::ensure_spec_applied(preview)?;
         // The operator would accept another object's token, and then replay that object's messages.
         if status::preview(preview).is_none_or(|current| current.token != token) {
             let message =
@@ -143,11 +148,15 @@ impl Cluster {
         dry_run: bool,
     ) -> Result<DLQReplay, Failure> {
         let params = PatchParams { field_manager: Some(FIELD_MANAGER.into()), dry_run, ..PatchParams::default() };
+        let is_stop = spec["suspend"] == true || spec["cancel"] == true;
+        let sends_edit = action == Action::Replay && replay.spec.edit.is_some() && !is_stop;
         // The UID keeps the patch from applying to a recreated object with the same name.
         let patch = Patch::Merge(json!({"metadata": {"uid": replay.uid()}, "spec": spec}));
         let name = replay.name_any();
         let patched = call(&format!("update {name}"), self.api().patch(&name, &params, &patch)).await;
-        self.explain_denial(patched, Permission::for_action(action, &replay.spec), &replay.spec.dlq_ref.name).await
+        let queue = &replay.spec.dlq_ref.name;
+        let patched = self.explain_denial(patched, Permission::for_action(action, &replay.spec), queue).await;
+        if sends_edit { self.explain_denial(patched, Permission::Edit, queue).await } else { patched }
     }
 
     fn ensure_not_started(&self, replay: &DLQReplay) -> Result<(), Failure> {

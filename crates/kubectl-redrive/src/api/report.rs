@@ -61,13 +61,17 @@ impl Cluster {
     }
 }
 
-/// Redacts search terms, because they can contain message data.
+/// Redacts search terms and edits, because they can contain message data.
 fn redact(mut replay: DLQReplay) -> DLQReplay {
     if let Some(selection) = &mut replay.spec.selection {
         let headers = selection.headers.iter_mut().map(|header| &mut header.value);
         let texts = selection.contains.iter_mut().chain(&mut selection.payload_contains);
         let values = selection.keys.iter_mut().chain(headers).chain(texts).chain(&mut selection.r#where);
         values.for_each(|value| *value = REDACTED.into());
+    }
+    if let Some(edit) = &mut replay.spec.edit {
+        let headers = edit.set_headers.iter_mut().map(|header| &mut header.value);
+        edit.rules.iter_mut().chain(headers).chain(&mut edit.sealed_value).for_each(|value| *value = REDACTED.into());
     }
     replay
 }

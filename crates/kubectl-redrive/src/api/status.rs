@@ -65,8 +65,12 @@ pub fn is_previewed(replay: &DLQReplay) -> bool {
     is_finished(replay) || conditions::find(conditions(replay), conditions::PREVIEWED).is_some_and(is_current)
 }
 
-/// Fails if the preview comes from an older operator, which ignores `where` and `contains` and so selects every message.
-pub fn ensure_filters_applied(replay: &DLQReplay) -> Result<(), Failure> {
+/// Fails if the preview comes from an older operator, which ignores `where`, `contains` and `edit`, and so would send every
+/// message as it is.
+pub fn ensure_spec_applied(replay: &DLQReplay) -> Result<(), Failure> {
+    if replay.spec.edit.is_some() && preview(replay).is_some_and(|preview| preview.edit.is_none()) {
+        return Err(Failure::cannot_edit());
+    }
     let has_filters = replay.spec.selection.as_ref().is_some_and(Selection::has_payload_filters);
     if has_filters && preview(replay).is_some_and(|preview| preview.filters.is_none()) {
         return Err(Failure::outdated_operator());
@@ -183,7 +187,7 @@ mod tests {
                 "filters": report,
             });
             object.status.as_mut().expect("a status").preview = serde_json::from_value(preview).expect("a preview");
-            assert_eq!(ensure_filters_applied(&object).is_ok(), is_ok, "{selection}");
+            assert_eq!(ensure_spec_applied(&object).is_ok(), is_ok, "{selection}");
         }
     }
 }

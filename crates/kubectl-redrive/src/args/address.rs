@@ -1,5 +1,6 @@
 //! The ways to name a message on the command line: `0@3`, `dlq.orders-0@3` and `orders-1@81`.
 
+use crate::failure::Failure;
 use redrive_api::{PartitionRanges, Selection, SourceRanges};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -47,6 +48,15 @@ pub struct Address {
 }
 
 impl Address {
+    pub fn ensure_single(&self) -> Result<(), Failure> {
+        let Self { topic, range } = self.clone();
+        if range.first != range.last {
+            let first = Self { topic, range: OffsetRange { last: range.first, ..range } };
+            return Err(Failure::new(format!("Specify a single message, such as {first}.")));
+        }
+        Ok(())
+    }
+
     fn parse(text: &str) -> Option<Self> {
         let (location, offsets) = text.trim().split_once('@')?;
         // A topic name can contain hyphens, so only the last one starts the partition.

@@ -20,12 +20,14 @@ pub fn after(replay: &DLQReplay) -> Advice {
     let queue = &replay.spec.dlq_ref.name;
     let name = replay.name_any();
     let returned = replay.status.as_ref().map(|status| status.returned.as_slice()).unwrap_or_default();
-    let inspect = returned.first().map(|first| {
-        let (partition, offset) = status::returned_dead_letter(replay, first);
-        ("Inspect one", format!("message {queue} {partition}@{offset}"))
-    });
+    let for_first = |label, verb| {
+        let (partition, offset) = status::returned_dead_letter(replay, returned.first()?);
+        Some((label, format!("{verb} {queue} {partition}@{offset}")))
+    };
+    let inspect = for_first("Inspect one", "message");
     // A dead letter in another queue cannot be selected from this one.
     let are_here = returned.iter().all(|entry| status::is_in_same_queue(replay, entry));
+    let edit = if are_here { for_first("Repair one", "edit") } else { None };
     let for_returned =
         |label, verb| are_here.then(|| (label, format!("{verb} {queue} --returned --remainder-of {name}")));
     let send_others = |tolerance: Tolerance| {
@@ -35,19 +37,20 @@ pub fn after(replay: &DLQReplay) -> Advice {
     let after_fix = Some(("After the fix", format!("rest {name}")));
     let dismiss = for_returned("Dismiss them", "dismiss");
     let (finding, hints) = match diagnose(replay) {
-        None => ("The returned messages stay open.", vec![inspect, for_returned("List them", "messages"), dismiss]),
+        None => ("The returned messages stay open.", vec![inspect, for_returned("List them", "messages"), edit, dismiss]),
         Some(Diagnosis::Consumer) => {
             ("Nearly all of the latest messages returned, so fix the consumer first.", vec![inspect, after_fix])
         }
         Some(Diagnosis::Messages { tolerance }) => (
             "Nearly all settled, so the fault is probably in the returned messages, not in the consumer.",
-            vec![inspect, dismiss, send_others(tolerance)],
+            vec![inspect, edit, dismiss, send_others(tolerance)],
         ),
         Some(Diagnosis::Unclear) => (
             "It is unclear whether the consumer or the returned messages are at fault.",
             vec![
                 inspect,
                 after_fix,
+                edit,
                 dismiss,
                 send_others(Diagnosis::cautious_tolerance(&replay.spec, &status::progress(replay))),
             ],

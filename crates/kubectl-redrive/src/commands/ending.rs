@@ -16,7 +16,8 @@ const RECENT: SignedDuration = SignedDuration::from_secs(15);
 const MAX_RETURNED_AFTER_STOP: usize = 3;
 const MAX_RETURNED_TOLERATED: usize = 10;
 /// Phrases that mark a sentence of the operator's message as advice about the messages that are left.
-const REPLACED_ADVICE: [&str; 6] = [
+const REPLACED_ADVICE: [&str; 7] = [
+    "spec.edit",
     "kubectl redrive ",
     " at fault",
     " stay open",
@@ -177,7 +178,12 @@ fn add_unconfirmed(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, after
     page.colored(Tone::Warning, format!("Unconfirmed: {}. {}", plural(count, "message"), hints::CHECK_UNCONFIRMED));
     if is_tracked {
         let filter = format!(" --remainder-of {}", replay.name_any());
-        hints::add(page, cluster, &hints::for_unconfirmed(&replay.spec.dlq_ref.name, &filter, target));
+        let mut hints = hints::for_unconfirmed(&replay.spec.dlq_ref.name, &filter, target);
+        if replay.spec.edit.is_some() {
+            // Only `rest` repeats the edit.
+            hints[1].1 = format!("rest {} --unconfirmed", replay.name_any());
+        }
+        hints::add(page, cluster, &hints);
     }
 }
 

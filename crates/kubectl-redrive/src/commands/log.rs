@@ -3,7 +3,7 @@
 use super::{Exit, Session, or_dash};
 use crate::api::{Cluster, QueueView, Scope, status};
 use crate::failure::Failure;
-use crate::format::summary;
+use crate::format::{edit, summary};
 use crate::format::terminal::{Column::*, Page, Stream, Table};
 use crate::format::text::ago;
 use futures::{StreamExt, stream};
@@ -94,6 +94,7 @@ fn table(session: &Session, entries: &[Entry], has_several_queues: bool) -> Tabl
         Optional("REASON"),
         queue,
         Wide("TO"),
+        Wide("EDIT").only_if(entries.iter().any(|entry| entry.activity.edit.is_some())),
     ];
     let row = |Entry { queue, outcome, activity }: &Entry| {
         [
@@ -101,10 +102,11 @@ fn table(session: &Session, entries: &[Entry], has_several_queues: bool) -> Tabl
             activity.name.clone(),
             or_dash(status::recorded_requester(activity)),
             ago(activity.started_at.0, Timestamp::now()),
-            outcome.clone(),
+            if activity.edit.is_some() { format!("{outcome} (edited)") } else { outcome.clone() },
             or_dash(activity.reason.as_ref()),
             queue.clone(),
             activity.targets.join(","),
+            or_dash(activity.edit.as_ref().map(edit::recorded)),
         ]
     };
     Table::new(columns, entries.iter().map(row), session.printer.is_wide())

@@ -1,7 +1,7 @@
 //! The `message` command, which shows one message in full.
 
 use super::{Exit, Session};
-use crate::args::{Address, MessageArgs, OffsetRange};
+use crate::args::MessageArgs;
 use crate::failure::Failure;
 use crate::format::payload::{self, Part, content_line, position};
 use crate::format::terminal::{Column::*, Page, Stream, Table, Tone};
@@ -13,11 +13,7 @@ use redrive_api::dlq_query::{Attempt, Message, MessageAnswer, MessageQuestion, M
 use serde_json::json;
 
 pub async fn show(session: &Session, args: &MessageArgs) -> Result<Exit, Failure> {
-    let Address { topic, range } = args.address.clone();
-    if range.first != range.last {
-        let first = Address { topic, range: OffsetRange { last: range.first, ..range } };
-        return Err(Failure::new(format!("Specify a single message, such as {first}.")));
-    }
+    args.address.ensure_single()?;
     let queue = session.cluster.queue(&args.queue.name).await?;
     let (partition, offset) = session.cluster.locate(&queue, &args.address).await?;
     let (answer, _) =
@@ -110,6 +106,7 @@ fn describe_failure(message: &Message, now: Timestamp) -> String {
 fn describe_attempt(attempt: &Attempt, now: Timestamp) -> String {
     let verb = if attempt.cut_off { "Interrupted while sending" } else { "Sent" };
     let action = attempt.target.as_ref().map_or("Dismissed".into(), |target| format!("{verb} to {}", target.topic));
+    let edit = if attempt.edited { " with an edit" } else { "" };
     let by = attempt.by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
     let reason = attempt.reason.as_ref().map(|reason| format!(", \"{reason}\"")).unwrap_or_default();
     let outcome = match (attempt.came_back, attempt.cut_off) {
@@ -118,7 +115,7 @@ fn describe_attempt(attempt: &Attempt, now: Timestamp) -> String {
         (false, false) if attempt.target.is_some() => " If it returned, it has a newer dead letter.",
         (false, false) => "",
     };
-    format!("{action} {}{by} ({}{reason}).{outcome}", ago(attempt.at.0, now), attempt.replay)
+    format!("{action}{edit} {}{by} ({}{reason}).{outcome}", ago(attempt.at.0, now), attempt.replay)
 }
 
 fn origin_note(origin: Origin) -> &'static str {

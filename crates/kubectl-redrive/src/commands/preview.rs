@@ -1,6 +1,6 @@
 //! Renders a preview, problems first.
 
-use super::{filter_notes, hints, operator_text, sample};
+use super::{diffs, filter_notes, hints, operator_text, sample};
 use crate::api::{Cluster, status};
 use crate::format::terminal::{Page, Tone};
 use crate::format::text::{ago, number, plural, sentence};
@@ -60,8 +60,11 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action, listed: &
             add_received(&mut page, cluster, &replay.spec.dlq_ref.name, received);
         }
         page.text(operator_text(cluster, &scope_summary(preview)));
+        diffs::add(&mut page, cluster, &replay.spec, preview, listed);
     }
-    sample::add(&mut page, preview, listed);
+    if preview.edit.is_none() || action == Action::Dismiss {
+        sample::add(&mut page, preview, listed);
+    }
     add_others(&mut page, cluster, replay);
     if action == Action::Replay {
         page.text(steps(&replay.spec, preview));
@@ -178,10 +181,12 @@ pub fn confirmation_prompt(spec: &DLQReplaySpec, preview: &Preview, action: Acti
     let messages = plural(preview.messages, "message");
     let topics = preview.targets.iter().map(|target| target.topic.as_str()).collect::<Vec<_>>().join(", ");
     let has_superseded = preview.problems.iter().any(|problem| problem.type_ == ProblemType::Superseded);
-    match (action, spec.on_unsendable == OnUnsendable::Skip || has_superseded) {
+    let skips_unchanged = spec.edit.as_ref().is_some_and(|edit| edit.skip_unchanged);
+    let edited = preview.edit.as_ref().map(|edit| format!(", {} edited", number(edit.changed))).unwrap_or_default();
+    match (action, spec.on_unsendable == OnUnsendable::Skip || has_superseded || skips_unchanged) {
         (Action::Dismiss, _) => format!("Dismiss {messages} of {}?", spec.dlq_ref.name),
-        (_, true) => format!("Send up to {messages} to {topics}?"),
-        (_, false) => format!("Send {messages} to {topics}?"),
+        (_, true) => format!("Send up to {messages} to {topics}{edited}?"),
+        (_, false) => format!("Send {messages} to {topics}{edited}?"),
     }
 }
 

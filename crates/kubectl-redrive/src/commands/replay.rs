@@ -43,6 +43,14 @@ pub async fn replay(session: &Session, args: &ReplayArgs, script: ScriptFlags) -
     preview_and_start(session, build_spec(&session.cluster, args).await?, Action::Replay, script, None).await
 }
 
+/// Shows a preview that this command has created, and replays it if the user agrees.
+pub async fn confirm_and_replay(session: &Session, created: DLQReplay, script: ScriptFlags) -> Result<Exit, Failure> {
+    let overrides = &Overrides::default();
+    Launch { session, action: Action::Replay, script, token: None, overrides, owns_preview: true, rest_of: None }
+        .run(created)
+        .await
+}
+
 pub async fn dismiss(session: &Session, args: &DismissArgs) -> Result<Exit, Failure> {
     let mut spec = selection_spec(&session.cluster, &args.queue.name, &args.filters).await?;
     Overrides { reason: args.reason.clone(), ..Overrides::default() }.apply(&mut spec);
@@ -69,6 +77,7 @@ pub async fn rest(session: &Session, args: &RestArgs) -> Result<Exit, Failure> {
     };
     let origin = RestOrigin { earlier: &earlier, is_filtered: filters.is_some() };
     narrow_remainder(&mut spec, filters)?;
+    spec.edit = args.edit.to_edit()?.or(spec.edit);
     args.steps.apply(&mut spec);
     args.overrides.apply(&mut spec);
     preview_and_start(session, spec, earlier.spec.action, args.script, Some(origin)).await
@@ -134,6 +143,7 @@ async fn selection_spec(cluster: &Cluster, queue: &str, filters: &Filters) -> Re
 async fn build_spec(cluster: &Cluster, args: &ReplayArgs) -> Result<DLQReplaySpec, Failure> {
     let mut spec = selection_spec(cluster, &args.queue.name, &args.filters).await?;
     spec.target = args.target.target();
+    spec.edit = args.edit.to_edit()?;
     args.steps.apply(&mut spec);
     args.overrides.apply(&mut spec);
     Ok(spec)
@@ -301,7 +311,7 @@ async fn poll_preview(cluster: &Cluster, mut object: DLQReplay, live: &mut LiveV
         }
         object = cluster.wait_for_change(&object).await?;
     }
-    status::ensure_filters_applied(&object)?;
+    status::ensure_spec_applied(&object)?;
     Ok(object)
 }
 

@@ -16,10 +16,25 @@ fn listed(preview: &Preview) -> &[SampleMessage] {
     if preview.messages <= MAX_LISTED { &preview.sample } else { &[] }
 }
 
-/// Reads the listed messages for their keys and values, which a status never contains. Returns none if they cannot be read.
+/// Reads the listed messages for their keys and values, or the samples of an edit for their diffs. A status never contains
+/// either. Returns none if they cannot be read.
 pub async fn read(cluster: &Cluster, replay: &DLQReplay) -> Result<Vec<Message>, Failure> {
+    if status::is_finished(replay) {
+        return Ok(Vec::new());
+    }
+    let messages =
+        if replay.spec.edit.is_some() { cluster.edit_samples(replay).await } else { read_listed(cluster, replay).await };
+    match unless_forbidden(messages) {
+        Ok(messages) => Ok(messages.unwrap_or_default()),
+        Err(failure) => Stream::Err
+            .show(Page::new().text(format!("Could not read the keys and values. {failure}")))
+            .map(|()| Vec::new()),
+    }
+}
+
+async fn read_listed(cluster: &Cluster, replay: &DLQReplay) -> Result<Vec<Message>, Failure> {
     let samples = status::preview(replay).map(listed).unwrap_or_default();
-    if samples.is_empty() || status::is_finished(replay) {
+    if samples.is_empty() {
         return Ok(Vec::new());
     }
     let range =
@@ -29,12 +44,7 @@ pub async fn read(cluster: &Cluster, replay: &DLQReplay) -> Result<Vec<Message>,
         selection: Some(Selection { offsets, include_replayed: true, ..Selection::default() }),
         ..MessagesQuestion::default()
     };
-    match unless_forbidden(cluster.query(&replay.spec.dlq_ref.name, question).await) {
-        Ok(answer) => Ok(answer.map(|answer| answer.messages).unwrap_or_default()),
-        Err(failure) => Stream::Err
-            .show(Page::new().text(format!("Could not read the keys and values. {failure}")))
-            .map(|()| Vec::new()),
-    }
+    Ok(cluster.query(&replay.spec.dlq_ref.name, question).await?.messages)
 }
 
 pub fn add(page: &mut Page, preview: &Preview, messages: &[Message]) {

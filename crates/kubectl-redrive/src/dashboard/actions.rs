@@ -2,7 +2,7 @@
 
 use super::context::RequestContext;
 use super::params::Params;
-use super::{flags, view};
+use super::{edit, flags, view};
 use crate::api::{Control, narrow_remainder, status};
 use crate::args::{Filters, OffsetRange, Overrides, StepFlags, TargetFlags, by_partition};
 use crate::failure::Failure;
@@ -22,6 +22,9 @@ pub async fn preview(context: RequestContext, form: String) -> ActionResult {
     let form = Params::parse(&form);
     let filters = selected_filters(&context.params, &form)?;
     let spec = DLQReplaySpec { selection: flags::selection(&filters)?, ..DLQReplaySpec::preview_of(&context.name) };
+    if form.text("do") == "edit" {
+        return show_edit_form(&context, spec).await;
+    }
     show_preview(&context, spec, intent(&form)).await
 }
 
@@ -84,6 +87,9 @@ pub async fn preview_again(context: RequestContext, form: String) -> ActionResul
     flags::parse::<Overrides>(&form)?.apply(&mut spec);
     if form.has("strategy") {
         apply_settings(&mut spec, &form)?;
+    }
+    if form.has("editing") {
+        edit::apply_form(&mut spec, &form)?;
     }
     apply_partitioning(&mut spec, &flags::parse(&form)?);
     if flags::parse::<Filters>(&form)?.skip_superseded {
@@ -151,7 +157,13 @@ pub async fn rest(context: RequestContext, form: String) -> ActionResult {
         .ok_or_else(|| Failure::new("This replay has no remaining messages."))?;
     narrow_remainder(&mut spec, flags::selection(&context.params.without(&["remainder-of"]))?)?;
     flags::parse::<StepFlags>(&Params::parse(&form))?.apply(&mut spec);
+    if context.params.text("do") == "edit" {
+        return show_edit_form(&context, DLQReplaySpec { edit: None, ..spec }).await;
+    }
     let intent = if context.params.has("do") { intent(&context.params) } else { earlier.spec.action };
+    if intent == Action::Dismiss {
+        spec.edit = None;
+    }
     show_preview(&context, spec, intent).await
 }
 
@@ -184,9 +196,17 @@ fn with_intent(intent: Action) -> Params {
     Params::default().with("do", if intent == Action::Dismiss { "dismiss" } else { "" })
 }
 
-async fn show_preview(context: &RequestContext, spec: DLQReplaySpec, intent: Action) -> ActionResult {
+pub async fn show_preview(context: &RequestContext, spec: DLQReplaySpec, intent: Action) -> ActionResult {
+    create_and_show(context, spec, with_intent(intent)).await
+}
+
+async fn show_edit_form(context: &RequestContext, spec: DLQReplaySpec) -> ActionResult {
+    create_and_show(context, spec, Params::default().with("editing", "on")).await
+}
+
+async fn create_and_show(context: &RequestContext, spec: DLQReplaySpec, params: Params) -> ActionResult {
     let created = context.cluster.create_preview(spec).await?;
-    Ok([("hx-redirect", with_intent(intent).url(&view::replay_path(&created)))].into_response())
+    Ok([("hx-redirect", params.url(&view::replay_path(&created)))].into_response())
 }
 
 fn refresh() -> Response {

@@ -138,7 +138,7 @@ fn replay_row(replay: &DLQReplay) -> Row {
         link: Some(view::replay_path(replay)),
         queue: format!("{}/{}", replay.namespace().unwrap_or_default(), replay.spec.dlq_ref.name),
         by: status::requested_by(replay).unwrap_or_default().into(),
-        summary: summary(replay.spec.action, status::progress(replay).selected, &view::targets(replay)),
+        summary: summary(replay.spec.action, status::progress(replay).selected, &view::targets(replay), replay.spec.edit.is_some()),
         reason: replay.spec.reason.clone().unwrap_or_default(),
         tone: Tone::for_reason(status::reason(replay)),
         outcome: view::capitalize(running.unwrap_or(&summary::brief(replay))),
@@ -152,16 +152,17 @@ fn ledger_row(entry: &Activity, queue: &str) -> Row {
         link: None,
         queue: queue.into(),
         by: status::recorded_requester(entry).unwrap_or_default().into(),
-        summary: summary(entry.action, entry.selected.cast_signed(), &entry.targets),
+        summary: summary(entry.action, entry.selected.cast_signed(), &entry.targets, entry.edit.is_some()),
         reason: entry.reason.clone().unwrap_or_default(),
         tone: Tone::for_reason(entry.end.as_ref().and_then(|end| end.reason.parse().ok())),
         outcome: view::capitalize(&summary::brief_from_ledger(entry)),
     }
 }
 
-fn summary(action: Action, selected: i64, targets: &[String]) -> String {
+fn summary(action: Action, selected: i64, targets: &[String], has_edit: bool) -> String {
     match action {
         Action::Dismiss => format!("Dismissal of {}", view::messages(selected)),
+        _ if has_edit => format!("Edited replay of {}{}", view::messages(selected), view::to_topics(targets)),
         _ => format!("Replay of {}{}", view::messages(selected), view::to_topics(targets)),
     }
 }

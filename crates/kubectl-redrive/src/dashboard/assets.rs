@@ -6,13 +6,15 @@ use http::StatusCode;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::LazyLock;
 
-const FILES: [(&str, &str, &str); 8] = [
+const FILES: [(&str, &str, &str); 10] = [
     ("style.css", "text/css; charset=utf-8", include_str!("../../assets/style.css")),
     ("queue.css", "text/css; charset=utf-8", include_str!("../../assets/queue.css")),
+    ("edit.css", "text/css; charset=utf-8", include_str!("../../assets/edit.css")),
     ("icon.svg", "image/svg+xml", include_str!("../../assets/icon.svg")),
     ("live.js", "text/javascript", include_str!("../../assets/live.js")),
     ("messages.js", "text/javascript", include_str!("../../assets/messages.js")),
     ("timeline.js", "text/javascript", include_str!("../../assets/timeline.js")),
+    ("edit.js", "text/javascript", include_str!("../../assets/edit.js")),
     ("htmx.js", "text/javascript", include_str!("../../assets/vendor/htmx.min.js")),
     ("idiomorph.js", "text/javascript", include_str!("../../assets/vendor/idiomorph-ext.min.js")),
 ];

@@ -22,7 +22,7 @@ pub struct Bar {
 impl Bar {
     /// `scale` is the message count that fills the whole width.
     pub fn new(size: i64, sent: i64, settled: i64, returned: i64, scale: i64) -> Self {
-        let percent = |count: i64| format!("{:.2}", count.max(0) as f64 * 100.0 / scale.max(1) as f64);
+        let percent = |count| percent_of(count, scale);
         let segments = [
             (Tone::Pending, 0, size),
             (Tone::Running, settled + returned, sent),
@@ -31,6 +31,22 @@ impl Bar {
         ];
         Self { segments: segments.map(|(tone, from, until)| (tone, percent(from), percent(until - from))).into() }
     }
+
+    /// Draws the counts side by side, across the whole width.
+    pub fn stacked(counts: Vec<(Tone, i64)>) -> Self {
+        let total = counts.iter().map(|(_, count)| count).sum();
+        let mut from = 0;
+        let segment = |(tone, count)| {
+            let segment = (tone, percent_of(from, total), percent_of(count, total));
+            from += count;
+            segment
+        };
+        Self { segments: counts.into_iter().map(segment).collect() }
+    }
+}
+
+fn percent_of(count: i64, scale: i64) -> String {
+    format!("{:.2}", count.max(0) as f64 * 100.0 / scale.max(1) as f64)
 }
 
 /// A sparkline of the peak open count in each of the last 24 hours, ending with the current count.

@@ -82,6 +82,9 @@ pub fn list(replay: &DLQReplay, left: Leftovers) -> Vec<Choice> {
         if left.returned > 0 {
             choices.push(after_fix(replay, left));
         }
+        if left.returned > 0 && view::target_topic(&replay.spec).is_none() {
+            choices.push(edit_returned(replay, left.returned));
+        }
     }
     if left.returned > 0 {
         choices.push(dismiss_returned(replay, left.returned, diagnosis));
@@ -146,6 +149,18 @@ fn after_fix(replay: &DLQReplay, left: Leftovers) -> Choice {
     }
 }
 
+fn edit_returned(replay: &DLQReplay, count: i64) -> Choice {
+    let (noun, them) = if count == 1 { ("message", "it") } else { ("messages", "them") };
+    Choice {
+        title: format!("Edit the returned {noun}"),
+        text: format!("Correct {them} by a rule, or open one to replace its whole value."),
+        label: format!("Edit {}…", number(count)),
+        url: actions::url_with(replay, "rest", Params::default().with("do", "edit").with("returned", "on")),
+        command: format!("messages {} --remainder-of {} --returned", replay.spec.dlq_ref.name, replay.name_any()),
+        ..remainder(replay, "edit-returned", count)
+    }
+}
+
 fn dismiss_returned(replay: &DLQReplay, count: i64, diagnosis: Option<Diagnosis>) -> Choice {
     let (noun, them) = if count == 1 { ("message", "it") } else { ("messages", "them") };
     let text = if matches!(diagnosis, Some(Diagnosis::Consumer | Diagnosis::Unclear)) {
@@ -177,6 +192,12 @@ fn unconfirmed(replay: &DLQReplay, action: Action, count: i64) -> Choice {
         ("send-unconfirmed", "replay", format!("Send the unconfirmed {noun} again"), text)
     };
     let params = Params::default().with("do", verb).with("unconfirmed", "on");
+    // Only `rest` repeats an edit.
+    let command = if replay.spec.edit.is_some() && !is_dismissal {
+        format!("rest {} --unconfirmed", replay.name_any())
+    } else {
+        format!("{verb} {} --remainder-of {} --unconfirmed", replay.spec.dlq_ref.name, replay.name_any())
+    };
     Choice {
         id,
         title,
@@ -186,7 +207,7 @@ fn unconfirmed(replay: &DLQReplay, action: Action, count: i64) -> Choice {
         tolerance: None,
         is_primary: !is_dismissal && status::reason(replay) == Some(Reason::Expired),
         is_dismissal,
-        command: format!("{verb} {} --remainder-of {} --unconfirmed", replay.spec.dlq_ref.name, replay.name_any()),
+        command,
     }
 }
 
@@ -208,12 +229,13 @@ mod tests {
     }
 
     const DISMISS_RETURNED: &str = "dismiss orders --remainder-of a --returned";
+    const FIND_ONE_TO_EDIT: &str = "messages orders --remainder-of a --returned";
 
     #[test]
     fn bad_message_is_skipped_with_a_tolerance() {
         let choices =
             offered_at_end("MessagesReturned", json!({"sent": 120, "settled": 119, "returned": 1, "remaining": 97}));
-        assert_eq!(choices, ["*rest a --skip-returned --tolerate 5%", "rest a", DISMISS_RETURNED]);
+        assert_eq!(choices, ["*rest a --skip-returned --tolerate 5%", "rest a", FIND_ONE_TO_EDIT, DISMISS_RETURNED]);
     }
 
     #[test]
@@ -226,7 +248,7 @@ mod tests {
     fn tolerated_returns_can_be_retried_or_dismissed() {
         assert_eq!(
             offered_at_end("WithinTolerance", json!({"sent": 100, "settled": 98, "returned": 2})),
-            ["rest a", DISMISS_RETURNED]
+            ["rest a", FIND_ONE_TO_EDIT, DISMISS_RETURNED]
         );
     }
 
@@ -247,7 +269,7 @@ mod tests {
             json!({"sent": 120, "settled": 119, "returned": 1, "remaining": 97}),
         );
         let after = |left| Leftovers::at_end(&stopped).without_taken(Some(Successor { replay: &stopped, left }));
-        assert_eq!(offered(&stopped, after(1)), ["rest a", DISMISS_RETURNED]);
+        assert_eq!(offered(&stopped, after(1)), ["rest a", FIND_ONE_TO_EDIT, DISMISS_RETURNED]);
         assert!(offered(&stopped, after(0)).is_empty());
     }
 }

@@ -2,7 +2,7 @@
 
 use super::params::Params;
 use super::view;
-use crate::args::{Filters, Overrides, StepFlags, TargetFlags};
+use crate::args::{EditFlags, Filters, Overrides, StepFlags, TargetFlags};
 use crate::failure::Failure;
 use crate::format::text::shell_quote;
 use clap::{Arg, Args, Command};
@@ -10,7 +10,10 @@ use jiff::{Timestamp, civil};
 use redrive_api::Selection;
 
 /// The label of the form field for each flag that an error can name. Other flags appear as their URL parameters.
-const FIELD_LABELS: [(&str, &str); 16] = [
+const FIELD_LABELS: [(&str, &str); 19] = [
+    ("--edit", "Edit rule"),
+    ("--set-header", "Set header"),
+    ("--remove-header", "Remove header"),
     ("--where", "Filter"),
     ("--contains", "Search"),
     ("--since", "Failed since"),
@@ -104,7 +107,7 @@ fn with_field_labels(message: &str) -> String {
 
 /// Returns `None` if `name` is not a flag, but part of what the user typed.
 fn field_label(name: &str) -> Option<&str> {
-    let commands = [command::<Filters>(), command::<StepFlags>(), command::<TargetFlags>(), command::<Overrides>()];
+    let commands = [command::<Filters>(), command::<StepFlags>(), command::<TargetFlags>(), command::<Overrides>(), command::<EditFlags>()];
     let is_flag = commands.iter().flat_map(Command::get_arguments).any(|flag| flag.get_long() == Some(name));
     let label = FIELD_LABELS.into_iter().find(|(flag, _)| flag.strip_prefix("--") == Some(name));
     is_flag.then(|| label.map_or(name, |(_, label)| label))
@@ -112,7 +115,11 @@ fn field_label(name: &str) -> Option<&str> {
 
 pub fn selection(params: &Params) -> Result<Option<Selection>, Failure> {
     let selection = parse::<Filters>(params)?.selection(Timestamp::now());
-    selection.map_err(|failure| Failure::new(with_field_labels(&failure.message)))
+    selection.map_err(in_form_terms)
+}
+
+pub fn in_form_terms(failure: Failure) -> Failure {
+    Failure::new(with_field_labels(&failure.message))
 }
 
 /// Formats the flags of `T` for a shell, each with a leading space.

@@ -5,7 +5,7 @@ use super::findings::FindingView;
 use super::page::{Fragment, render};
 use super::params::Params;
 use super::value::{self, Highlights, ValueView, View};
-use super::{columns, messages, view};
+use super::{columns, messages, replace, view};
 use crate::api::Permission;
 use crate::args::{Address, OffsetRange};
 use crate::failure::{Failure, FailureKind};
@@ -36,6 +36,7 @@ struct MessageDetail {
     state_label: &'static str,
     /// The URL that previews a replay or a dismissal of this message alone.
     preview_url: String,
+    edit_url: String,
     is_closed: bool,
     preview_denial: Option<String>,
     dismiss_denial: Option<String>,
@@ -76,6 +77,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         source: message.source.to_string(),
         state_label: messages::state_label(message),
         preview_url: selection_params(message).url(&format!("{path}/preview")),
+        edit_url: replace::url(&path, &position),
         is_closed,
         preview_denial,
         dismiss_denial: if is_closed { Some("This message is already closed.".into()) } else { dismiss_denial },
@@ -107,14 +109,19 @@ pub async fn download(context: RequestContext) -> Result<Response, Failure> {
 }
 
 async fn question(context: &RequestContext) -> Result<MessageQuestion, Failure> {
+    let (partition, offset) = locate(context).await?;
+    Ok(MessageQuestion { partition, offset, ..MessageQuestion::default() })
+}
+
+/// Returns the partition and offset of the dead letter that the parameter `open` names.
+pub async fn locate(context: &RequestContext) -> Result<(i32, i64), Failure> {
     let invalid =
         |_| Failure::new("Specify a message by its dead letter, such as 0@4711, or its source, such as orders-1@81.");
     let address: Address = context.params.text("open").parse().map_err(invalid)?;
-    let (partition, offset) = match address.topic {
-        Some(_) => context.cluster.locate(&context.cluster.queue(&context.name).await?, &address).await?,
-        None => (address.range.partition, address.range.first),
-    };
-    Ok(MessageQuestion { partition, offset, ..MessageQuestion::default() })
+    match address.topic {
+        Some(_) => context.cluster.locate(&context.cluster.queue(&context.name).await?, &address).await,
+        None => Ok((address.range.partition, address.range.first)),
+    }
 }
 
 /// Reads as much of a message as the page shows.
@@ -231,6 +238,7 @@ fn history(answer: &MessageAnswer) -> Vec<(String, String)> {
 fn describe_attempt(attempt: &Attempt) -> String {
     let action = match &attempt.target {
         Some(target) if attempt.cut_off => format!("Interrupted replay to {}", target.topic),
+        Some(target) if attempt.edited => format!("Replayed with an edit to {}", target.topic),
         Some(target) => format!("Replayed to {}", target.topic),
         None => "Dismissed".into(),
     };

@@ -1,6 +1,7 @@
 //! The page of a replay that has not started: what it would do, problems first.
 
 use super::context::RequestContext;
+use super::edit::EditPanel;
 use super::page::{Fragment, Page, render};
 use super::problems::{self, ProblemView};
 use super::{actions, events, messages, view};
@@ -27,6 +28,8 @@ struct PreviewPage<'a> {
     action_label: String,
     is_dismissal: bool,
     problems: Vec<ProblemView>,
+    /// `None` for a dismissal.
+    edit: Option<EditPanel>,
     delay: Option<String>,
     /// Why the start button is disabled.
     disabled_reason: Option<String>,
@@ -74,23 +77,27 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
     let name = &spec.dlq_ref.name;
     let is_dismissal = intent == Action::Dismiss;
     let (start_denial, preview_denial, dismiss_denial, read_denial, queue) = tokio::try_join!(
-        context.missing_permission(Permission::for_action(intent, spec), name),
+        start_denial(context, spec, intent),
         context.missing_permission(Permission::Preview, name),
         context.missing_permission(Permission::Dismiss, name),
         context.missing_permission(Permission::ReadMessages, name),
         async { unless_forbidden(cluster.queue(name).await) }
     )?;
     let problems = if is_dismissal { Vec::new() } else { problems::list(spec, preview) };
+    let outdated = status::ensure_spec_applied(replay).err().map(|failure| failure.message);
     let can_read = read_denial.is_none();
     let target = spec.target.clone().unwrap_or_default();
     let delay = if is_dismissal { None } else { queue.as_ref().and_then(QueueView::delay_warning) };
+    let preview_again_url = actions::url(replay, "again", intent);
+    let edit =
+        if is_dismissal { None } else { Some(EditPanel::new(context, replay, preview, preview_again_url.clone()).await?) };
     let page = PreviewPage {
         context,
         replay,
         token: &preview.token,
         action_label: action_label(replay, preview, is_dismissal),
         is_dismissal,
-        disabled_reason: start_denial.or_else(|| disabled_reason(preview, &problems).map(String::from)),
+        disabled_reason: start_denial.or(outdated).or_else(|| disabled_reason(preview, &problems).map(String::from)),
         commands: [cluster.command(&start_command(&context.name, preview, &problems, is_dismissal))],
         problems,
         delay: delay.map(|warning| cluster.with_connection_flags(&warning)),
@@ -107,17 +114,30 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
         sample: sample(&cluster.namespace, spec, preview, can_read),
         newer_version: if can_read { newer_version(queue.as_ref(), preview) } else { None },
         start_url: actions::url(replay, "start", intent),
-        preview_again_url: actions::url(replay, "again", intent),
+        preview_again_url,
+        edit,
     };
     Page::new(&format!("{}?", page.action_label), events::url_for_replay(cluster, replay), &page)
 }
 
+async fn start_denial(context: &RequestContext, spec: &DLQReplaySpec, intent: Action) -> Result<Option<String>, Failure> {
+    let queue = &spec.dlq_ref.name;
+    if intent == Action::Replay
+        && spec.edit.is_some()
+        && let Some(denial) = context.missing_permission(Permission::Edit, queue).await?
+    {
+        return Ok(Some(denial));
+    }
+    context.missing_permission(Permission::for_action(intent, spec), queue).await
+}
+
 fn action_label(replay: &DLQReplay, preview: &Preview, is_dismissal: bool) -> String {
     if is_dismissal {
-        format!("Dismiss {} of {}", view::messages(preview.messages), replay.spec.dlq_ref.name)
-    } else {
-        format!("Replay {}{}", problems::sendable(preview), view::to_topics(&view::targets(replay)))
+        return format!("Dismiss {} of {}", view::messages(preview.messages), replay.spec.dlq_ref.name);
     }
+    let edited = preview.edit.as_ref().map(|edit| format!(", {} edited", text::number(edit.changed)));
+    let sendable = problems::sendable(&replay.spec, preview);
+    format!("Replay {sendable}{}{}", view::to_topics(&view::targets(replay)), edited.unwrap_or_default())
 }
 
 fn start_command(name: &str, preview: &Preview, problems: &[ProblemView], is_dismissal: bool) -> String {
@@ -203,6 +223,7 @@ fn properties(spec: &DLQReplaySpec, preview: &Preview, is_dismissal: bool) -> Ve
         ("Partitioning", partitioning(spec)),
         ("Rate", format!("Up to {} per second, so about {min_duration} or longer", text::number(rate))),
         ("Consumers", consumers.collect::<Vec<_>>().join(", ")),
+        ("Originals", if spec.edit.is_some() { "Closed once the edit is sent. The ledger records who edited." } else { "" }.into()),
         ("Other allowed groups", spec.allow_other_readers.join(", ")),
         ("Paused", if spec.suspend { "The replay starts paused and must be resumed." } else { "" }.into()),
     ];

@@ -58,7 +58,7 @@ pub fn list(spec: &DLQReplaySpec, preview: &Preview) -> Vec<ProblemView> {
 
 /// Turns `NoLiveConsumers` into "No live consumers", so the user can find the problem type in the docs.
 fn title(problem: &Problem) -> String {
-    let name = problem.type_.to_string();
+    let name = problem.name();
     let spaced = name.chars().flat_map(|c| c.is_uppercase().then_some(' ').into_iter().chain(c.to_lowercase()));
     view::capitalize(spaced.collect::<String>().trim())
 }
@@ -164,12 +164,15 @@ pub fn as_flags(problems: &[ProblemView]) -> String {
 }
 
 /// Formats the number of sendable messages. With several problems this is an upper bound, because they can overlap.
-pub fn sendable(preview: &Preview) -> String {
+pub fn sendable(spec: &DLQReplaySpec, preview: &Preview) -> String {
+    let skips_unchanged = spec.edit.as_ref().is_some_and(|edit| edit.skip_unchanged);
+    let unchanged = preview.edit.as_ref().filter(|_| skips_unchanged).map_or(0, |edit| edit.unchanged);
     let skipped = preview
         .problems
         .iter()
         .filter(|problem| problem.type_ == ProblemType::Superseded || status::is_skippable(problem, preview));
-    let left = view::messages(preview.messages - skipped.clone().map(|problem| problem.messages).max().unwrap_or(0));
+    let most_skipped = skipped.clone().map(|problem| problem.messages).max().unwrap_or(0);
+    let left = view::messages((preview.messages - unchanged - most_skipped).max(0));
     if skipped.count() > 1 { format!("up to {left}") } else { left }
 }
 

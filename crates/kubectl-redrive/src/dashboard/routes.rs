@@ -3,9 +3,10 @@
 use super::auth::{self, Auth};
 use super::page::{self, Layout};
 use super::{
-    actions, activity, assets, check, ending, events, export, findings, groups, message, messages, operator, preview,
-    queue, queues, replay, security,
+    actions, activity, assets, check, edit, ending, events, export, findings, groups, message, messages, operator, preview,
+    queue, queues, replace, replay, security,
 };
+use crate::api::MAX_DOCUMENT_BYTES;
 use crate::failure::FailureKind;
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request, State};
@@ -16,6 +17,8 @@ use http::StatusCode;
 use std::sync::Arc;
 
 const MAX_FORM_BYTES: usize = 64 * 1024;
+/// Form encoding triples the size of most punctuation.
+const MAX_VALUE_FORM_BYTES: usize = 3 * MAX_DOCUMENT_BYTES + MAX_FORM_BYTES;
 
 pub fn router(auth: Arc<Auth>) -> Router {
     let login_routes = if auth.options.shared {
@@ -48,9 +51,11 @@ fn pages() -> Router<Arc<Auth>> {
         .route("/queues/{namespace}/{name}/message", get(message::fragment))
         .route("/queues/{namespace}/{name}/value", get(message::download))
         .route("/queues/{namespace}/{name}/preview", post(actions::preview))
+        .route("/queues/{namespace}/{name}/edit", get(replace::page).post(replace::preview).layer(DefaultBodyLimit::max(MAX_VALUE_FORM_BYTES)))
         .route("/queues/{namespace}/{name}/lost", post(actions::dismiss_lost))
         .route("/replays/{namespace}/{name}", get(replay::page))
         .route("/replays/{namespace}/{name}/newer", get(preview::newer))
+        .route("/replays/{namespace}/{name}/changes", get(edit::changes))
         .route("/replays/{namespace}/{name}/again", post(actions::preview_again))
         .route("/replays/{namespace}/{name}/start", post(actions::start))
         .route("/replays/{namespace}/{name}/steer", post(actions::control))

@@ -2,7 +2,7 @@
 
 use super::params::Params;
 use crate::api::status;
-use crate::format::text;
+use crate::format::{edit, text};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::{Reason, Stage};
@@ -148,6 +148,7 @@ pub fn selection_properties(spec: &DLQReplaySpec, preview: &Preview) -> Vec<(&'s
         ("Messages", describe_selection(preview)),
         ("Where", selection.r#where.join("\n")),
         ("Containing", selection.contains.join("\n")),
+        ("Edit", spec.edit.as_ref().map(edit::lines).unwrap_or_default().join("\n")),
     ]
 }
 

@@ -117,9 +117,13 @@ impl LiveView {
     }
 }
 
+pub fn can_prompt(stream: Stream) -> bool {
+    stdin().is_terminal() && stream.is_terminal()
+}
+
 /// Prompts the user and returns whether the answer is yes.
 pub async fn confirm(stream: Stream, question: &str) -> Result<bool, Failure> {
-    if !stdin().is_terminal() || !stream.is_terminal() {
+    if !can_prompt(stream) {
         return Err(Failure::new(
             "Nothing was changed: there is no terminal for the confirmation prompt. Add --yes to skip it.",
         ));

@@ -15,7 +15,7 @@ pub enum Tone {
 
 enum Block {
     Text(Tone, String),
-    Verbatim(String),
+    Verbatim(Tone, String),
     Table(Table),
 }
 
@@ -37,7 +37,11 @@ impl Page {
 
     /// Adds lines that are never wrapped.
     pub fn verbatim(&mut self, text: impl Into<String>) -> &mut Self {
-        self.push(Block::Verbatim(text.into()))
+        self.colored_verbatim(Tone::Plain, text)
+    }
+
+    pub fn colored_verbatim(&mut self, tone: Tone, text: impl Into<String>) -> &mut Self {
+        self.push(Block::Verbatim(tone, text.into()))
     }
 
     pub fn table(&mut self, table: Table) -> &mut Self {
@@ -65,7 +69,7 @@ impl Page {
                 Block::Text(tone, text) => {
                     (*tone, text.lines().flat_map(|line| wrap(&sanitize(line), width)).collect())
                 }
-                Block::Verbatim(text) => (Tone::Plain, text.lines().map(sanitize).collect()),
+                Block::Verbatim(tone, text) => (*tone, text.lines().map(sanitize).collect()),
                 Block::Table(table) => (Tone::Plain, table.lines(width)),
             };
             lines.into_iter().map(move |line| (tone, line))

@@ -1,0 +1,172 @@
+//! Reads a message for editing, encrypts its new value, and asks the operator what an edit changes.
+
+use super::{Cluster, Permission, status};
+use crate::args::{OffsetRange, by_partition};
+use crate::failure::Failure;
+use crate::format::payload::position;
+use crate::format::text::{ago, sanitize};
+use jiff::Timestamp;
+use redrive_api::dlq_query::{
+    Content, Draft, Message, MessageAnswer, MessageQuestion, MessageState, MessagesQuestion, NewValue, Order,
+};
+use redrive_api::{DLQReplay, DLQReplaySpec, Edit, MAX_SEALED_VALUE_BYTES, PartitionRanges, Selection};
+
+/// The largest text that can replace a value.
+pub const MAX_DOCUMENT_BYTES: usize = 4 << 20;
+
+pub struct MessageToEdit {
+    queue: String,
+    pub answer: MessageAnswer,
+    pub draft: Draft,
+}
+
+/// The operator's verdict on a new value.
+pub enum Checked {
+    /// The spec of a preview that sends it.
+    Valid(Box<DLQReplaySpec>),
+    /// The cause and the remedy, which is to change the text.
+    Invalid(String),
+}
+
+impl MessageToEdit {
+    /// The value as text, or why it has no such form.
+    pub fn document(&self) -> Result<&str, &str> {
+        self.draft.document.as_ref().and_then(Content::text).ok_or(self.draft.error.as_deref().unwrap_or_default())
+    }
+
+    pub fn is_unconfirmed(&self) -> bool {
+        self.answer.message.unconfirmed.is_some()
+    }
+
+    /// Fails if the message is closed or being sent, because its original and its edit would then both be sent.
+    pub fn ensure_open(&self) -> Result<(), Failure> {
+        let message = &self.answer.message;
+        let (action, remedy) = match message.state {
+            MessageState::Open => return Ok(()),
+            MessageState::Uncertain if self.is_unconfirmed() => return Ok(()),
+            MessageState::Uncertain => ("is being sent", " Wait for that replay to end."),
+            MessageState::Replayed => ("was already sent", " If it returned, edit its newer dead letter."),
+            MessageState::Dismissed => ("was dismissed", ""),
+        };
+        let last = self.answer.attempts.last().filter(|attempt| !attempt.came_back).map(|attempt| {
+            let edit = if attempt.edited { " with an edit" } else { "" };
+            let by = attempt.by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
+            format!("{edit}{by} {} ({})", ago(attempt.at.0, Timestamp::now()), attempt.replay)
+        });
+        let cause = format!("{} {action}{}", position(message), last.unwrap_or_default());
+        Err(Failure::new(sanitize(&format!("{cause}, so it cannot be edited.{remedy}"))))
+    }
+
+    /// Undoes what editors and browsers do unasked: add a final line break, and change the line endings.
+    pub fn without_editor_artifacts(&self, edited: &str) -> String {
+        self.document().map_or_else(|_| edited.into(), |original| without_artifacts(original, edited))
+    }
+
+    fn offsets(&self) -> Vec<PartitionRanges> {
+        let Message { partition, offset, .. } = self.answer.message;
+        vec![OffsetRange { partition, first: offset, last: offset }.ranges()]
+    }
+
+    fn seal(&self, document: String) -> Result<String, Failure> {
+        let Message { partition, offset, .. } = self.answer.message;
+        let salt = uuid::Uuid::new_v4().to_string();
+        let value = NewValue { salt, queue: self.draft.queue.clone(), partition, offset, document };
+        value.seal(&self.draft.key).map_err(|error| Failure::new(format!("Could not encrypt the new value: {error}")))
+    }
+}
+
+fn without_artifacts(original: &str, edited: &str) -> String {
+    let edited = edited.strip_prefix('\u{feff}').unwrap_or(edited);
+    let mut text = if original.contains('\r') { edited.to_owned() } else { edited.replace("\r\n", "\n") };
+    if !original.ends_with('\n')
+        && let Some(rest) = text.strip_suffix("\r\n").or_else(|| text.strip_suffix('\n'))
+    {
+        text.truncate(rest.len());
+    }
+    text
+}
+
+impl Cluster {
+    /// Returns a denial message unless the user may send an edited message back to its source.
+    pub async fn missing_edit_permission(&self, queue: &str) -> Result<Option<String>, Failure> {
+        match self.missing_permission(Permission::Edit, queue).await? {
+            None => self.missing_permission(Permission::Replay, queue).await,
+            denial => Ok(denial),
+        }
+    }
+
+    pub async fn message_to_edit(&self, queue: &str, (partition, offset): (i32, i64)) -> Result<MessageToEdit, Failure> {
+        let question = MessageQuestion { partition, offset, draft: true, ..MessageQuestion::default() };
+        let mut answer = self.query(queue, question).await?;
+        let draft = answer.draft.take().ok_or_else(Failure::cannot_edit)?;
+        Ok(MessageToEdit { queue: queue.into(), answer, draft })
+    }
+
+    /// Encrypts `document` and has the operator try it. `headers` holds any changes to the headers.
+    pub async fn check_new_value(
+        &self,
+        message: &MessageToEdit,
+        document: &str,
+        headers: &Edit,
+    ) -> Result<Checked, Failure> {
+        let document = message.without_editor_artifacts(document);
+        let sealed = (document.len() <= MAX_DOCUMENT_BYTES).then(|| message.seal(document)).transpose()?;
+        let Some(sealed) = sealed.filter(|sealed| sealed.len() <= MAX_SEALED_VALUE_BYTES) else {
+            let limits = "The limits are 4 MiB of text, and 768 KiB once it is compressed";
+            return Ok(Checked::Invalid(format!("The new value is too large. {limits}. Shorten it, or use a rule.")));
+        };
+        let edit = Edit { sealed_value: Some(sealed), ..headers.clone() };
+        let rows = self.diffs(&message.queue, message.offsets(), &edit).await?;
+        let diff = rows.into_iter().find_map(|row| row.edit).ok_or_else(Failure::cannot_edit)?;
+        if let Some(error) = diff.error {
+            return Ok(Checked::Invalid(sanitize(&format!("The new value is not valid: {error}."))));
+        }
+        if diff.changes.is_empty() {
+            return Ok(Checked::Invalid("The new value is the same as the old one. Change it, or replay the message.".into()));
+        }
+        let selection = Selection { offsets: message.offsets(), unconfirmed: message.is_unconfirmed(), ..Selection::default() };
+        let spec = DLQReplaySpec { selection: Some(selection), edit: Some(edit), ..DLQReplaySpec::preview_of(&message.queue) };
+        Ok(Checked::Valid(spec.into()))
+    }
+
+    /// Returns the preview's samples of changed messages and of those that cannot be edited, each with its `edit`.
+    pub async fn edit_samples(&self, replay: &DLQReplay) -> Result<Vec<Message>, Failure> {
+        let previewed = status::preview(replay).and_then(|preview| preview.edit.as_ref());
+        let Some((edit, previewed)) = replay.spec.edit.as_ref().zip(previewed) else { return Ok(Vec::new()) };
+        let offsets = by_partition(previewed.changed_sample.iter().chain(&previewed.failed_sample).cloned());
+        // A selection without offsets would select every message.
+        if offsets.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.diffs(&replay.spec.dlq_ref.name, offsets, edit).await
+    }
+
+    async fn diffs(&self, queue: &str, offsets: Vec<PartitionRanges>, edit: &Edit) -> Result<Vec<Message>, Failure> {
+        let question = MessagesQuestion {
+            selection: Some(Selection { offsets, include_replayed: true, ..Selection::default() }),
+            order: Order::Oldest,
+            max_value_bytes: Some(0),
+            edit: Some(edit.clone()),
+            ..MessagesQuestion::default()
+        };
+        Ok(self.query(queue, question).await?.messages)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn line_breaks_stay_as_in_the_original() {
+        for (original, edited, expected) in [
+            ("a", "b\n", "b"),
+            ("a", "\u{feff}b\r\n", "b"),
+            ("a", "b\n\n", "b\n"),
+            ("a\n", "b\r\nc\r\n", "b\nc\n"),
+            ("a\r\nb", "a\r\nc\r\n", "a\r\nc"),
+        ] {
+            assert_eq!(without_artifacts(original, edited), expected, "{edited:?}");
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! The parts of a preview's page that show and change its edit.
+
+use super::charts::Bar;
+use super::context::RequestContext;
+use super::page::{Fragment, render};
+use super::params::Params;
+use super::view::{self, Tone};
+use super::{flags, replace};
+use crate::api::{Permission, status};
+use crate::args::EditFlags;
+use crate::failure::Failure;
+use crate::format::payload::{Part, position};
+use crate::format::text::number;
+use askama::Template;
+use redrive_api::dlq_query::{EditDiff, Message};
+use redrive_api::{DLQReplay, DLQReplaySpec, Edit, EditPreview, Preview};
+
+/// How many changed messages are shown at first.
+const FIRST_SHOWN: usize = 3;
+
+#[derive(Template)]
+#[template(path = "edit.html")]
+pub struct EditPanel {
+    /// The URL that previews again.
+    url: String,
+    is_open: bool,
+    /// The name, label, placeholder and values of each list of fields. The last value is empty, for one more.
+    fields: [(&'static str, &'static str, &'static str, Vec<String>); 3],
+    skip_unchanged: bool,
+    /// If the edit replaces a whole value, the URL of the page that changes it.
+    replace_url: Option<String>,
+    counts: Option<Counts>,
+    /// The URL of the fragment with the diffs. `None` if the user may not read messages.
+    changes_url: Option<String>,
+    preview_denial: Option<String>,
+}
+
+struct Counts {
+    /// The tone, label, count and consequence of each outcome.
+    outcomes: Vec<(Tone, &'static str, String, &'static str)>,
+    bar: Bar,
+}
+
+impl EditPanel {
+    pub async fn new(context: &RequestContext, replay: &DLQReplay, preview: &Preview, url: String) -> Result<Self, Failure> {
+        let queue = &replay.spec.dlq_ref.name;
+        let (preview_denial, read_denial) = tokio::try_join!(
+            context.missing_permission(Permission::Preview, queue),
+            context.missing_permission(Permission::ReadMessages, queue)
+        )?;
+        let edit = replay.spec.edit.clone().unwrap_or_default();
+        let queue_path = view::queue_path(&context.cluster.namespace, queue);
+        let replaced = preview.sample.first().filter(|_| edit.sealed_value.is_some());
+        let has_diffs = preview.edit.is_some() && read_denial.is_none();
+        let changes = format!("{}/changes", view::replay_path(replay));
+        Ok(Self {
+            url,
+            is_open: replay.spec.edit.is_some() || context.params.has("editing"),
+            skip_unchanged: edit.skip_unchanged,
+            replace_url: replaced.map(|first| replace::url(&queue_path, &format!("{}@{}", first.partition, first.offset))),
+            counts: preview.edit.as_ref().map(|counts| Counts::new(counts, edit.skip_unchanged)),
+            changes_url: has_diffs.then(|| context.params.only(&["more"]).url(&changes)),
+            fields: fields(edit),
+            preview_denial,
+        })
+    }
+}
+
+fn fields(edit: Edit) -> [(&'static str, &'static str, &'static str, Vec<String>); 3] {
+    let set = edit.set_headers.iter().map(|header| format!("{}={}", header.name, header.value)).collect();
+    let mut fields = [
+        ("edit", "Edit rule", ".total.currency |= ascii_upcase", edit.rules),
+        ("set-header", "Set header", "name=value", set),
+        ("remove-header", "Remove header", "name", edit.remove_headers),
+    ];
+    fields.iter_mut().for_each(|(.., values)| values.push(String::new()));
+    fields
+}
+
+impl Counts {
+    fn new(edit: &EditPreview, skip_unchanged: bool) -> Self {
+        let mut outcomes = vec![
+            (Tone::Good, "Changed", edit.changed, "to send with the edit"),
+            (Tone::Pending, "Unchanged", edit.unchanged, if skip_unchanged { "stay open" } else { "to send as they are" }),
+            (Tone::Attention, "Cannot be edited", edit.failed, "never sent unedited"),
+        ];
+        if edit.already_edited > 0 {
+            outcomes.insert(1, (Tone::Running, "Already edited", edit.already_edited, "to send again"));
+        }
+        Self {
+            bar: Bar::stacked(outcomes.iter().map(|(tone, _, count, _)| (*tone, *count)).collect()),
+            outcomes: outcomes.into_iter().map(|(tone, label, count, note)| (tone, label, number(count), note)).collect(),
+        }
+    }
+}
+
+/// Replaces the spec's edit with the one in the form.
+pub fn apply_form(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failure> {
+    let mut edit_flags: EditFlags = flags::parse(form)?;
+    // The checkbox may still be checked after the last rule was cleared.
+    edit_flags.skip_unchanged &= ["edit", "set-header", "remove-header"].iter().any(|name| form.has(name));
+    spec.edit = edit_flags.to_edit().map_err(flags::in_form_terms)?;
+    Ok(())
+}
+
+#[derive(Template)]
+#[template(path = "changes.html")]
+struct Changes {
+    changed: Vec<Row>,
+    total_changed: String,
+    more_url: Option<String>,
+    failed: Vec<Row>,
+    total_failed: String,
+}
+
+struct Row {
+    key: String,
+    source: String,
+    url: String,
+    replace_url: String,
+    diff: EditDiff,
+}
+
+pub async fn changes(context: RequestContext) -> Fragment {
+    let replay = context.cluster.replay(&context.name).await?;
+    let counts = status::preview(&replay).and_then(|preview| preview.edit.clone()).unwrap_or_default();
+    let queue_path = view::queue_path(&context.cluster.namespace, &replay.spec.dlq_ref.name);
+    let samples = context.cluster.edit_samples(&replay).await?;
+    let (failed, mut changed): (Vec<_>, Vec<_>) =
+        samples.iter().filter_map(|message| row(message, &queue_path)).partition(|row| row.diff.error.is_some());
+    let has_more = changed.len() > FIRST_SHOWN && !context.params.has("more");
+    if has_more {
+        changed.truncate(FIRST_SHOWN);
+    }
+    render(&Changes {
+        changed,
+        total_changed: number(counts.changed),
+        more_url: has_more.then(|| Params::default().with("more", "on").url(&view::replay_path(&replay))),
+        failed,
+        total_failed: number(counts.failed),
+    })
+}
+
+fn row(message: &Message, queue_path: &str) -> Option<Row> {
+    Some(Row {
+        key: Part::key(message).line(),
+        source: message.source.to_string(),
+        url: Params::default().with("open", position(message)).url(queue_path),
+        replace_url: replace::url(queue_path, &position(message)),
+        diff: message.edit.clone()?,
+    })
+}

@@ -1,0 +1,78 @@
+//! The page that replaces the whole value of one message. Submitting it only creates a preview.
+
+use super::context::RequestContext;
+use super::page::Page;
+use super::params::Params;
+use super::{actions, message, view};
+use crate::api::{Checked, MessageToEdit};
+use crate::failure::Failure;
+use crate::format::payload::{Part, position};
+use crate::format::text::is_unsafe_char;
+use askama::Template;
+use axum::response::Response;
+use redrive_api::{Action, Edit};
+
+#[derive(Template)]
+#[template(path = "replace.html")]
+struct ReplacePage<'a> {
+    context: &'a RequestContext,
+    key: String,
+    source: String,
+    format: String,
+    warnings: Vec<String>,
+    is_unconfirmed: bool,
+    document: &'a str,
+    url: String,
+    back_url: String,
+    denial: Option<String>,
+    commands: [String; 1],
+}
+
+pub fn url(queue_path: &str, position: &str) -> String {
+    Params::default().with("open", position).url(&format!("{queue_path}/edit"))
+}
+
+async fn open_message(context: &RequestContext) -> Result<MessageToEdit, Failure> {
+    let message = context.cluster.message_to_edit(&context.name, message::locate(context).await?).await?;
+    message.ensure_open()?;
+    Ok(message)
+}
+
+pub async fn page(context: RequestContext) -> Result<Page, Failure> {
+    let RequestContext { cluster, name, .. } = &context;
+    let (message, denial) = tokio::try_join!(open_message(&context), cluster.missing_edit_permission(name))?;
+    let row = &message.answer.message;
+    let unconfirmed = if message.is_unconfirmed() { " --unconfirmed" } else { "" };
+    let command = cluster.command(&format!("edit {name} {}{unconfirmed}", position(row)));
+    let document = message.document().map_err(|cause| Failure::new(format!("This value cannot be edited here: {cause}.")))?;
+    // A browser would change these characters, and pages escape them.
+    if document.contains(|c| is_unsafe_char(c) && !matches!(c, '\n' | '\r' | '\t')) {
+        let cause = "This value contains control characters, which a browser cannot edit";
+        return Err(Failure::new(format!("{cause}. Use a terminal:\n  {command}")));
+    }
+    let queue_path = view::queue_path(&cluster.namespace, name);
+    let page = ReplacePage {
+        context: &context,
+        key: Part::key(row).line(),
+        source: row.source.to_string(),
+        format: Part::value(row).format().unwrap_or_default(),
+        warnings: Part::value(row).warnings(),
+        is_unconfirmed: message.is_unconfirmed(),
+        document,
+        url: url(&queue_path, &position(row)),
+        back_url: Params::default().with("open", position(row)).url(&queue_path),
+        denial,
+        commands: [command],
+    };
+    Page::new(&format!("Edit {}", page.source), String::new(), &page)
+}
+
+pub async fn preview(context: RequestContext, form: String) -> Result<Response, Failure> {
+    let form = Params::parse(&form);
+    let document = form.get("value").ok_or_else(|| Failure::new("The value is empty. Enter the whole new value."))?;
+    let message = open_message(&context).await?;
+    match context.cluster.check_new_value(&message, document, &Edit::default()).await? {
+        Checked::Valid(spec) => actions::show_preview(&context, *spec, Action::Replay).await,
+        Checked::Invalid(cause) => Err(Failure::new(cause)),
+    }
+}

@@ -1,0 +1,164 @@
+//! Chooses, from the fetched records, the one that each message is rebuilt from. Pure.
+
+use super::dead_letters::ParsedDeadLetter;
+use super::route::Route;
+use super::unsendable::UnsendableReason;
+use crate::kafka::Coordinates;
+use crate::kafka::reader::Fetched;
+use crate::kafka::record::Record;
+use crate::scan::resolve::{PayloadSource, SourceRecord, choose_payload, fingerprint};
+use crate::scan::selected::SelectedDeadLetter;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The record that a message is rebuilt from.
+#[derive(Debug)]
+pub enum Content {
+    Original(Record),
+    Embedded(Record),
+}
+
+/// The records fetched for a part of a batch.
+pub struct FetchedPayloads<'r> {
+    originals: Fetched<Record>,
+    pub embedded: Fetched<Record>,
+    /// The dead letters whose embedded payload is to be sent.
+    pub needs_embedded: BTreeSet<Coordinates>,
+    /// The dead letters without a usable payload, by partition and offset.
+    unavailable: BTreeMap<(i32, i64), UnsendableReason>,
+    route: &'r Route,
+}
+
+impl<'r> FetchedPayloads<'r> {
+    pub fn new(originals: Fetched<Record>, route: &'r Route) -> Self {
+        Self {
+            originals,
+            embedded: Fetched::default(),
+            needs_embedded: BTreeSet::new(),
+            unavailable: BTreeMap::new(),
+            route,
+        }
+    }
+
+    fn coordinates(&self, dead_letter: &SelectedDeadLetter) -> Coordinates {
+        Coordinates::new(&self.route.provenance.dead_letter_topic, dead_letter.partition, dead_letter.offset)
+    }
+
+    /// Decides where the message comes from, by the same rule as the preview.
+    pub fn resolve(&mut self, parsed: &ParsedDeadLetter) {
+        let dead_letter = &parsed.dead_letter;
+        // The original is the only candidate, and `take` reports it if it is missing. This saves a lookup for most records.
+        if parsed.embedded.is_none() && !self.route.is_replaced(dead_letter) {
+            return;
+        }
+        let source = match self.originals.get(&dead_letter.source) {
+            Some(record) => SourceRecord::Present(parsed.embedded.is_some().then(|| fingerprint(record))),
+            None => SourceRecord::Missing,
+        };
+        match choose_payload(parsed.embedded, source, self.route.is_replaced(dead_letter)).payload {
+            PayloadSource::Original => {}
+            PayloadSource::Embedded => {
+                self.needs_embedded.insert(self.coordinates(dead_letter));
+            }
+            PayloadSource::Unavailable => {
+                let original = dead_letter.source.clone();
+                let reason = match source {
+                    SourceRecord::Missing => UnsendableReason::OriginalMissing { original },
+                    SourceRecord::Present(_) => UnsendableReason::OriginalReplaced { original },
+                };
+                self.unavailable.insert((dead_letter.partition, dead_letter.offset), reason);
+            }
+        }
+    }
+
+    pub fn take(&mut self, parsed: &ParsedDeadLetter) -> Result<Content, UnsendableReason> {
+        let dead_letter = &parsed.dead_letter;
+        if let Some(reason) = self.unavailable.remove(&(dead_letter.partition, dead_letter.offset)) {
+            return Err(reason);
+        }
+        if let Some(expected) = parsed.embedded {
+            let position = self.coordinates(dead_letter);
+            if self.needs_embedded.contains(&position) {
+                // The record must be the same dead letter that was read from this offset before.
+                let embedded = self.embedded.take(&position).filter(|record| fingerprint(record) == expected);
+                return embedded.map(Content::Embedded).ok_or(UnsendableReason::DeadLetterDeleted);
+            }
+        }
+        let original = self.originals.take(&dead_letter.source);
+        original
+            .map(Content::Original)
+            .ok_or_else(|| UnsendableReason::OriginalMissing { original: dead_letter.source.clone() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::send::route::samples;
+    use std::sync::Arc;
+
+    fn source() -> Coordinates {
+        Coordinates::new("orders", 0, 7)
+    }
+
+    fn record(value: &str) -> Record {
+        let value = Some(value.as_bytes().to_vec().into());
+        Record { partition: 0, offset: 7, timestamp: -1, key: None, value, headers: Default::default(), codec: None }
+    }
+
+    fn parsed(embedded: Option<&str>) -> ParsedDeadLetter {
+        let dead_letter = SelectedDeadLetter::new(1, 9, source(), Default::default());
+        ParsedDeadLetter {
+            dead_letter: Arc::new(dead_letter),
+            embedded: embedded.map(|value| fingerprint(&record(value))),
+        }
+    }
+
+    /// Returns which payload is sent, or why none is. `reread` is the value found when the dead letter is fetched again.
+    fn payload_choice(
+        original: Option<&str>,
+        embedded: Option<&str>,
+        reread: Option<&str>,
+        is_replaced: bool,
+    ) -> String {
+        let mut route = samples::route();
+        if is_replaced {
+            route.replaced.insert(1, [9].into_iter().collect());
+        }
+        let parsed = parsed(embedded);
+        let originals = original.map(|value| (source(), record(value))).into_iter().collect();
+        let mut payloads = FetchedPayloads::new(originals, &route);
+        payloads.resolve(&parsed);
+        let fetched = payloads.needs_embedded.iter().filter_map(|at| Some((at.clone(), record(reread?))));
+        payloads.embedded = fetched.collect();
+        match payloads.take(&parsed) {
+            Ok(Content::Original(_)) => "original".into(),
+            Ok(Content::Embedded(_)) => "embedded".into(),
+            Err(UnsendableReason::OriginalMissing { .. }) => "missing".into(),
+            Err(UnsendableReason::OriginalReplaced { .. }) => "replaced".into(),
+            Err(UnsendableReason::DeadLetterDeleted) => "deleted".into(),
+            Err(other) => other.to_string(),
+        }
+    }
+
+    #[test]
+    fn sends_original_or_verified_embedded_payload() {
+        let table = [
+            (Some("a"), None, None, false, "original"),
+            (Some("a"), None, None, true, "replaced"),
+            (None, None, None, false, "missing"),
+            (None, Some("a"), Some("a"), false, "embedded"),
+            (Some("a"), Some("a"), Some("a"), false, "original"),
+            (Some("a"), Some("a"), Some("a"), true, "embedded"),
+            (Some("b"), Some("a"), Some("a"), false, "embedded"),
+            (Some("b"), Some("a"), None, false, "deleted"),
+            (Some("b"), Some("a"), Some("other"), false, "deleted"),
+        ];
+        for (original, embedded, reread, is_replaced, expected) in table {
+            assert_eq!(
+                payload_choice(original, embedded, reread, is_replaced),
+                expected,
+                "{original:?} {embedded:?} {is_replaced}"
+            );
+        }
+    }
+}
