@@ -111,7 +111,8 @@ impl ActiveSteps {
     }
 
     fn new(job: &Job, canary: Canary, last_sample: Sample, returns: ReturnWatcher, remaining: PartitionSets) -> Self {
-        let builder = BatchBuilder::new(&job.queue.settings, DeadLetterReader::new(job, remaining), BatchEditor::for_job(job));
+        let builder =
+            BatchBuilder::new(&job.queue.settings, DeadLetterReader::new(job, remaining), BatchEditor::for_job(job));
         Self {
             canary,
             clock: Clock::start(),

@@ -1,5 +1,6 @@
 //! Validation, defaults and RBAC, as a real API server applies them.
 
 pub mod dlq_replay;
-pub mod rbac;
+pub mod edit;
+mod rbac;
 pub mod share_group_dlq;

@@ -13,6 +13,7 @@ const NEEDS_PREVIEW: &str = "the verb preview on sharegroupdlqs/orders";
 const NEEDS_REPLAY: &str = "the verb replay on";
 const NEEDS_PUBLISH: &str = "the verb publish on";
 const NEEDS_PUBLISH_ANYWHERE: &str = "the verb publish on all targettopics";
+const NEEDS_EDIT: &str = "the verb edit on sharegroupdlqs/orders";
 const OPERATOR_ONLY: &str = "only the operator";
 
 /// The RBAC rules of every user. They allow all writes, so any denial comes from an admission policy.
@@ -22,7 +23,7 @@ const BASE_RULES: &str = "[\
     {apiGroups: [redrive.dev], resources: [sharegroupdlqs], verbs: [get, create, patch]}]";
 
 /// Each user's name and RBAC rules in addition to [`BASE_RULES`].
-const USERS: [(&str, &str); 5] = [
+const USERS: [(&str, &str); 6] = [
     ("basic", "[]"),
     (
         "previewer",
@@ -42,6 +43,10 @@ const USERS: [(&str, &str); 5] = [
     (
         "publisher",
         "[{apiGroups: [redrive.dev], resources: [sharegroupdlqs, targettopics], verbs: [preview, replay, publish]}]",
+    ),
+    (
+        "editor",
+        "[{apiGroups: [redrive.dev], resources: [sharegroupdlqs], resourceNames: [orders], verbs: [preview, replay, publish, edit]}]",
     ),
 ];
 
@@ -160,6 +165,7 @@ async fn policies_enforce_permissions_and_record_the_requester() {
     check_creating_replays(&fixture).await;
     check_updating_a_replay(&fixture).await;
     check_resuming_with_a_quoted_token(&fixture).await;
+    check_edits(&fixture).await;
     check_secret_references(&fixture).await;
     check_payload_references(&fixture).await;
     check_auto_replay(&fixture).await;
@@ -223,6 +229,32 @@ async fn check_resuming_with_a_quoted_token(fixture: &Fixture) {
     assert_allowed("operator writes status", fixture.write_preview(OPERATOR, "quoting", token, Some("preview")).await);
     let resumed = fixture.patch_replay("replayer", "quoting", json!({"spec": {"suspend": false}})).await;
     assert_denied("resume with a quoted token", resumed, NEEDS_PUBLISH_ANYWHERE);
+}
+
+async fn check_edits(fixture: &Fixture) {
+    let edit = json!({"edit": {"removeHeaders": ["trace"]}});
+    for (name, path) in [
+        ("direct", json!({})),
+        ("paused", json!({"suspend": true})),
+        ("elsewhere", json!({"target": {"topic": "scratch"}})),
+        ("token", json!({"previewToken": "pv1-33333333333333333333"})),
+        ("remainder", json!({"selection": {"remainderOf": "earlier"}})),
+    ] {
+        let spec = replay_spec(merge_patch(&edit, path));
+        assert_denied(name, fixture.create_replay("publisher", name, spec, json!({})).await, NEEDS_EDIT);
+    }
+    let forged = json!({"redrive.dev/edited-by": "boss"});
+    assert_allowed("preview an edit", fixture.create_replay("previewer", "edited", edit, forged.clone()).await);
+    let patch = async |user, spec: Value| fixture.patch_replay(user, "edited", json!({"spec": spec})).await;
+    assert_denied("start", patch("replayer", json!({"action": "Replay", "suspend": true})).await, NEEDS_EDIT);
+    assert_allowed("start", patch("editor", json!({"action": "Replay"})).await);
+    assert_allowed("pause", patch("replayer", json!({"suspend": true})).await);
+    assert_denied("resume", patch("replayer", json!({"suspend": false})).await, NEEDS_EDIT);
+    assert_allowed("cancel", patch("replayer", json!({"cancel": true})).await);
+    assert_allowed("forge", fixture.patch_replay("editor", "edited", json!({"metadata": {"annotations": forged}})).await);
+    let path = r"jsonpath={.metadata.annotations.redrive\.dev/edited-by}";
+    let author = fixture.kubectl_as("basic", &["get", "dlqreplay", "edited", "-o", path]).await;
+    assert_eq!((author.as_deref(), fixture.requested_by("edited").await.as_str()), (Ok("previewer"), "editor"));
 }
 
 async fn check_secret_references(fixture: &Fixture) {
@@ -367,23 +399,24 @@ async fn check_requester_annotation(fixture: &Fixture) {
     assert_eq!(fixture.requested_by("forged").await, "replayer");
 }
 
-const ROLES: [&str; 4] = ["viewer", "previewer", "replayer", "admin"];
+const ROLES: [&str; 5] = ["viewer", "previewer", "replayer", "editor", "admin"];
 
 /// A verb, a resource, and whether each of [`ROLES`] allows them.
-const ALLOWED: [(&str, &str, [bool; 4]); 13] = [
-    ("get", "dlqqueries", [false, true, true, true]),
-    ("watch", "dlqqueries", [false, true, true, true]),
-    ("create", "dlqqueries", [false, true, true, true]),
-    ("delete", "dlqqueries", [false, true, true, true]),
-    ("list", "sharegroupdlqs", [true, true, true, true]),
-    ("watch", "dlqreplays", [true, true, true, true]),
-    ("create", "dlqreplays", [false, true, true, true]),
-    ("delete", "dlqreplays", [false, true, true, true]),
-    ("preview", "sharegroupdlqs", [false, true, true, true]),
-    ("replay", "sharegroupdlqs", [false, false, true, true]),
-    ("publish", "sharegroupdlqs", [false, false, true, true]),
-    ("patch", "sharegroupdlqs", [false, false, false, true]),
-    ("publish", "targettopics", [false, false, false, true]),
+const ALLOWED: [(&str, &str, [bool; 5]); 14] = [
+    ("get", "dlqqueries", [false, true, true, true, true]),
+    ("watch", "dlqqueries", [false, true, true, true, true]),
+    ("create", "dlqqueries", [false, true, true, true, true]),
+    ("delete", "dlqqueries", [false, true, true, true, true]),
+    ("list", "sharegroupdlqs", [true, true, true, true, true]),
+    ("watch", "dlqreplays", [true, true, true, true, true]),
+    ("create", "dlqreplays", [false, true, true, true, true]),
+    ("delete", "dlqreplays", [false, true, true, true, true]),
+    ("preview", "sharegroupdlqs", [false, true, true, true, true]),
+    ("replay", "sharegroupdlqs", [false, false, true, true, true]),
+    ("publish", "sharegroupdlqs", [false, false, true, true, true]),
+    ("edit", "sharegroupdlqs", [false, false, false, true, true]),
+    ("patch", "sharegroupdlqs", [false, false, false, false, true]),
+    ("publish", "targettopics", [false, false, false, false, true]),
 ];
 
 /// Runs the same authorization check as the policies. It also works for `targettopics`, which the API server does not serve.

@@ -34,7 +34,7 @@ fn payment(index: usize) -> (&'static str, Option<&'static str>) {
     }
 }
 
-fn json_order(index: usize) -> Bytes {
+pub fn json_order(index: usize) -> Bytes {
     let (currency, iban) = payment(index);
     let item = |item| json!({"sku": format!("SKU-{index:05}-{item}"), "title": TITLE, "qty": item, "cents": 12_990});
     let items: Vec<_> = (0..ITEMS).map(item).collect();

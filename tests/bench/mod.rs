@@ -3,6 +3,7 @@
 
 mod concurrent;
 mod declaring;
+mod editing;
 mod explaining;
 mod filtering;
 mod painting;

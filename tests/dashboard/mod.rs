@@ -30,6 +30,11 @@ async fn findings_select_exactly_the_messages_that_they_explain() {
     BrowserHarness::with_chart("dashboard-payloads").await.run("payloads").await;
 }
 
+#[tokio::test]
+async fn messages_are_edited_by_a_rule_or_replaced() {
+    BrowserHarness::with_chart("dashboard-editing").await.run("editing").await;
+}
+
 // tests/run.sh skips the dashboard tests with "shared" in their name if nginx is missing.
 #[tokio::test]
 async fn shared_mode_uses_user_permissions_and_escapes_messages() {

@@ -117,7 +117,8 @@ async fn operator_rules(cluster: &Cluster, kind: &str, manifests: &str) -> Vec<S
     let mut rules = Vec::new();
     for object in parse_with_kubectl(cluster, manifests).await {
         let name = object["metadata"]["name"].as_str().unwrap_or_default();
-        let is_user_role = ["viewer", "previewer", "replayer", "editor", "admin"].iter().any(|role| name.ends_with(role));
+        let is_user_role =
+            ["viewer", "previewer", "replayer", "editor", "admin"].iter().any(|role| name.ends_with(role));
         if object["kind"] != kind || is_user_role {
             continue;
         }

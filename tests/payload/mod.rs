@@ -1,5 +1,6 @@
 //! Decodes and filters records that other people's serializers wrote, with schemas from a registry or a ConfigMap.
 
+mod edits;
 mod formats;
 mod gateway;
 mod outages;

@@ -2,6 +2,7 @@
 
 mod access;
 mod auto_replay;
+mod editing;
 mod explaining;
 mod exporting;
 mod filtering;

@@ -4,7 +4,7 @@ use super::*;
 use crate::support::{Cluster, forged_dead_letter, until};
 
 /// Searches the data files of the test's etcd. Its write-ahead log holds every revision, even of deleted objects.
-async fn is_in_etcd(text: &str) -> bool {
+pub async fn is_in_etcd(text: &str) -> bool {
     let mut shell = Cluster::shared().await.user_command("sh".as_ref());
     let status = shell.args(["-c", r#"grep -rqF -- "$0" "${KUBECONFIG%/*}/etcd""#, text]).status().await;
     let code = status.expect("grep runs").code();

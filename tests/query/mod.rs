@@ -1,6 +1,6 @@
 //! Tests DLQQuery through the same client code that the plugin uses.
 
-mod confidentiality;
+pub mod confidentiality;
 mod history;
 mod lifecycle;
 mod lists;

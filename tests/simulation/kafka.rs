@@ -10,6 +10,7 @@ mod topics;
 pub mod transactions;
 pub mod wire;
 
+use bytes::Bytes;
 use self::configs::Configs;
 use self::log::{Log, record};
 use self::share_group::ShareGroup;
@@ -20,6 +21,9 @@ use kafka_protocol::ResponseError;
 use std::collections::BTreeMap;
 use uuid::Uuid;
 
+/// What the two kinds of edit append to a value.
+pub const RULE_MARK: char = '!';
+pub const NEW_VALUE_MARK: char = '?';
 pub const ADDRESS: (&str, u16) = ("kafka.invalid", 9092);
 pub const CLUSTER: &str = "model";
 pub const GROUP: &str = "billing";
@@ -165,4 +169,11 @@ impl Kafka {
     fn check_coordinator(&self, broker: i32) -> Result<(), ResponseError> {
         if self.coordinator == broker { Ok(()) } else { Err(ResponseError::NotCoordinator) }
     }
+}
+
+/// Returns the value that the application wrote, which identifies the message.
+pub fn unedited(value: &Option<Bytes>) -> Option<Bytes> {
+    let value = value.as_ref()?;
+    let first_mark = value.iter().position(|byte| [RULE_MARK, NEW_VALUE_MARK].contains(&char::from(*byte)));
+    Some(value.slice(..first_mark.unwrap_or(value.len())))
 }

@@ -159,6 +159,10 @@ impl Operator {
         self.runtime.spawn(task(self.context.clone()))
     }
 
+    pub fn edit_key(&self) -> String {
+        self.context.edit_key.public()
+    }
+
     pub fn term(&self) -> u64 {
         self.context.leadership.term()
     }

@@ -1,6 +1,7 @@
 //! The replay workload: a user replays the dead letters of a small cluster while faults are injected.
 
 mod cluster;
+mod edits;
 mod faults;
 mod invariants;
 mod message_invariants;
@@ -78,6 +79,8 @@ impl Workload for Replays {
         "LedgerLost",
         "Unconfirmed",
         "a returned message was resent",
+        "a rule was applied",
+        "a new value was sent",
         "an unconfirmed message was resent",
         "the other group's open count included a replayed record",
     ];
@@ -96,6 +99,8 @@ impl Workload for Replays {
         let messages = Messages::new(&world.kafka, GROUP, &world.workload.earlier);
         message_invariants::check_no_duplicates(&messages, &world.workload.user);
         message_invariants::check_origin_order(&messages);
+        edits::check_edits_are_applied(&messages);
+        edits::check_no_original_after_edit(&messages);
         world
     }
 

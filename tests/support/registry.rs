@@ -2,6 +2,7 @@
 
 use super::process::{SupervisedProcess, log_tail};
 use super::{cache, free_port, until};
+use base64::{Engine, prelude::BASE64_STANDARD};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::process::Stdio;
@@ -142,16 +143,21 @@ impl Registry {
         serde_json::from_value(records).expect("a list of records")
     }
 
+    /// Reads values with Confluent's Avro deserializer.
+    pub async fn deserialize_avro(&self, topic: &str, values: impl Iterator<Item = &[u8]>) -> Vec<Value> {
+        let encoded: Vec<_> = values.map(|value| BASE64_STANDARD.encode(value)).collect();
+        let request = json!({"url": self.confluent_url(), "topic": topic, "avro": encoded});
+        serde_json::from_value(run(python(), request).await).expect("a list of values")
+    }
+
     /// Returns the descriptor set that protoc writes for a Protobuf schema, in base64.
     pub async fn descriptor_set(&self, schema: &Schema) -> String {
         self.confluent("", schema, "none", &[]).await["descriptorSet"].as_str().expect("a descriptor set").into()
     }
 
     async fn confluent(&self, topic: &str, schema: &Schema, framing: &str, values: &[Value]) -> Value {
-        let mut python = Command::new(cache("tools/confluent-kafka/bin/python"));
-        python.arg("-B").arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/registry/serialize.py"));
         let url = self.confluent_url();
-        run(python, json!({"url": url, "topic": topic, "schema": schema, "framing": framing, "values": values})).await
+        run(python(), json!({"url": url, "topic": topic, "schema": schema, "framing": framing, "values": values})).await
     }
 
     async fn apicurio(&self, topic: &str, schema: &Schema, framing: Framing, values: &[Value]) -> Value {
@@ -176,6 +182,12 @@ impl Registry {
         java.args(JVM_OPTIONS).args(["-cp", &classpath, "Serializer"]);
         run(java, request).await
     }
+}
+
+fn python() -> Command {
+    let mut python = Command::new(cache("tools/confluent-kafka/bin/python"));
+    python.arg("-B").arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/registry/serialize.py"));
+    python
 }
 
 /// Runs a program that reads JSON from stdin and prints JSON.

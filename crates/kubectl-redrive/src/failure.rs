@@ -47,7 +47,9 @@ impl Failure {
     }
 
     pub fn cannot_edit() -> Self {
-        Self::new("The installed Redrive is too old to edit messages, so nothing was sent. Upgrade its CRDs and operator.")
+        Self::new(
+            "The installed Redrive is too old to edit messages, so nothing was sent. Upgrade its CRDs and operator.",
+        )
     }
 
     /// `operation` completes the sentence "Could not ...", as in "replay payments".

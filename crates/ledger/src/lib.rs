@@ -23,8 +23,8 @@ mod topic;
 pub use cache::HistoryCache;
 pub use codec::{DecodeError, VERSION};
 pub use entry::{
-    Claim, Destination, Dismissal, Dismissed, Edit, End, Entry, Intent, IntentTarget, Invalidation, Outcome, Owned, Release,
-    Settled, Start, Uncertain, Unconfirmed, WatchStart,
+    Claim, Destination, Dismissal, Dismissed, Edit, End, Entry, Intent, IntentTarget, Invalidation, Outcome, Owned,
+    Release, Settled, Start, Uncertain, Unconfirmed, WatchStart,
 };
 pub use error::LedgerError;
 pub use history::{History, ReplayHistory};

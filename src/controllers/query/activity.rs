@@ -5,7 +5,9 @@ use super::page::{Page, first_ranges, fit};
 use super::snapshot::Snapshot;
 use super::time;
 use crate::api::Action;
-use crate::api::dlq_query::{Activity, ActivityAnswer, ActivityEdit, ActivityEnd, ActivityQuestion, DEFAULT_LIMIT, Recipient};
+use crate::api::dlq_query::{
+    Activity, ActivityAnswer, ActivityEdit, ActivityEnd, ActivityQuestion, DEFAULT_LIMIT, Recipient,
+};
 use crate::kafka::offset_set::by_partition::count;
 use crate::ledger::{Edit, End, ReplayHistory, Start};
 use std::cmp::Reverse;
@@ -50,7 +52,12 @@ fn row(start: &Start, replay: &ReplayHistory) -> Activity {
         dismissed: count(&replay.dismissed()),
         offsets,
         offsets_complete,
-        edit: start.edit.clone().map(|Edit { by, digest, description, changed }| ActivityEdit { by, digest, description, changed }),
+        edit: start.edit.clone().map(|Edit { by, digest, description, changed }| ActivityEdit {
+            by,
+            digest,
+            description,
+            changed,
+        }),
         end: replay.end.clone().map(|End { at, reason, message, counts, .. }| ActivityEnd {
             at: time(at),
             reason,

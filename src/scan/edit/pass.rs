@@ -134,7 +134,8 @@ impl EditPass<'_> {
         };
         let longest_topic = self.topics.keys().map(String::len).max().unwrap_or(0);
         let replay = self.scope.send.map_or(0, |send| send.replay.len());
-        let provenance = prepare::max_overhead([self.scope.dead_letter_topic.len(), longest_topic, longest_topic, replay]);
+        let provenance =
+            prepare::max_overhead([self.scope.dead_letter_topic.len(), longest_topic, longest_topic, replay]);
         SizeCheck {
             limits: self.topics.keys().filter_map(limits_of).collect(),
             overhead: provenance + Header::new(EDITED, Some(self.editor.digest.as_bytes())).framed_size(),

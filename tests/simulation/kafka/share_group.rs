@@ -63,7 +63,9 @@ pub struct DeadLetter {
     pub location: (i32, i64),
     pub written_at: Millis,
     pub source: RecordPosition,
+    /// The value that identifies the message, and that of the record that failed, which may be an edit.
     pub value: Option<Bytes>,
+    pub payload: Option<Bytes>,
 }
 
 impl fmt::Display for DeadLetter {
@@ -288,7 +290,8 @@ impl Kafka {
             location,
             written_at: self.now,
             source,
-            value: delivery.value.clone(),
+            value: super::unedited(&delivery.value),
+            payload: delivery.value.clone(),
         }
     }
 }

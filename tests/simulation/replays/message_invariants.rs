@@ -15,7 +15,7 @@ pub fn check_origin_order(messages: &Messages<'_>) {
     let kafka = messages.kafka;
     let mut last_origins = BTreeMap::new();
     for written in kafka.messages() {
-        let value = &written.record.value;
+        let value = written.value;
         let origin @ (origin_topic, origin_partition, origin_offset) = messages.origin(value);
         // Without the topic or the ledger that leads to its origin, a message is ordered by the record that failed.
         let failed_on_replay = kafka.original(&written) != Some(origin);

@@ -53,7 +53,7 @@ impl<'k> Messages<'k> {
         });
         let during_run = kafka.messages().into_iter().map(|written| SentRecord {
             group: GROUP,
-            value: &written.record.value,
+            value: written.value,
             replay: Some(written.replay().to_owned()),
             dead_letter: written.dead_letter(),
             topic: &kafka.topic_by_id(written.position.0).name,

@@ -1,5 +1,8 @@
 //! The oracle: reads what actually happened from the model's logs, including deleted records and topics.
 
+use crate::simulation::kafka::share_group::DeadLetter;
+use crate::simulation::kafka::unedited;
+use bytes::Bytes;
 use super::cluster::EARLIER_REPLAY;
 use crate::simulation::kafka::log::Origin;
 use crate::simulation::kafka::share_group::RecordPosition;
@@ -19,6 +22,8 @@ pub type DeadLetters = BTreeSet<(i32, i64)>;
 /// A record that an operator has written.
 pub struct WrittenRecord<'k> {
     pub record: &'k Record,
+    /// The value before any edit, which identifies the message.
+    pub value: &'k Option<Bytes>,
     pub position: RecordPosition,
     pub origin: Origin,
     pub is_committed: bool,
@@ -41,6 +46,10 @@ impl WrittenRecord<'_> {
     pub fn dead_letter(&self) -> (i32, i64) {
         let dead_letter = Coordinates::parse(self.header("redrive.dead_letter")).expect("coordinates");
         (dead_letter.partition, dead_letter.offset)
+    }
+
+    pub fn is_marked_as_edited(&self) -> bool {
+        self.record.headers.contains_key(&text("redrive.edited"))
     }
 
     fn header(&self, key: &str) -> &str {
@@ -113,12 +122,20 @@ impl Kafka {
 
     /// Finds the original record that failed. Returns `None` if no dead letter at that offset referred to this value.
     pub fn original(&self, message: &WrittenRecord<'_>) -> Option<RecordPosition> {
+        self.dead_letter_of(message).map(|dead_letter| dead_letter.source)
+    }
+
+    pub fn dead_letter_of(&self, message: &WrittenRecord<'_>) -> Option<&DeadLetter> {
         let mut earlier =
             self.group.dead_letters.iter().filter(|dead_letter| dead_letter.written_at <= message.origin.at);
-        let dead_letter = earlier.rfind(|dead_letter| {
-            dead_letter.location == message.dead_letter() && dead_letter.value == message.record.value
-        })?;
-        Some(dead_letter.source)
+        earlier.rfind(|dead_letter| dead_letter.location == message.dead_letter() && dead_letter.value == *message.value)
+    }
+
+    /// Only a message that has failed can have been edited.
+    fn value_before_edits<'k>(&'k self, record: &'k Record) -> &'k Option<Bytes> {
+        let unedited = unedited(&record.value);
+        let mut failed = self.group.dead_letters.iter().map(|dead_letter| &dead_letter.value);
+        failed.find(|value| **value == unedited).unwrap_or(&record.value)
     }
 
     fn transactional_records(&self, includes_topic: impl Fn(&str) -> bool) -> Vec<WrittenRecord<'_>> {
@@ -130,7 +147,8 @@ impl Kafka {
                     let is_committed = self.transactions.committed.contains(&origin.transaction);
                     for record in &batch.records {
                         let position = (topic.id, partition, record.offset);
-                        written.push(WrittenRecord { record, position, origin, is_committed });
+                        let value = if topic.name == LEDGER { &record.value } else { self.value_before_edits(record) };
+                        written.push(WrittenRecord { record, value, position, origin, is_committed });
                     }
                 }
             }

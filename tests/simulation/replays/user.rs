@@ -78,7 +78,8 @@ impl World<Replays> {
     }
 
     /// Returns the name of the new replay.
-    fn create(&mut self, selection: Value, dismissal_odds: u64) -> String {
+    fn create(&mut self, mut selection: Value, dismissal_odds: u64) -> String {
+        let edit = self.choose_edit(&mut selection);
         let user = &mut self.workload.user;
         let rng = &mut self.rng;
         user.created += 1;
@@ -89,6 +90,7 @@ impl World<Replays> {
             "strategy": if user.targets_archive || rng.one_in(3) { "AllAtOnce" } else { "Canary" },
             "target": user.targets_archive.then(|| json!({"topic": ARCHIVE})),
             "selection": selection,
+            "edit": edit,
             "allowOtherReaders": [OTHER_GROUP],
             "canary": {
                 "initialStepSize": rng.within(1..4),

@@ -1,7 +1,7 @@
 """Writes records with Confluent's serializers. It reads a request from stdin and prints the records, both as JSON.
 
 The request has the registry's `url`, the `topic`, the `schema` (see `Schema` in registry.rs), the `values` and the
-`framing`: "prefix", "guid" or "none". Bytes are base64.
+`framing`: "prefix", "guid" or "none". Bytes are base64. A request with `avro` instead of `values` reads those records.
 """
 
 import base64
@@ -102,6 +102,15 @@ def serialize(request: dict, folder: Path) -> dict:
     return result
 
 
+def deserialize(request: dict) -> list:
+    from confluent_kafka.schema_registry.avro import AvroDeserializer
+
+    deserializer = AvroDeserializer(SchemaRegistryClient({"url": request["url"], "timeout": 120}))
+    context = SerializationContext(request["topic"], MessageField.VALUE)
+    return [deserializer(base64.b64decode(value), context) for value in request["avro"]]
+
+
 if __name__ == "__main__":
+    received = json.load(sys.stdin)
     with tempfile.TemporaryDirectory() as temporary:
-        json.dump(serialize(json.load(sys.stdin), Path(temporary)), sys.stdout)
+        json.dump(deserialize(received) if "avro" in received else serialize(received, Path(temporary)), sys.stdout)

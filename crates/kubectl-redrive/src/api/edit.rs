@@ -3,11 +3,11 @@
 use super::{Cluster, Permission, status};
 use crate::args::{OffsetRange, by_partition};
 use crate::failure::Failure;
-use crate::format::payload::position;
+use crate::format::payload::{Part, position};
 use crate::format::text::{ago, sanitize};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{
-    Content, Draft, Message, MessageAnswer, MessageQuestion, MessageState, MessagesQuestion, NewValue, Order,
+    Content, Decoded, Draft, Message, MessageAnswer, MessageQuestion, MessageState, MessagesQuestion, NewValue, Order,
 };
 use redrive_api::{DLQReplay, DLQReplaySpec, Edit, MAX_SEALED_VALUE_BYTES, PartitionRanges, Selection};
 
@@ -57,9 +57,20 @@ impl MessageToEdit {
         Err(Failure::new(sanitize(&format!("{cause}, so it cannot be edited.{remedy}"))))
     }
 
-    /// Undoes what editors and browsers do unasked: add a final line break, and change the line endings.
-    pub fn without_editor_artifacts(&self, edited: &str) -> String {
-        self.document().map_or_else(|_| edited.into(), |original| without_artifacts(original, edited))
+    /// Whether the text is the document, apart from what editors add unasked.
+    pub fn is_unchanged(&self, text: &str) -> bool {
+        self.document().is_ok_and(|original| is_same_text(original, text))
+    }
+
+    /// What the user should know before editing.
+    pub fn warnings(&self) -> Vec<String> {
+        let value = Part::value(&self.answer.message);
+        let mut warnings = value.warnings();
+        let is_partial = |decoded: &Decoded| decoded.error.is_some() && ["Avro", "Protobuf"].contains(&&*decoded.format);
+        if value.decoded.is_some_and(is_partial) {
+            warnings.push("The fields from the defect on are empty or missing. Fill in every one of them.".into());
+        }
+        warnings
     }
 
     fn offsets(&self) -> Vec<PartitionRanges> {
@@ -75,15 +86,13 @@ impl MessageToEdit {
     }
 }
 
-fn without_artifacts(original: &str, edited: &str) -> String {
-    let edited = edited.strip_prefix('\u{feff}').unwrap_or(edited);
-    let mut text = if original.contains('\r') { edited.to_owned() } else { edited.replace("\r\n", "\n") };
-    if !original.ends_with('\n')
-        && let Some(rest) = text.strip_suffix("\r\n").or_else(|| text.strip_suffix('\n'))
-    {
-        text.truncate(rest.len());
-    }
-    text
+/// Browsers and some editors end every line with CRLF.
+fn with_line_endings_of(original: &str, edited: &str) -> String {
+    if original.contains('\r') { edited.to_owned() } else { edited.replace("\r\n", "\n") }
+}
+
+fn is_same_text(original: &str, edited: &str) -> bool {
+    edited.trim_start_matches('\u{feff}').lines().eq(original.lines())
 }
 
 impl Cluster {
@@ -95,7 +104,11 @@ impl Cluster {
         }
     }
 
-    pub async fn message_to_edit(&self, queue: &str, (partition, offset): (i32, i64)) -> Result<MessageToEdit, Failure> {
+    pub async fn message_to_edit(
+        &self,
+        queue: &str,
+        (partition, offset): (i32, i64),
+    ) -> Result<MessageToEdit, Failure> {
         let question = MessageQuestion { partition, offset, draft: true, ..MessageQuestion::default() };
         let mut answer = self.query(queue, question).await?;
         let draft = answer.draft.take().ok_or_else(Failure::cannot_edit)?;
@@ -109,7 +122,7 @@ impl Cluster {
         document: &str,
         headers: &Edit,
     ) -> Result<Checked, Failure> {
-        let document = message.without_editor_artifacts(document);
+        let document = with_line_endings_of(message.document().unwrap_or_default(), document);
         let sealed = (document.len() <= MAX_DOCUMENT_BYTES).then(|| message.seal(document)).transpose()?;
         let Some(sealed) = sealed.filter(|sealed| sealed.len() <= MAX_SEALED_VALUE_BYTES) else {
             let limits = "The limits are 4 MiB of text, and 768 KiB once it is compressed";
@@ -122,10 +135,14 @@ impl Cluster {
             return Ok(Checked::Invalid(sanitize(&format!("The new value is not valid: {error}."))));
         }
         if diff.changes.is_empty() {
-            return Ok(Checked::Invalid("The new value is the same as the old one. Change it, or replay the message.".into()));
+            return Ok(Checked::Invalid(
+                "The new value is the same as the old one. Change it, or replay the message.".into(),
+            ));
         }
-        let selection = Selection { offsets: message.offsets(), unconfirmed: message.is_unconfirmed(), ..Selection::default() };
-        let spec = DLQReplaySpec { selection: Some(selection), edit: Some(edit), ..DLQReplaySpec::preview_of(&message.queue) };
+        let selection =
+            Selection { offsets: message.offsets(), unconfirmed: message.is_unconfirmed(), ..Selection::default() };
+        let spec =
+            DLQReplaySpec { selection: Some(selection), edit: Some(edit), ..DLQReplaySpec::preview_of(&message.queue) };
         Ok(Checked::Valid(spec.into()))
     }
 
@@ -158,15 +175,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn line_breaks_stay_as_in_the_original() {
-        for (original, edited, expected) in [
-            ("a", "b\n", "b"),
-            ("a", "\u{feff}b\r\n", "b"),
-            ("a", "b\n\n", "b\n"),
-            ("a\n", "b\r\nc\r\n", "b\nc\n"),
-            ("a\r\nb", "a\r\nc\r\n", "a\r\nc"),
-        ] {
-            assert_eq!(without_artifacts(original, edited), expected, "{edited:?}");
-        }
+    fn line_endings_stay_as_in_the_original() {
+        assert_eq!(with_line_endings_of("a\nb", "a\r\nc"), "a\nc");
+        assert_eq!(with_line_endings_of("a\r\nb", "a\r\nc"), "a\r\nc");
+    }
+
+    #[test]
+    fn saving_alone_is_no_change() {
+        assert!(is_same_text("a\nb", "\u{feff}a\r\nb\r\n"));
+        assert!(!is_same_text("a\nb", "a\nb "));
     }
 }

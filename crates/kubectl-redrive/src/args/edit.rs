@@ -70,8 +70,11 @@ impl HeaderFlags {
     pub fn to_edit(&self) -> Result<Edit, Failure> {
         check_count("--set-header", self.set_header.len())?;
         check_count("--remove-header", self.remove_header.len())?;
-        let edit =
-            Edit { set_headers: self.set_header.clone(), remove_headers: distinct(&self.remove_header), ..Edit::default() };
+        let edit = Edit {
+            set_headers: self.set_header.clone(),
+            remove_headers: distinct(&self.remove_header),
+            ..Edit::default()
+        };
         edit.check_headers().map_err(|error| Failure::new(format!("{}.", sentence(&error.to_string()))))?;
         Ok(edit)
     }

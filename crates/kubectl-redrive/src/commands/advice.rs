@@ -37,7 +37,9 @@ pub fn after(replay: &DLQReplay) -> Advice {
     let after_fix = Some(("After the fix", format!("rest {name}")));
     let dismiss = for_returned("Dismiss them", "dismiss");
     let (finding, hints) = match diagnose(replay) {
-        None => ("The returned messages stay open.", vec![inspect, for_returned("List them", "messages"), edit, dismiss]),
+        None => {
+            ("The returned messages stay open.", vec![inspect, for_returned("List them", "messages"), edit, dismiss])
+        }
         Some(Diagnosis::Consumer) => {
             ("Nearly all of the latest messages returned, so fix the consumer first.", vec![inspect, after_fix])
         }

@@ -32,7 +32,11 @@ pub fn add(page: &mut Page, cluster: &Cluster, spec: &DLQReplaySpec, preview: &P
         page.colored(Tone::Warning, sanitize(&format!("{} cannot be edited: {error}", position(message))));
     }
     if let Some((message, _)) = failed.first() {
-        hints::add(page, cluster, &[("Replace its value", format!("edit {} {}", spec.dlq_ref.name, position(message)))]);
+        hints::add(
+            page,
+            cluster,
+            &[("Replace its value", format!("edit {} {}", spec.dlq_ref.name, position(message)))],
+        );
     }
 }
 

@@ -7,7 +7,7 @@ use super::{Exit, Session, replay};
 use crate::api::{Checked, MessageToEdit, status};
 use crate::args::{EditArgs, ScriptFlags};
 use crate::failure::{Failure, FailureKind};
-use crate::format::payload::{Part, position};
+use crate::format::payload::position;
 use crate::format::terminal::{self, Page, Stream, Tone};
 use crate::format::text::shell_quote;
 use crate::format::{edit, uncertain};
@@ -59,17 +59,20 @@ impl EditSession<'_> {
     async fn in_editor(&self, message: &MessageToEdit) -> Result<Exit, Failure> {
         let row = &message.answer.message;
         let original = message.document().map_err(|cause| {
-            Failure::new(format!("{} cannot be opened in an editor: {cause}. Give its new value with --file.", position(row)))
+            Failure::new(format!(
+                "{} cannot be opened in an editor: {cause}. Give its new value with --file.",
+                position(row)
+            ))
         })?;
         let file = WorkingFile::create(original)?;
         let mut page = Page::new();
         page.text(format!("Editing {} in {}", position(row), file.path().display()));
-        for warning in Part::value(row).warnings() {
+        for warning in message.warnings() {
             page.colored(Tone::Warning, warning);
         }
         Stream::Err.show(&page)?;
         let result = self.edit_and_send(message, &file).await;
-        let is_unchanged = file.read().is_ok_and(|text| message.without_editor_artifacts(&text) == original);
+        let is_unchanged = file.read().is_ok_and(|text| message.is_unchanged(&text));
         if is_unchanged || (matches!(result, Ok(Exit::Success)) && !self.args.script.no_wait) {
             file.remove()?;
             return result;
@@ -88,15 +91,19 @@ impl EditSession<'_> {
         }
         let (queue, (partition, offset)) = (&self.args.queue.name, self.at);
         let unconfirmed = if self.args.unconfirmed { " --unconfirmed" } else { "" };
-        let words = format!("edit {queue} {partition}@{offset} --file {path}{unconfirmed}{}", edit::flags(&self.headers));
-        format!("Your edit is kept. If the message is still open, send it with:\n  {}", self.session.cluster.command(&words))
+        let words =
+            format!("edit {queue} {partition}@{offset} --file {path}{unconfirmed}{}", edit::flags(&self.headers));
+        format!(
+            "Your edit is kept. If the message is still open, send it with:\n  {}",
+            self.session.cluster.command(&words)
+        )
     }
 
     async fn edit_and_send(&self, message: &MessageToEdit, file: &WorkingFile) -> Result<Exit, Failure> {
         loop {
             file.open_in_editor().await?;
             let document = file.read()?;
-            if Ok(message.without_editor_artifacts(&document).as_str()) == message.document() {
+            if message.is_unchanged(&document) {
                 let note = "Nothing was sent, because the file is unchanged. If your editor returns at once, make it wait, as in KUBE_EDITOR='code --wait'.";
                 return Stream::Err.show(Page::new().text(note)).map(|()| Exit::Incomplete);
             }

@@ -127,7 +127,8 @@ impl Export<'_> {
     }
 
     async fn read_in_parts(&mut self, partition: i32, offset: i64) -> Result<MessageAnswer, Failure> {
-        let question = MessageQuestion { partition, offset, columns: self.columns.clone(), ..MessageQuestion::default() };
+        let question =
+            MessageQuestion { partition, offset, columns: self.columns.clone(), ..MessageQuestion::default() };
         let mut pager = QueryPager::new(&self.args.queue.name, question);
         self.progress.show();
         while self.next_page(&mut pager).await? {}

@@ -3,9 +3,9 @@
 use super::{Exit, Session, or_dash};
 use crate::api::{Cluster, QueueView, Scope, status};
 use crate::failure::Failure;
-use crate::format::{edit, summary};
 use crate::format::terminal::{Column::*, Page, Stream, Table};
 use crate::format::text::ago;
+use crate::format::{edit, summary};
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Activity, ActivityQuestion};

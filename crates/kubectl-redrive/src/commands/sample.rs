@@ -22,8 +22,11 @@ pub async fn read(cluster: &Cluster, replay: &DLQReplay) -> Result<Vec<Message>,
     if status::is_finished(replay) {
         return Ok(Vec::new());
     }
-    let messages =
-        if replay.spec.edit.is_some() { cluster.edit_samples(replay).await } else { read_listed(cluster, replay).await };
+    let messages = if replay.spec.edit.is_some() {
+        cluster.edit_samples(replay).await
+    } else {
+        read_listed(cluster, replay).await
+    };
     match unless_forbidden(messages) {
         Ok(messages) => Ok(messages.unwrap_or_default()),
         Err(failure) => Stream::Err

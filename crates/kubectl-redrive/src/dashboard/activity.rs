@@ -138,7 +138,12 @@ fn replay_row(replay: &DLQReplay) -> Row {
         link: Some(view::replay_path(replay)),
         queue: format!("{}/{}", replay.namespace().unwrap_or_default(), replay.spec.dlq_ref.name),
         by: status::requested_by(replay).unwrap_or_default().into(),
-        summary: summary(replay.spec.action, status::progress(replay).selected, &view::targets(replay), replay.spec.edit.is_some()),
+        summary: summary(
+            replay.spec.action,
+            status::progress(replay).selected,
+            &view::targets(replay),
+            replay.spec.edit.is_some(),
+        ),
         reason: replay.spec.reason.clone().unwrap_or_default(),
         tone: Tone::for_reason(status::reason(replay)),
         outcome: view::capitalize(running.unwrap_or(&summary::brief(replay))),

@@ -42,7 +42,12 @@ struct Counts {
 }
 
 impl EditPanel {
-    pub async fn new(context: &RequestContext, replay: &DLQReplay, preview: &Preview, url: String) -> Result<Self, Failure> {
+    pub async fn new(
+        context: &RequestContext,
+        replay: &DLQReplay,
+        preview: &Preview,
+        url: String,
+    ) -> Result<Self, Failure> {
         let queue = &replay.spec.dlq_ref.name;
         let (preview_denial, read_denial) = tokio::try_join!(
             context.missing_permission(Permission::Preview, queue),
@@ -57,7 +62,8 @@ impl EditPanel {
             url,
             is_open: replay.spec.edit.is_some() || context.params.has("editing"),
             skip_unchanged: edit.skip_unchanged,
-            replace_url: replaced.map(|first| replace::url(&queue_path, &format!("{}@{}", first.partition, first.offset))),
+            replace_url: replaced
+                .map(|first| replace::url(&queue_path, &format!("{}@{}", first.partition, first.offset))),
             counts: preview.edit.as_ref().map(|counts| Counts::new(counts, edit.skip_unchanged)),
             changes_url: has_diffs.then(|| context.params.only(&["more"]).url(&changes)),
             fields: fields(edit),
@@ -81,7 +87,12 @@ impl Counts {
     fn new(edit: &EditPreview, skip_unchanged: bool) -> Self {
         let mut outcomes = vec![
             (Tone::Good, "Changed", edit.changed, "to send with the edit"),
-            (Tone::Pending, "Unchanged", edit.unchanged, if skip_unchanged { "stay open" } else { "to send as they are" }),
+            (
+                Tone::Pending,
+                "Unchanged",
+                edit.unchanged,
+                if skip_unchanged { "stay open" } else { "to send as they are" },
+            ),
             (Tone::Attention, "Cannot be edited", edit.failed, "never sent unedited"),
         ];
         if edit.already_edited > 0 {
@@ -89,7 +100,10 @@ impl Counts {
         }
         Self {
             bar: Bar::stacked(outcomes.iter().map(|(tone, _, count, _)| (*tone, *count)).collect()),
-            outcomes: outcomes.into_iter().map(|(tone, label, count, note)| (tone, label, number(count), note)).collect(),
+            outcomes: outcomes
+                .into_iter()
+                .map(|(tone, label, count, note)| (tone, label, number(count), note))
+                .collect(),
         }
     }
 }

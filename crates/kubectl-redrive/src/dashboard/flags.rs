@@ -107,7 +107,13 @@ fn with_field_labels(message: &str) -> String {
 
 /// Returns `None` if `name` is not a flag, but part of what the user typed.
 fn field_label(name: &str) -> Option<&str> {
-    let commands = [command::<Filters>(), command::<StepFlags>(), command::<TargetFlags>(), command::<Overrides>(), command::<EditFlags>()];
+    let commands = [
+        command::<Filters>(),
+        command::<StepFlags>(),
+        command::<TargetFlags>(),
+        command::<Overrides>(),
+        command::<EditFlags>(),
+    ];
     let is_flag = commands.iter().flat_map(Command::get_arguments).any(|flag| flag.get_long() == Some(name));
     let label = FIELD_LABELS.into_iter().find(|(flag, _)| flag.strip_prefix("--") == Some(name));
     is_flag.then(|| label.map_or(name, |(_, label)| label))

@@ -89,8 +89,11 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
     let target = spec.target.clone().unwrap_or_default();
     let delay = if is_dismissal { None } else { queue.as_ref().and_then(QueueView::delay_warning) };
     let preview_again_url = actions::url(replay, "again", intent);
-    let edit =
-        if is_dismissal { None } else { Some(EditPanel::new(context, replay, preview, preview_again_url.clone()).await?) };
+    let edit = if is_dismissal {
+        None
+    } else {
+        Some(EditPanel::new(context, replay, preview, preview_again_url.clone()).await?)
+    };
     let page = PreviewPage {
         context,
         replay,
@@ -120,7 +123,11 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
     Page::new(&format!("{}?", page.action_label), events::url_for_replay(cluster, replay), &page)
 }
 
-async fn start_denial(context: &RequestContext, spec: &DLQReplaySpec, intent: Action) -> Result<Option<String>, Failure> {
+async fn start_denial(
+    context: &RequestContext,
+    spec: &DLQReplaySpec,
+    intent: Action,
+) -> Result<Option<String>, Failure> {
     let queue = &spec.dlq_ref.name;
     if intent == Action::Replay
         && spec.edit.is_some()
@@ -223,7 +230,11 @@ fn properties(spec: &DLQReplaySpec, preview: &Preview, is_dismissal: bool) -> Ve
         ("Partitioning", partitioning(spec)),
         ("Rate", format!("Up to {} per second, so about {min_duration} or longer", text::number(rate))),
         ("Consumers", consumers.collect::<Vec<_>>().join(", ")),
-        ("Originals", if spec.edit.is_some() { "Closed once the edit is sent. The ledger records who edited." } else { "" }.into()),
+        (
+            "Originals",
+            if spec.edit.is_some() { "Closed once the edit is sent. The ledger records who edited." } else { "" }
+                .into(),
+        ),
         ("Other allowed groups", spec.allow_other_readers.join(", ")),
         ("Paused", if spec.suspend { "The replay starts paused and must be resumed." } else { "" }.into()),
     ];

@@ -44,7 +44,8 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
     let row = &message.answer.message;
     let unconfirmed = if message.is_unconfirmed() { " --unconfirmed" } else { "" };
     let command = cluster.command(&format!("edit {name} {}{unconfirmed}", position(row)));
-    let document = message.document().map_err(|cause| Failure::new(format!("This value cannot be edited here: {cause}.")))?;
+    let document =
+        message.document().map_err(|cause| Failure::new(format!("This value cannot be edited here: {cause}.")))?;
     // A browser would change these characters, and pages escape them.
     if document.contains(|c| is_unsafe_char(c) && !matches!(c, '\n' | '\r' | '\t')) {
         let cause = "This value contains control characters, which a browser cannot edit";
@@ -56,7 +57,7 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
         key: Part::key(row).line(),
         source: row.source.to_string(),
         format: Part::value(row).format().unwrap_or_default(),
-        warnings: Part::value(row).warnings(),
+        warnings: message.warnings(),
         is_unconfirmed: message.is_unconfirmed(),
         document,
         url: url(&queue_path, &position(row)),

@@ -3,8 +3,8 @@
 use super::auth::{self, Auth};
 use super::page::{self, Layout};
 use super::{
-    actions, activity, assets, check, edit, ending, events, export, findings, groups, message, messages, operator, preview,
-    queue, queues, replace, replay, security,
+    actions, activity, assets, check, edit, ending, events, export, findings, groups, message, messages, operator,
+    preview, queue, queues, replace, replay, security,
 };
 use crate::api::MAX_DOCUMENT_BYTES;
 use crate::failure::FailureKind;
@@ -51,7 +51,10 @@ fn pages() -> Router<Arc<Auth>> {
         .route("/queues/{namespace}/{name}/message", get(message::fragment))
         .route("/queues/{namespace}/{name}/value", get(message::download))
         .route("/queues/{namespace}/{name}/preview", post(actions::preview))
-        .route("/queues/{namespace}/{name}/edit", get(replace::page).post(replace::preview).layer(DefaultBodyLimit::max(MAX_VALUE_FORM_BYTES)))
+        .route(
+            "/queues/{namespace}/{name}/edit",
+            get(replace::page).post(replace::preview).layer(DefaultBodyLimit::max(MAX_VALUE_FORM_BYTES)),
+        )
         .route("/queues/{namespace}/{name}/lost", post(actions::dismiss_lost))
         .route("/replays/{namespace}/{name}", get(replay::page))
         .route("/replays/{namespace}/{name}/newer", get(preview::newer))

@@ -15,8 +15,8 @@ use crate::queue::Queue;
 use crate::runtime::plural::counted;
 use futures::FutureExt;
 use jiff::Timestamp;
-use kube::{Resource, ResourceExt};
 use kube::runtime::controller::Action;
+use kube::{Resource, ResourceExt};
 
 impl Controller {
     pub(super) async fn start(

@@ -37,7 +37,10 @@ impl StartError {
 
     /// Whether a retry would only read the same records and fail again.
     pub fn is_terminal(&self) -> bool {
-        matches!(self, Self::InvalidEdit(_) | Self::Scan(ScanError::TooManySources { .. } | ScanError::ReplayNotFound(_)))
+        matches!(
+            self,
+            Self::InvalidEdit(_) | Self::Scan(ScanError::TooManySources { .. } | ScanError::ReplayNotFound(_))
+        )
     }
 
     /// Whether Kafka did not respond, as opposed to responding with an error.
@@ -46,7 +49,11 @@ impl StartError {
             Self::Scan(error) => error.is_unreachable(),
             Self::Admin(error) => error.is_unreachable(),
             Self::ReadLedger(error) => error.is_unreachable(),
-            Self::Token(_) | Self::InvalidEdit(_) | Self::Recovery(_) | Self::ClusterNotReady(_) | Self::ClusterChanged { .. } => false,
+            Self::Token(_)
+            | Self::InvalidEdit(_)
+            | Self::Recovery(_)
+            | Self::ClusterNotReady(_)
+            | Self::ClusterChanged { .. } => false,
         }
     }
 }

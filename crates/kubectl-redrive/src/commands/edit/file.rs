@@ -52,7 +52,9 @@ impl WorkingFile {
             Ok(status) => status.to_string(),
             Err(error) => error.to_string(),
         };
-        Err(Failure::new(format!("Nothing was sent, because the editor {editor} failed ({cause}). Check KUBE_EDITOR and EDITOR.")))
+        Err(Failure::new(format!(
+            "Nothing was sent, because the editor {editor} failed ({cause}). Check KUBE_EDITOR and EDITOR."
+        )))
     }
 
     pub fn remove(self) -> Result<(), Failure> {
@@ -73,8 +75,11 @@ fn editor() -> Result<String, Failure> {
 /// Reads a new value. `-` stands for stdin.
 pub fn read(path: &Path) -> Result<String, Failure> {
     let failure = |cause: &dyn std::fmt::Display| Failure::new(format!("Could not read {}: {cause}.", path.display()));
-    let source: Box<dyn Read> =
-        if path == Path::new("-") { Box::new(io::stdin()) } else { Box::new(File::open(path).map_err(|error| failure(&error))?) };
+    let source: Box<dyn Read> = if path == Path::new("-") {
+        Box::new(io::stdin())
+    } else {
+        Box::new(File::open(path).map_err(|error| failure(&error))?)
+    };
     let mut bytes = Vec::new();
     source.take(MAX_DOCUMENT_BYTES as u64 + 1).read_to_end(&mut bytes).map_err(|error| failure(&error))?;
     if bytes.len() > MAX_DOCUMENT_BYTES {
@@ -83,7 +88,8 @@ pub fn read(path: &Path) -> Result<String, Failure> {
     if bytes.is_empty() {
         return Err(failure(&"it is empty. Write the whole new value into it"));
     }
-    decode(bytes).ok_or_else(|| failure(&"it is not text. Save it as UTF-8, and write an Avro or Protobuf value as JSON"))
+    decode(bytes)
+        .ok_or_else(|| failure(&"it is not text. Save it as UTF-8, and write an Avro or Protobuf value as JSON"))
 }
 
 /// Accepts UTF-16 with a byte-order mark too, because Windows PowerShell writes that.

@@ -99,8 +99,7 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
     }
     if sendable == 0
         && spec.action != Action::Dismiss
-        && let Some(entry) =
-            message_problems.iter_mut().rfind(|entry| is_payload_gone(&entry.problem))
+        && let Some(entry) = message_problems.iter_mut().rfind(|entry| is_payload_gone(&entry.problem))
     {
         entry.problem.message += ". No selected message can be sent; to close them, dismiss them instead";
     }
