@@ -2,5 +2,5 @@
 
 pub mod dlq_replay;
 pub mod edit;
-mod rbac;
+pub mod rbac;
 pub mod share_group_dlq;

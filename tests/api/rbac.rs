@@ -251,7 +251,10 @@ async fn check_edits(fixture: &Fixture) {
     assert_allowed("pause", patch("replayer", json!({"suspend": true})).await);
     assert_denied("resume", patch("replayer", json!({"suspend": false})).await, NEEDS_EDIT);
     assert_allowed("cancel", patch("replayer", json!({"cancel": true})).await);
-    assert_allowed("forge", fixture.patch_replay("editor", "edited", json!({"metadata": {"annotations": forged}})).await);
+    assert_allowed(
+        "forge",
+        fixture.patch_replay("editor", "edited", json!({"metadata": {"annotations": forged}})).await,
+    );
     let path = r"jsonpath={.metadata.annotations.redrive\.dev/edited-by}";
     let author = fixture.kubectl_as("basic", &["get", "dlqreplay", "edited", "-o", path]).await;
     assert_eq!((author.as_deref(), fixture.requested_by("edited").await.as_str()), (Ok("previewer"), "editor"));

@@ -44,7 +44,8 @@ async fn truncated_message_is_repaired_without_exposing_its_value() {
     let (scenario, user) = truncated_messages("kr-edit", 1).await;
     let repaired = format!("{TRUNCATED}{SECRET}\"}}");
     user.write("append.sh", "echo \"$1\" >> \"$2\"");
-    let edit = |editor: &str| format!("TMPDIR=$HOME KUBE_EDITOR='{editor}' kubectl redrive edit kr-edit kr-edit-0@0 --yes");
+    let edit =
+        |editor: &str| format!("TMPDIR=$HOME KUBE_EDITOR='{editor}' kubectl redrive edit kr-edit kr-edit-0@0 --yes");
     let count_files = async || user.shell("ls | grep -c '^kubectl-redrive-' || true", 0).await;
 
     assert_contains(&user.shell(&edit("true"), 5).await, &["the file is unchanged"]);
@@ -59,7 +60,10 @@ async fn truncated_message_is_repaired_without_exposing_its_value() {
     user.write("fixed.json", &format!("{repaired}\n"));
     assert_contains(&user.shell(&edit("cp fixed.json"), 2).await, &["1 of 1 message returned"]);
     let open = user.json("messages kr-edit", 0).await;
-    assert_eq!((open["items"].as_array().map(Vec::len), &open["items"][0]["value"]["text"]), (Some(1), &json!(repaired)));
+    assert_eq!(
+        (open["items"].as_array().map(Vec::len), &open["items"][0]["value"]["text"]),
+        (Some(1), &json!(repaired))
+    );
     user.expect_output(&format!("{retry} --yes"), 1, &["0@0 was already sent with an edit"]).await;
     let original = user.json("preview kr-edit --message 0@0 --include-replayed", 4).await;
     assert_eq!(original["status"]["preview"]["problems"][0]["subtype"], "OtherVersionSent");
@@ -77,7 +81,7 @@ async fn truncated_message_is_repaired_without_exposing_its_value() {
 }
 
 #[tokio::test]
-async fn concurrent_edits_give_one_send_and_one_refusal() {
+async fn concurrent_edits_give_one_send_and_one_error() {
     let (scenario, user) = truncated_messages("kr-edit-both", 1).await;
     scenario.start_consumer(accept()).await;
     let start = |name: &str| {

@@ -9,7 +9,7 @@ pub mod control;
 pub mod dead_letters;
 pub mod dismiss;
 pub mod edits;
-mod failover;
+pub mod failover;
 pub mod fencing;
 pub mod helpers;
 pub mod librdkafka;

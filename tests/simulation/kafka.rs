@@ -10,13 +10,13 @@ mod topics;
 pub mod transactions;
 pub mod wire;
 
-use bytes::Bytes;
 use self::configs::Configs;
 use self::log::{Log, record};
 use self::share_group::ShareGroup;
 use self::transactions::Coordinator;
 use super::rng::Rng;
 use super::system::Millis;
+use bytes::Bytes;
 use kafka_protocol::ResponseError;
 use std::collections::BTreeMap;
 use uuid::Uuid;

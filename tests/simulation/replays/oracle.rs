@@ -1,14 +1,14 @@
 //! The oracle: reads what actually happened from the model's logs, including deleted records and topics.
 
-use crate::simulation::kafka::share_group::DeadLetter;
-use crate::simulation::kafka::unedited;
-use bytes::Bytes;
 use super::cluster::EARLIER_REPLAY;
 use crate::simulation::kafka::log::Origin;
+use crate::simulation::kafka::share_group::DeadLetter;
 use crate::simulation::kafka::share_group::RecordPosition;
+use crate::simulation::kafka::unedited;
 use crate::simulation::kafka::wire::text;
 use crate::simulation::kafka::{Kafka, LEDGER};
 use crate::simulation::system::Millis;
+use bytes::Bytes;
 use kafka_protocol::records::Record;
 use redrive::kafka::Coordinates;
 use serde::de::DeserializeOwned;
@@ -128,7 +128,8 @@ impl Kafka {
     pub fn dead_letter_of(&self, message: &WrittenRecord<'_>) -> Option<&DeadLetter> {
         let mut earlier =
             self.group.dead_letters.iter().filter(|dead_letter| dead_letter.written_at <= message.origin.at);
-        earlier.rfind(|dead_letter| dead_letter.location == message.dead_letter() && dead_letter.value == *message.value)
+        earlier
+            .rfind(|dead_letter| dead_letter.location == message.dead_letter() && dead_letter.value == *message.value)
     }
 
     /// Only a message that has failed can have been edited.

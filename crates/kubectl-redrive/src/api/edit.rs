@@ -66,7 +66,8 @@ impl MessageToEdit {
     pub fn warnings(&self) -> Vec<String> {
         let value = Part::value(&self.answer.message);
         let mut warnings = value.warnings();
-        let is_partial = |decoded: &Decoded| decoded.error.is_some() && ["Avro", "Protobuf"].contains(&&*decoded.format);
+        let is_partial =
+            |decoded: &Decoded| decoded.error.is_some() && ["Avro", "Protobuf"].contains(&&*decoded.format);
         if value.decoded.is_some_and(is_partial) {
             warnings.push("The fields from the defect on are empty or missing. Fill in every one of them.".into());
         }

@@ -30,7 +30,7 @@ pub async fn edit(session: &Session, args: &EditArgs) -> Result<Exit, Failure> {
     let headers = args.headers.to_edit()?;
     args.address.ensure_single()?;
     let queue = cluster.queue(&args.queue.name).await?;
-    // Nobody should find this out after editing for ten minutes.
+    // Checked first, so that the user does not edit in vain.
     if let Some(denial) = cluster.missing_edit_permission(queue.name()).await? {
         return Err(FailureKind::Forbidden.with_message(denial));
     }

@@ -95,10 +95,10 @@ fn sent_differently(input: &RuleInput<'_>, start: &Start, replay: &ReplayHistory
     for offsets in replay.unconfirmed.iter().flat_map(|entry| [&entry.expired, &entry.skipped]) {
         by_partition::add(&mut unconfirmed, offsets);
     }
-    // A user who resends an unconfirmed message has found that it was not processed, and may edit it anew.
-    let edited_anew = intersection(&changed, &unconfirmed);
+    // A user who resends an unconfirmed message has found that it was not processed, and may edit it again.
+    let edited_again = intersection(&changed, &unconfirmed);
     let mut conflicts = if start.edit.is_some() { sent } else { changed };
-    by_partition::subtract(&mut conflicts, &edited_anew);
+    by_partition::subtract(&mut conflicts, &edited_again);
     conflicts
 }
 
