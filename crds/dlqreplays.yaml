@@ -180,6 +180,72 @@ spec:
                 - message: dlqRef cannot change; create a new DLQReplay
                   reason: FieldValueForbidden
                   rule: self == oldSelf
+              edit:
+                description: "Changes to make to each message before it is sent. Starting such a replay requires the verb edit on the ShareGroupDLQ. An edit is never inherited through previewToken or selection.remainderOf: state the same one."
+                properties:
+                  removeHeaders:
+                    description: Names of headers to remove.
+                    items:
+                      maxLength: 256
+                      minLength: 1
+                      type: string
+                    maxItems: 32
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  rules:
+                    description: "Changes to the value in a subset of jq, applied in order. Example: .total.currency |= ascii_upcase. They are stored unencrypted."
+                    items:
+                      maxLength: 4096
+                      minLength: 1
+                      type: string
+                    maxItems: 32
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  sealedValue:
+                    description: >-
+                      A new value for one message, encrypted to the leading operator process. kubectl
+                      redrive edit sets it.
+                    maxLength: 1048576
+                    minLength: 1
+                    type: string
+                  setHeaders:
+                    description: >-
+                      Headers to add. Each replaces all headers of the same name. They are stored
+                      unencrypted.
+                    items:
+                      properties:
+                        name:
+                          description: Name of the header.
+                          maxLength: 256
+                          minLength: 1
+                          type: string
+                        value:
+                          description: Its value, as UTF-8 text.
+                          maxLength: 4096
+                          type: string
+                      required:
+                      - name
+                      - value
+                      type: object
+                    maxItems: 32
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  skipUnchanged:
+                    description: >-
+                      Leave the messages that the edit does not change in the queue, instead of
+                      sending them as they are.
+                    type: boolean
+                type: object
+                x-kubernetes-validations:
+                - message: the edit is empty; set rules, setHeaders or removeHeaders, or remove edit
+                  rule: >-
+                    has(self.rules) || has(self.sealedValue) || has(self.setHeaders) ||
+                    has(self.removeHeaders)
+                - message: sealedValue replaces the whole value; remove it or rules
+                  rule: "!(has(self.rules) && has(self.sealedValue))"
               messagesPerSecond:
                 default: 100
                 description: "Rate limit in messages per second; 1000000 means unlimited. Can change at any time. Default: 100."
@@ -716,6 +782,12 @@ spec:
               rule: >-
                 has(self.target) == has(oldSelf.target) && (!has(self.target) || self.target ==
                 oldSelf.target)
+            - fieldPath: .edit
+              message: edit cannot change, because the preview is based on it; create a new DLQReplay
+              reason: FieldValueForbidden
+              rule: >-
+                has(self.edit) == has(oldSelf.edit) && (!has(self.edit) || self.edit ==
+                oldSelf.edit)
             - fieldPath: .action
               message: "action cannot change once it is Replay or Dismiss; set cancel: true to stop a replay"
               reason: FieldValueForbidden
@@ -1015,6 +1087,124 @@ spec:
                     description: The target topic. If there are several, the first and the number of others.
                     maxLength: 300
                     type: string
+                  edit:
+                    description: Present if the spec has an edit, which confirms that the operator applies it.
+                    properties:
+                      alreadyEdited:
+                        description: >-
+                          Messages that returned from a replay with the same edit. They are sent without
+                          applying it again.
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 0
+                        type: integer
+                      changed:
+                        description: Messages that the edit changes.
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 0
+                        type: integer
+                      changedSample:
+                        description: >-
+                          The dead letters of the first 20 changed messages. A query with the same edit
+                          returns their differences.
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the dead-letter topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                          required:
+                          - partition
+                          - ranges
+                          type: object
+                        maxItems: 20
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      digest:
+                        description: Identifies the edit in the ledger and in the redrive.edited header.
+                        maxLength: 64
+                        type: string
+                      failed:
+                        description: Messages that cannot be edited. They are never sent.
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 0
+                        type: integer
+                      failedSample:
+                        description: The dead letters of the first 20 messages that cannot be edited.
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the dead-letter topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                          required:
+                          - partition
+                          - ranges
+                          type: object
+                        maxItems: 20
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      failures:
+                        description: Why they cannot be edited, most frequent first.
+                        items:
+                          properties:
+                            messages:
+                              description: The number of messages.
+                              format: int64
+                              maximum: 9007199254740991
+                              minimum: 0
+                              type: integer
+                            reason:
+                              description: The reason for one of them.
+                              maxLength: 256
+                              type: string
+                          required:
+                          - messages
+                          - reason
+                          type: object
+                        maxItems: 10
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      unchanged:
+                        description: Messages that it leaves as they are.
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 0
+                        type: integer
+                    required:
+                    - alreadyEdited
+                    - changed
+                    - digest
+                    - failed
+                    - unchanged
+                    type: object
                   entries:
                     description: >-
                       The number of their dead letters. A broker may write more than one for a
@@ -1223,6 +1413,10 @@ spec:
                           maximum: 9007199254740991
                           minimum: 0
                           type: integer
+                        subtype:
+                          description: "A more specific name for a problem with an edit: EditFailed, EditMismatch, EditUnused or OtherVersionSent."
+                          maxLength: 64
+                          type: string
                         type:
                           description: Type of the problem.
                           enum:
@@ -1940,6 +2134,11 @@ spec:
         - spec
         title: DLQReplay
         type: object
+        x-kubernetes-validations:
+        - message: >-
+            the preview comes from an operator that ignores spec.edit, so nothing is sent;
+            upgrade the operator, then create a new DLQReplay
+          rule: "!has(self.spec.edit) || self.spec.action != 'Replay' || !has(self.status) || !has(self.status.preview) || has(self.status.preview.edit)"
     served: true
     storage: true
     subresources:

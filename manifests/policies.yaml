@@ -61,6 +61,33 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
+  name: redrive-editor
+  labels:
+    app.kubernetes.io/name: redrive
+rules:
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs, dlqreplays]
+  verbs: [get, list, watch]
+- apiGroups: [redrive.dev]
+  resources: [dlqreplays]
+  verbs: [create, update, patch, delete]
+- apiGroups: [redrive.dev]
+  resources: [dlqqueries]
+  verbs: [get, list, watch, create, delete]
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs]
+  verbs: [preview]
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs]
+  verbs: [replay, publish]
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs]
+  verbs: [edit]
+---
+# Source: redrive/templates/policies.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
   name: redrive-admin
   labels:
     app.kubernetes.io/name: redrive
@@ -83,13 +110,16 @@ rules:
   verbs: [replay, publish]
 - apiGroups: [redrive.dev]
   resources: [sharegroupdlqs]
+  verbs: [edit]
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs]
   verbs: [create, update, patch, delete]
 - apiGroups: [redrive.dev]
   resources: [targettopics]
   verbs: [publish]
 ---
 # Source: redrive/templates/policies.yaml
-# Checks who may preview, and who may replay to which topic. DELETE is not checked, because deleting a namespace would then hang.
+# Checks who may preview, edit, and replay to which topic. DELETE is not checked, because deleting a namespace would then hang.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -126,12 +156,20 @@ spec:
       has(object.spec.previewToken) && !has(object.spec.target) && !has(object.spec.selection)
       && !(oldObject != null && has(oldObject.status) && has(oldObject.status.preview) && !has(oldObject.status.preview.quotes)
       && oldObject.status.preview.token == object.spec.previewToken)
+  # An edit is never inherited, so every edited replay has spec.edit. Pausing or canceling one needs no permission to edit.
+  - name: sendsEdit
+    expression: >-
+      variables.action == 'Replay' && has(object.spec.edit)
+      && !(oldObject != null && oldObject.spec.action == 'Replay' && (object.spec.suspend || object.spec.cancel))
   validations:
   - expression: "!variables.changed || variables.dlq.check('preview').allowed()"
     messageExpression: "request.userInfo.username + ' may not preview: the verb preview on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.changed || variables.action == 'Preview' || variables.dlq.check('replay').allowed()"
     messageExpression: "request.userInfo.username + ' may not replay or dismiss: the verb replay on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
+    reason: Forbidden
+  - expression: "!variables.changed || !variables.sendsEdit || variables.dlq.check('edit').allowed()"
+    messageExpression: "request.userInfo.username + ' may not send edited messages: the verb edit on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.changed || variables.action != 'Replay' || variables.topic != '' || variables.dlq.check('publish').allowed()"
     messageExpression: "request.userInfo.username + ' may not replay to the source topics: the verb publish on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"

@@ -840,6 +840,11 @@ spec:
                     maxLength: 256
                     minLength: 1
                     type: string
+                  draft:
+                    description: >-
+                      Also return the value as text to edit, and the public key for
+                      spec.edit.sealedValue of a DLQReplay.
+                    type: boolean
                   offset:
                     description: Offset in the dead-letter topic.
                     format: int64
@@ -881,6 +886,72 @@ spec:
                     maxLength: 65536
                     minLength: 1
                     type: string
+                  edit:
+                    description: Also return what this edit would change in each message.
+                    properties:
+                      removeHeaders:
+                        description: Names of headers to remove.
+                        items:
+                          maxLength: 256
+                          minLength: 1
+                          type: string
+                        maxItems: 32
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      rules:
+                        description: "Changes to the value in a subset of jq, applied in order. Example: .total.currency |= ascii_upcase. They are stored unencrypted."
+                        items:
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        maxItems: 32
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      sealedValue:
+                        description: >-
+                          A new value for one message, encrypted to the leading operator process. kubectl
+                          redrive edit sets it.
+                        maxLength: 1048576
+                        minLength: 1
+                        type: string
+                      setHeaders:
+                        description: >-
+                          Headers to add. Each replaces all headers of the same name. They are stored
+                          unencrypted.
+                        items:
+                          properties:
+                            name:
+                              description: Name of the header.
+                              maxLength: 256
+                              minLength: 1
+                              type: string
+                            value:
+                              description: Its value, as UTF-8 text.
+                              maxLength: 4096
+                              type: string
+                          required:
+                          - name
+                          - value
+                          type: object
+                        maxItems: 32
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      skipUnchanged:
+                        description: >-
+                          Leave the messages that the edit does not change in the queue, instead of
+                          sending them as they are.
+                        type: boolean
+                    type: object
+                    x-kubernetes-validations:
+                    - message: the edit is empty; set rules, setHeaders or removeHeaders, or remove edit
+                      rule: >-
+                        has(self.rules) || has(self.sealedValue) || has(self.setHeaders) ||
+                        has(self.removeHeaders)
+                    - message: sealedValue replaces the whole value; remove it or rules
+                      rule: "!(has(self.rules) && has(self.sealedValue))"
                   limit:
                     description: Maximum number of messages. Defaults to 50.
                     format: int32
