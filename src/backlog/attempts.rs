@@ -35,7 +35,7 @@ pub struct AttemptGroup {
     pub oldest_failure: Option<Millis>,
 }
 
-/// The same for one chunk, with the sets that count a message once across chunks.
+/// One chunk's part of [`Attempts`]. It keeps sets of messages, so that a message counts once across chunks.
 #[derive(Debug, Default)]
 pub struct AttemptTally {
     groups: BTreeMap<u32, GroupTally>,

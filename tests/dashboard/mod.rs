@@ -21,6 +21,11 @@ async fn poison_messages_are_tolerated_and_dismissed() {
 }
 
 #[tokio::test]
+async fn automatic_replay_is_shown_until_a_message_is_parked() {
+    BrowserHarness::with_chart("dashboard-auto").await.run("automatic").await;
+}
+
+#[tokio::test]
 async fn dismissals_take_effect_and_stay_in_the_activity_log() {
     BrowserHarness::with_chart("dashboard-dismissal").await.run("dismissal").await;
 }

@@ -72,7 +72,7 @@ async fn outage_is_replayed_and_the_poison_message_is_parked() {
 }
 
 #[tokio::test]
-async fn other_readers_block_until_they_are_allowed() {
+async fn other_readers_block_but_a_lost_message_does_not() {
     let (scenario, user) = set_up("kr-auto-blocked").await;
     let name = &scenario.name;
     let policy =
@@ -85,8 +85,9 @@ async fn other_readers_block_until_they_are_allowed() {
     let status = until_status(&scenario, "the block", |status| status.state == State::Blocked).await;
     assert_eq!(status.blocked_by.as_deref(), Some("OtherReaders"));
     user.expect_output(&format!("show {name}"), 0, &["autoReplay.allowOtherReaders"]).await;
+    scenario.clients.request("deleteRecords", json!({"topic": name, "partition": 0, "before": 1})).await;
     apply_policy(&scenario, policy(json!(["kr-auto-audit"]))).await;
     let status = until_status(&scenario, "the replay", |status| status.state == State::Idle).await;
     assert_eq!((status.waiting, status.parked, status.blocked_by), (0, 0, None));
-    assert_eq!(scenario.clients.read(name, "read_committed").await.len(), 8);
+    assert_eq!(scenario.clients.read(name, "read_committed").await.len(), 3 + 3);
 }
