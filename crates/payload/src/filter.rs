@@ -75,6 +75,11 @@ impl Filter {
         self.evaluate(message) == Outcome::Match
     }
 
+    /// Whether the filter looks like the opposite of a condition on any item, which it is not.
+    pub fn negates_items(&self) -> bool {
+        self.0.expr.negates_items()
+    }
+
     /// The paths that the filter reads, in order and without duplicates.
     pub fn paths(&self) -> &[Path] {
         &self.0.paths

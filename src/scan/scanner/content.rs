@@ -10,12 +10,16 @@ use crate::runtime::signed;
 use crate::scan::select::misses::Misses;
 use crate::scan::select::{ContentMatcher, Filter, Matcher, Verdict};
 use parking_lot::Mutex;
-use redrive_payload::filter::Coverage;
-use redrive_payload::{DecodedMessage, Decoder, Part, SchemaId};
+use redrive_payload::filter::{Coverage, Root};
+use redrive_payload::{DecodedMessage, Decoder, Format, Part, SchemaId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Binary keys can look like any schema ID, so the IDs of earlier batches are forgotten once there are this many.
 const MAX_KEPT_SCHEMAS: usize = 256;
+const NEGATED_ITEMS: &str = "not applies to each item of [] on its own, so a message matches if any one item fails the condition. \
+    To select all other messages, replay or dismiss the matching ones first";
+const MALFORMED_BINARY: &str = "$malformed includes binary values that may be valid with the right schema. If the topic holds Avro or \
+    Protobuf, set or check spec.payload in the ShareGroupDLQ first";
 
 /// Who may read a [`FilterReport`].
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -29,6 +33,8 @@ pub enum Audience {
 pub struct ContentScan {
     matcher: ContentMatcher,
     has_payload_filters: bool,
+    negates_items: bool,
+    reads_malformed: bool,
     /// The parts that the filters may decode.
     parts: Vec<Part>,
     decoder: Decoder,
@@ -45,14 +51,19 @@ struct Observed {
     /// The first reason for each kind of failure.
     reasons: BTreeMap<Filter, String>,
     similar_header: Option<String>,
+    /// Whether `$malformed` has matched a value that is not JSON, and so depends on the configured schemas.
+    has_malformed_binary: bool,
 }
 
 impl ContentScan {
     pub fn new(matcher: &Matcher) -> Self {
         let content = matcher.content();
+        let mut paths = matcher.filters().iter().flat_map(redrive_payload::Filter::paths);
         Self {
             matcher: content.clone(),
             has_payload_filters: !matcher.filters().is_empty() || !matcher.searches().is_empty(),
+            negates_items: matcher.filters().iter().any(redrive_payload::Filter::negates_items),
+            reads_malformed: paths.any(|path| path.root == Root::Malformed),
             parts: [Part::Key, Part::Value].into_iter().filter(|part| content.decodes(*part)).collect(),
             decoder: Decoder::default(),
             topics: BTreeSet::new(),
@@ -123,6 +134,9 @@ impl ContentScan {
         if verdict != Verdict::Unknown {
             observed.coverage.observe(&message);
         }
+        if self.reads_malformed && verdict == Verdict::Match {
+            observed.has_malformed_binary |= message.is_malformed() && message.value().format != Format::Json;
+        }
         if let Verdict::Failed(filter, reason) = &verdict {
             // A summary separates its parts with semicolons.
             observed.reasons.entry(*filter).or_insert_with(|| reason.replace("; ", ", "));
@@ -165,7 +179,9 @@ impl ContentScan {
             };
             MissingPath { path: short(path), nearest: nearest.map(short), unchecked: !missing.was_checked() }
         };
+        let cautions = [(self.negates_items, NEGATED_ITEMS), (observed.has_malformed_binary, MALFORMED_BINARY)];
         Some(FilterReport {
+            cautions: cautions.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.into()).collect(),
             failed: unmatched(Filter::WhereFailed),
             undecodable: unmatched(Filter::Undecodable),
             missing_paths: observed.coverage.missing().iter().map(describe).collect(),

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 /// The longest path or reason in a [`FilterReport`].
 pub const MAX_FILTER_REPORT_CHARS: usize = 256;
 const MISSING: &str = "no scanned message has ";
+const CAUTION: &str = "the filter may match more than you intend: ";
 const UNMATCHED: &str = " not match because ";
 
 /// Messages that selection.where and selection.contains could not be applied to, and fields that no message has.
@@ -24,6 +25,11 @@ pub struct FilterReport {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 32), extend("x-kubernetes-list-type" = "atomic"))]
     pub missing_paths: Vec<MissingPath>,
+
+    /// Reasons why selection.where may match more messages than intended.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 8), inner(length(max = 256)), extend("x-kubernetes-list-type" = "atomic"))]
+    pub cautions: Vec<String>,
 }
 
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
@@ -67,12 +73,13 @@ impl FilterReport {
         let failed = self.failed.iter().map(|failed| failed.describe("the filter failed"));
         let undecodable =
             self.undecodable.iter().map(|undecodable| undecodable.describe("the value cannot be decoded"));
-        missing.chain(failed).chain(undecodable).collect()
+        let cautions = self.cautions.iter().map(|caution| format!("{CAUTION}{caution}"));
+        missing.chain(cautions).chain(failed).chain(undecodable).collect()
     }
 
     /// Whether a part of a summary is one of the [notes](Self::notes), for a surface that shows those separately.
     pub fn is_note(part: &str) -> bool {
-        part.starts_with(MISSING) || part.contains(UNMATCHED)
+        part.starts_with(MISSING) || part.starts_with(CAUTION) || part.contains(UNMATCHED)
     }
 
     /// Adds the report of a query's next page. A path is missing only if it is missing on every page.
@@ -85,6 +92,11 @@ impl FilterReport {
         for (total, part) in [(&mut merged.failed, page.failed), (&mut merged.undecodable, page.undecodable)] {
             if let Some(Unmatched { messages, reason }) = part {
                 total.get_or_insert(Unmatched { messages: 0, reason }).messages += messages;
+            }
+        }
+        for caution in page.cautions {
+            if !merged.cautions.contains(&caution) {
+                merged.cautions.push(caution);
             }
         }
         merged.missing_paths.retain_mut(|missing| {

@@ -46,6 +46,10 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action, listed: &
     if now.duration_since(preview.taken_at.0) > RECENT {
         page.text(format!("As previewed {}:", ago(preview.taken_at.0, now)));
     }
+    // A status never quotes the expressions, so they come from the spec.
+    for expression in replay.spec.selection.iter().flat_map(|selection| &selection.r#where) {
+        page.verbatim(format!("Where: {expression}"));
+    }
     if action == Action::Dismiss {
         // A dismissal sends nothing, so of the problems only this one applies.
         for problem in preview.problems.iter().filter(|problem| problem.type_ == ProblemType::ExclusionUnused) {

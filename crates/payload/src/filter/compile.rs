@@ -75,6 +75,34 @@ impl Expr {
         }
     }
 
+    /// Whether `not` is applied to a whole condition on `[]`. That negates the result of each item, and not their summary.
+    pub fn negates_items(&self) -> bool {
+        match self {
+            Self::Pipe(left, right)
+                if left.is_boolean() && left.iterates() && matches!(right.first_stage(), Self::Call(Function::Not)) =>
+            {
+                true
+            }
+            _ => self.operands().any(Self::negates_items),
+        }
+    }
+
+    fn iterates(&self) -> bool {
+        matches!(self, Self::Path(_, steps) if steps.iter().any(|access| access.step == Step::Each))
+            || self.operands().any(Self::iterates)
+    }
+
+    fn operands(&self) -> impl Iterator<Item = &Self> {
+        let operands = match self {
+            Self::Path(base, _) => [Some(base), None],
+            Self::Pipe(left, right) | Self::Compare(left, _, right) | Self::And(left, right) | Self::Or(left, right) => {
+                [Some(left), Some(right)]
+            }
+            Self::Identity | Self::Literal(_) | Self::Variable(_) | Self::Call(_) => [None, None],
+        };
+        operands.into_iter().flatten().map(AsRef::as_ref)
+    }
+
     /// Refuses a condition that jq would find true for every message, which in a dismissal would be costly.
     pub fn into_condition(self) -> Result<Self, FilterError> {
         let (subject, remedy) = match self.output() {

@@ -20,6 +20,24 @@ fn texts<T: ToString>(items: impl IntoIterator<Item = T>) -> Vec<String> {
 }
 
 #[test]
+fn negating_a_condition_on_items_is_noticed() {
+    for (text, expected) in [
+        (r#"(.id > 0 and .items[].sku == "a") | not"#, true),
+        (r#".id > 0 and ((.items[].sku | test("a")) | not)"#, true),
+        (r#"(.items[].sku | test("a") | not)"#, false),
+        (".items[] | (.qty > 1 | not)", false),
+        ("(.id > 0) | not", false),
+    ] {
+        assert_eq!(filter(text).negates_items(), expected, "{text}");
+    }
+}
+
+#[test]
+fn column_list_is_corrected_as_a_whole() {
+    assert_eq!(Column::parse_list("id,.a, cur").expect_err("no dots").suggestion(), Some(".id,.a,.cur"));
+}
+
+#[test]
 fn filters_read_the_value_and_the_variables() {
     for (text, expected) in [
         (r#".total.currency == "CHF" and .payment.iban == null"#, true),
