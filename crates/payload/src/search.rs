@@ -108,7 +108,12 @@ impl Search {
         let name = String::from_utf8_lossy(name);
         let value = value.unwrap_or_default();
         let text = String::from_utf8_lossy(value);
-        let in_line = |separator: &str| self.find_in_text("", &format!("{name}{separator}{text}"));
+        let in_line = |separator: &str| {
+            let line = format!("{name}{separator}{text}");
+            // The separator alone is no match, or a search for a space or `=` would select every message with a header.
+            let is_in_data = |found: &regex::Match<'_>| found.start() < name.len() || found.end() > name.len() + separator.len();
+            self.displayed.find_iter(&line).find(is_in_data).map(|found| Excerpt::new("", &line, found.range()))
+        };
         [": ", "=", " "].into_iter().find_map(in_line).or_else(|| self.find_hex(&format!("{name}: "), value))
     }
 
@@ -232,6 +237,14 @@ mod tests {
     /// A message whose bytes contain nothing of what it displays, as with Avro.
     fn binary_message(value: Value) -> DecodedMessage<'static> {
         DecodedMessage::new(None, Some(b"\x02"), []).with_decoded(Part::Value, Decoded::new(Format::Avro, Ok(value)))
+    }
+
+    #[test]
+    fn header_separator_is_not_part_of_the_message() {
+        let message = DecodedMessage::new(None, Some(b"x"), [(&b"tenant"[..], Some(&b"acme"[..]))]);
+        for (text, is_found) in [(" ", false), ("=", false), (":", false), ("tenant=acme", true), ("tenant:", true)] {
+            assert_eq!(search(text).is_match(&message), is_found, "{text:?}");
+        }
     }
 
     #[test]
