@@ -7,6 +7,7 @@ pub mod complete;
 mod control;
 mod diffs;
 mod edit;
+mod empty_columns;
 mod ending;
 mod export;
 mod filter_notes;

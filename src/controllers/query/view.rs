@@ -94,7 +94,7 @@ impl View {
         let mut bytes = 0;
         for column in &self.columns {
             let mut values = column.values(payload);
-            let value = if values.len() > 1 { Some(Value::Array(values)) } else { values.pop() };
+            let value = if column.iterates() && !values.is_empty() { Some(Value::Array(values)) } else { values.pop() };
             let cell = value.map(|value| json(&value, self.max_value_bytes));
             bytes += cell.as_ref().map_or(0, |cell| cell.bytes.len());
             if bytes > MAX_COLUMN_BYTES {

@@ -3,6 +3,7 @@
 mod csv;
 mod progress;
 
+use super::empty_columns::EmptyColumns;
 use super::{Exit, Session, filter_notes, hints};
 use crate::args::{ExportArgs, Filters, Output};
 use crate::failure::{Failure, FailureKind};
@@ -39,6 +40,7 @@ struct Counts {
     unsearchable: u64,
     unconfirmed: u64,
     filters: Option<FilterReport>,
+    empty_columns: EmptyColumns,
 }
 
 pub async fn export(session: &Session, args: &ExportArgs) -> Result<Exit, Failure> {
@@ -163,6 +165,7 @@ impl Export<'_> {
                 position(message)
             )));
         }
+        self.counts.empty_columns.observe(message);
         self.counts.undecodable += i64::from(Part::value(message).decoded.is_some_and(|value| value.error.is_some()));
         self.counts.without_payload += i64::from(matches!(message.origin, Origin::Gone | Origin::Forbidden));
         Ok(())
@@ -199,6 +202,7 @@ impl Export<'_> {
                 format!("{count} without a payload: the original records are no longer readable."),
             );
         }
+        self.counts.empty_columns.add_warnings(&mut page, &self.columns);
         filter_notes::add(&mut page, self.counts.filters.as_ref());
         hints::add_unsearchable(&mut page, unsearchable);
         if is_default_state && unconfirmed > 0 {

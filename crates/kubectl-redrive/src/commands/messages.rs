@@ -1,5 +1,6 @@
 //! The `messages` command, which lists a queue's messages one per line.
 
+use super::empty_columns::EmptyColumns;
 use super::{Exit, Session, filter_notes, hints};
 use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
@@ -55,6 +56,9 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         ));
     }
     add_decoding_problems(&mut page, &answer.messages);
+    if has_columns {
+        add_empty_columns(&mut page, &answer);
+    }
     filter_notes::add(&mut page, answer.filters.as_ref());
     hints::add_unsearchable(&mut page, answer.unsearchable);
     if !args.filters.include_replayed
@@ -123,6 +127,12 @@ fn add_payload_columns(table: &mut Table, answer: &MessagesAnswer, has_own_colum
         let layout = if has_matches || !answer.columns.is_empty() { Optional("") } else { Text("") };
         table.add_column(layout, "VALUE", messages.iter().map(|message| Part::value(message).line()));
     }
+}
+
+fn add_empty_columns(page: &mut Page, answer: &MessagesAnswer) {
+    let mut empty = EmptyColumns::default();
+    answer.messages.iter().for_each(|message| empty.observe(message));
+    empty.add_warnings(page, &answer.columns);
 }
 
 /// Says why keys or values are shown as bytes, and what is invisible in the others.

@@ -27,7 +27,14 @@ impl Column {
         if items.len() > MAX_COLUMNS {
             return Err(FilterError::new(format!("there are more than {MAX_COLUMNS} columns"), "choose fewer"));
         }
-        items.into_iter().map(Self::parse).collect()
+        let corrected = |item: &&str| match Self::parse(item) {
+            Ok(_) => Some((*item).to_owned()),
+            Err(error) => error.suggestion,
+        };
+        items.iter().map(|item| Self::parse(item)).collect::<Result<_, _>>().map_err(|mut error| {
+            error.suggestion = items.iter().map(corrected).collect::<Option<Vec<_>>>().map(|items| items.join(","));
+            error
+        })
     }
 
     /// The fields that the filters read, apart from what a list shows anyway.
@@ -64,6 +71,11 @@ impl Column {
         // A cell shows what there is, so it makes no difference why the results ended.
         let (Ok(()) | Err(_)) = eval::run(&self.0.expr, message, &mut collect);
         values
+    }
+
+    /// Whether the number of results depends on the message.
+    pub fn iterates(&self) -> bool {
+        self.0.expr.iterates()
     }
 
     pub fn paths(&self) -> &[Path] {

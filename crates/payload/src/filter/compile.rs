@@ -87,7 +87,7 @@ impl Expr {
         }
     }
 
-    fn iterates(&self) -> bool {
+    pub fn iterates(&self) -> bool {
         matches!(self, Self::Path(_, steps) if steps.iter().any(|access| access.step == Step::Each))
             || self.operands().any(Self::iterates)
     }
