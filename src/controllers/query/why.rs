@@ -17,6 +17,7 @@ use super::{superseded, time};
 use crate::api::PartitionRanges;
 use crate::api::dlq_query::{Finding, Outage, Recipient, WhyAnswer, WhyQuestion};
 use crate::kafka::offset_set::by_partition;
+use crate::scan::scanner::Audience;
 use crate::scan::scope::ScanError;
 use crate::scan::select::Matcher;
 use redrive_payload::explain::{self, Explanation, Failed, Neighbor, Sample};
@@ -33,12 +34,13 @@ pub async fn answer(snapshot: &Snapshot<'_>, request: &WhyQuestion, recipient: &
         snapshot.scope.admin.share_group_offsets(snapshot.scope.group, None).await.map_err(ScanError::from)?;
     let open = snapshot.open_messages().await?;
     let choice = choose::choose(snapshot, &mut scanner, &selection, &open).await?;
+    let filters = scanner.filter_report(Audience::Sealed);
     let logs = SourceLogs::new(&choice.messages, scanner.rules(), &open.failed, &progress);
     let loaded = Loader::new(snapshot, &matcher, &logs).load(&mut scanner, &choice.messages).await?;
 
     let scanned = choice.scanned.cast_signed();
     // The comparison can take a few hundred milliseconds, which would delay other tasks.
-    let compare = move || build_answer(&choice, &loaded, explain_loaded(&loaded, &logs));
+    let compare = move || WhyAnswer { filters, ..build_answer(&choice, &loaded, explain_loaded(&loaded, &logs)) };
     let answer = match tokio::task::spawn_blocking(compare).await {
         Ok(answer) => answer,
         Err(error) => std::panic::resume_unwind(error.into_panic()),
@@ -80,6 +82,7 @@ fn build_answer(choice: &Choice, loaded: &Loaded, explanation: Explanation) -> W
         outages: explanation.outages.into_iter().map(outage).collect(),
         unexplained: explanation.unexplained.len() as u64,
         unexplained_offsets: ranges.collect(),
+        filters: None,
     }
 }
 

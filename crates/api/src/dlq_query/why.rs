@@ -1,7 +1,7 @@
 //! The `why` query: what failed messages have in common, compared with neighbors that did not fail.
 
 use super::{DLQQuerySpec, Question};
-use crate::{PartitionRanges, Selection, Time};
+use crate::{FilterReport, PartitionRanges, Selection, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -31,7 +31,7 @@ pub struct WhyAnswer {
     pub others: u64,
     /// Failed messages that could not be compared, because their payload is gone or may not be read.
     pub unreadable: u64,
-    /// Why the values cannot be decoded, if that is so for most of them and no finding says so. Only their keys, headers,
+    /// Why the values that no finding explains cannot be decoded, if that is so for most of them. Only their keys, headers,
     /// schema IDs and sizes were compared then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undecodable: Option<String>,
@@ -43,6 +43,20 @@ pub struct WhyAnswer {
     pub unexplained: u64,
     /// The dead letters of those messages, for `selection.offsets`.
     pub unexplained_offsets: Vec<PartitionRanges>,
+    /// Set if the selection has `where` or `contains`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub filters: Option<FilterReport>,
+}
+
+impl WhyAnswer {
+    /// Formats the unexplained dead letters as `0@3,0@7-9`.
+    pub fn unexplained_addresses(&self) -> String {
+        let addresses = self
+            .unexplained_offsets
+            .iter()
+            .flat_map(|offsets| offsets.ranges.split(',').map(|range| format!("{}@{range}", offsets.partition)));
+        addresses.collect::<Vec<_>>().join(",")
+    }
 }
 
 /// A condition that is much more common among the failed messages than among their neighbors.

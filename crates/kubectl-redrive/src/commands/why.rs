@@ -1,6 +1,6 @@
 //! The `why` command, which shows what failed messages have in common, and its summary in `show`.
 
-use super::{Exit, Session};
+use super::{Exit, Session, filter_notes};
 use crate::api::Cluster;
 use crate::args::{TypedFilters, WhyArgs};
 use crate::failure::Failure;
@@ -13,6 +13,8 @@ use redrive_payload::explain::MIN_SUPPORT;
 use serde_json::json;
 
 const MAX_SUMMARY_FINDINGS: usize = 3;
+/// Keeps the command that lists the unexplained messages short enough to paste.
+const MAX_ADDRESS_BYTES: usize = 300;
 /// The most lines that [`add_summary`] adds.
 pub const SUMMARY_LINES: usize = MAX_SUMMARY_FINDINGS + 4;
 
@@ -63,15 +65,17 @@ impl Report<'_> {
         let answer = self.answer;
         let mut page = Page::new();
         page.text(self.heading());
+        filter_notes::add(&mut page, answer.filters.as_ref());
         if answer.unreadable > 0 {
             let unreadable = plural(answer.unreadable.cast_signed(), "message");
             let note = format!("{unreadable} could not be compared: the original records are no longer readable.");
             page.colored(Tone::Warning, note);
         }
         if let Some(reason) = &answer.undecodable {
+            let values = if answer.findings.is_empty() { "values" } else { "unexplained values" };
             let note = format!(
-                "The values cannot be decoded ({reason}), so only keys, headers and sizes were compared. \
-                 For Avro or Protobuf, set spec.payload in the ShareGroupDLQ."
+                "The {values} cannot be decoded ({reason}), so only their keys, headers and sizes were compared. \
+                 For Avro or Protobuf, set spec.payload in the ShareGroupDLQ, or check its topic and messageType."
             );
             page.colored(Tone::Warning, note);
         }
@@ -81,11 +85,12 @@ impl Report<'_> {
         for outage in &answer.outages {
             self.add_outage(&mut page, outage);
         }
-        if answer.unexplained > 0 {
-            page.blank_line().text(self.unexplained());
-        }
         if let Some(finding) = answer.findings.first() {
             self.add_commands(&mut page, finding);
+        }
+        if answer.unexplained > 0 {
+            page.blank_line().text(self.unexplained());
+            self.add_unexplained_command(&mut page);
         }
         page
     }
@@ -127,7 +132,18 @@ impl Report<'_> {
             let list = self.suggest("messages", "", &[]);
             return format!("A pattern takes at least {MIN_SUPPORT} messages. Read them instead:   {list}");
         }
+        if answer.undecodable.is_some() {
+            return "Nothing stands out in those.".into();
+        }
         "These messages look like the others. Check the consumer's log for the cause.".into()
+    }
+
+    fn add_unexplained_command(&self, page: &mut Page) {
+        let addresses = self.answer.unexplained_addresses();
+        if has_summary(self.answer) && (1..=MAX_ADDRESS_BYTES).contains(&addresses.len()) {
+            let list = self.suggest("messages", &format!(" --message {addresses}"), &["message"]);
+            page.verbatim(format!("  Look at them:   {list}"));
+        }
     }
 
     fn add_outage(&self, page: &mut Page, outage: &Outage) {
@@ -212,7 +228,8 @@ mod tests {
             {"where": ".name == \"O'Hara\"", "failed": 217, "others": 0},
             {"where": "$malformed", "failed": 1, "others": 0, "note": "JSON ends early, at byte 412"},
         ]);
-        let answer = json!({"messages": 260, "failed": 260, "others": 436, "unexplained": 2, "findings": findings, "outages": [outage]});
+        let answer = json!({"messages": 260, "failed": 260, "others": 436, "unexplained": 2, "findings": findings,
+            "unexplainedOffsets": [{"partition": 0, "ranges": "3,7"}], "outages": [outage]});
         let expected = r#"260 open messages, compared with 436 neighbors that did not fail.
 
 FAILED   OTHERS   WHAT THEY HAVE IN COMMON
@@ -223,10 +240,11 @@ Probably an outage: 40 messages failed in a row, from 2026-11-30T08:00:00Z to 20
   Weak hint, true of 40 and of no neighbor:   .build == 7
   Look at them:   kubectl redrive messages billing --since 2026-11-30T08:00:00Z --until 2026-11-30T08:06:00Z
 
-Not explained: 2 messages.
-
 Look at them:   kubectl redrive messages billing --where '.name == "O'\''Hara"'
-After a fix:    kubectl redrive replay billing --where '.name == "O'\''Hara"'"#;
+After a fix:    kubectl redrive replay billing --where '.name == "O'\''Hara"'
+
+Not explained: 2 messages.
+  Look at them:   kubectl redrive messages billing --message 0@3,0@7"#;
         assert_eq!(screen(answer), expected);
     }
 

@@ -157,7 +157,8 @@ fn basis(answer: &WhyAnswer) -> String {
         basis = format!("{}.", compared(answer));
     }
     if let Some(reason) = &answer.undecodable {
-        basis += &format!(" Their values were not compared: {}.", reason.trim_end_matches('.'));
+        let whose = if answer.findings.is_empty() { "Their" } else { "The unexplained" };
+        basis += &format!(" {whose} values were not compared: {}.", reason.trim_end_matches('.'));
     }
     if answer.unreadable > 0 {
         basis += &format!(" {} could not be read.", number(answer.unreadable));
@@ -195,11 +196,7 @@ fn unexplained(answer: &WhyAnswer, params: &Params, path: &str) -> (String, Opti
         number(answer.unexplained),
         if answer.unexplained == 1 { "matches" } else { "match" }
     );
-    let ranges = answer
-        .unexplained_offsets
-        .iter()
-        .flat_map(|offsets| offsets.ranges.split(',').map(|range| format!("{}@{range}", offsets.partition)));
-    let positions = ranges.collect::<Vec<_>>().join(",");
+    let positions = answer.unexplained_addresses();
     let is_linkable = (1..=MAX_LINKED_OFFSETS_BYTES).contains(&positions.len());
     (label, is_linkable.then(|| params.with("message", positions).url(path)))
 }

@@ -167,8 +167,8 @@ fn selection_params(message: &Message) -> Params {
 }
 
 fn highlights(params: &Params, findings: &[&Finding]) -> Highlights {
-    let by_findings = findings.iter().map(|finding| (finding.expression.clone(), "Named by the finding"));
-    let by_filters = params.all("where").into_iter().map(|expression| (expression, "Named by the filter"));
+    let by_findings = findings.iter().map(|finding| (finding.expression.clone(), "The finding tests this field"));
+    let by_filters = params.all("where").into_iter().map(|expression| (expression, "The filter tests this field"));
     let mut highlights = Highlights { paths: Vec::new(), texts: params.all("contains") };
     for (expression, reason) in by_findings.chain(by_filters) {
         // The filter bar reports an invalid expression.
