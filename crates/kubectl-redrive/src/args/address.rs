@@ -74,7 +74,8 @@ impl FromStr for Address {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         Self::parse(text).ok_or(
             "expected PARTITION@OFFSET as in the MESSAGE column, such as 0@4711, TOPIC-PARTITION@OFFSET as in a consumer's \
-             log, such as orders-1@81, or an ascending range such as 0@3-9",
+             log, such as orders-1@81, or an ascending range such as 0@3-9. To find a message by its key or content, list \
+             messages with --key or --contains",
         )
     }
 }

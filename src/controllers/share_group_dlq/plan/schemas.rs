@@ -21,7 +21,15 @@ pub fn check(object: &ShareGroupDLQ, observed: &Observed) -> Option<Check> {
         let pending = Check::progressing(Reason::Progressing, "waiting for the schema registry to respond");
         return Some(Check { status: ConditionStatus::Unknown, ..pending });
     }
-    Some(Check::passed(Reason::SchemasAvailable, summary(spec)))
+    Some(Check::passed(Reason::SchemasAvailable, summary(spec) + &unread_topic(object, spec).unwrap_or_default()))
+}
+
+/// A schema for a topic that the group does not read is probably a typo, but the group may also start reading it later.
+fn unread_topic(object: &ShareGroupDLQ, spec: &PayloadSpec) -> Option<String> {
+    let sources = &object.status.as_ref()?.sources;
+    let example = &sources.first()?.topic;
+    let topic = &spec.schemas.iter().find(|schema| sources.iter().all(|source| source.topic != schema.topic))?.topic;
+    Some(format!(". The group is not known to read {topic}, only topics such as {example}; check spec.payload.schemas"))
 }
 
 pub fn unavailable(object: &ShareGroupDLQ, observed: &Observed) -> Option<Warning> {
