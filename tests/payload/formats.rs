@@ -81,7 +81,9 @@ async fn config_map_schemas_decode_and_filter() {
         json!({"schemas": [{"topic": topic, "configMap": config_map, "messageType": "shop.Order"}]})
     };
 
-    shop.user.expect_output(&format!("dismiss {topic} --where '$malformed'"), 1, &["may be valid with the right schema"]).await;
+    shop.user
+        .expect_output(&format!("dismiss {topic} --where '$malformed'"), 1, &["may be valid with the right schema"])
+        .await;
 
     let condition = shop.configure(spec("order.avsc"), DlqReason::PayloadConfigInvalid).await;
     assert!(condition.message.contains("ConfigMap schemas does not exist"), "{condition:?}");

@@ -111,7 +111,8 @@ impl Search {
         let in_line = |separator: &str| {
             let line = format!("{name}{separator}{text}");
             // The separator alone is no match, or a search for a space or `=` would select every message with a header.
-            let is_in_data = |found: &regex::Match<'_>| found.start() < name.len() || found.end() > name.len() + separator.len();
+            let is_in_data =
+                |found: &regex::Match<'_>| found.start() < name.len() || found.end() > name.len() + separator.len();
             self.displayed.find_iter(&line).find(is_in_data).map(|found| Excerpt::new("", &line, found.range()))
         };
         [": ", "=", " "].into_iter().find_map(in_line).or_else(|| self.find_hex(&format!("{name}: "), value))

@@ -1222,6 +1222,15 @@ spec:
                       Present if the selection has where or contains, which confirms that the
                       operator applied them.
                     properties:
+                      cautions:
+                        description: Reasons why selection.where may match more messages than intended.
+                        items:
+                          maxLength: 256
+                          type: string
+                        maxItems: 8
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
                       failed:
                         description: Messages that do not match because an expression failed on them.
                         properties:

@@ -17,7 +17,10 @@ impl EmptyColumns {
 
     pub fn add_warnings(&self, page: &mut Page, columns: &[String]) {
         for (column, _) in columns.iter().zip(&self.0).filter(|(_, has_value)| !**has_value) {
-            page.colored(Tone::Warning, format!("{column} is null or missing in all of these messages. Check its spelling."));
+            page.colored(
+                Tone::Warning,
+                format!("{column} is null or missing in all of these messages. Check its spelling."),
+            );
         }
     }
 }

@@ -95,9 +95,10 @@ impl Expr {
     fn operands(&self) -> impl Iterator<Item = &Self> {
         let operands = match self {
             Self::Path(base, _) => [Some(base), None],
-            Self::Pipe(left, right) | Self::Compare(left, _, right) | Self::And(left, right) | Self::Or(left, right) => {
-                [Some(left), Some(right)]
-            }
+            Self::Pipe(left, right)
+            | Self::Compare(left, _, right)
+            | Self::And(left, right)
+            | Self::Or(left, right) => [Some(left), Some(right)],
             Self::Identity | Self::Literal(_) | Self::Variable(_) | Self::Call(_) => [None, None],
         };
         operands.into_iter().flatten().map(AsRef::as_ref)

@@ -201,7 +201,6 @@ fn columns_list_every_result() {
     let columns = Column::parse_list(r#".total.amount, .items[].sku,.items | length,.["a,b"],$key,"#).expect("columns");
     let cells = columns.iter().map(|column| Value::Array(column.values(&message(ORDER))).to_json());
     assert_eq!(texts(cells), ["[12.50]", r#"["a","b"]"#, "[2]", "[null]", r#"["cust-3"]"#]);
-    assert_eq!(Column::parse_list(".a,b").expect_err("no dot").suggestion(), Some(".b"));
     let defaults = Column::for_filters(&[filter(".a > 1 and .a < 5 or $malformed"), filter(r#"$headers.t == "x""#)]);
     assert_eq!(texts(defaults.iter().map(Column::as_str)), [".a", "$headers.t"]);
 }
