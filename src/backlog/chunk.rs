@@ -14,7 +14,7 @@ use crate::scan::select::Matcher;
 pub struct Chunk {
     pub span: Span,
     pub scanned_at: Millis,
-    /// A message can be in several of these three sets. The first one counts.
+    /// A message in `pending` counts as neither of the other two. An unconfirmed one can be lost too.
     pub pending: MessageSet,
     pub unconfirmed: MessageSet,
     pub lost: MessageSet,
@@ -75,6 +75,9 @@ impl Chunk {
             State::Pending | State::InDoubt => self.pending.insert(message),
             State::Lost => self.lost.insert(message),
             State::Unconfirmed(_) => {
+                if message.is_payload_gone {
+                    self.lost.insert(message);
+                }
                 self.unconfirmed_dead_letters.insert(dead_letter.offset);
                 self.unconfirmed.insert(message)
             }

@@ -204,8 +204,12 @@ impl Counter {
             chunk.needed_originals.iter().for_each(|(at, offsets)| needed.add(at, offsets));
         }
         chunks().flat_map(|chunk| chunk.failed.iter()).for_each(|(at, offsets)| open.failed.add(at, offsets));
-        open.unconfirmed = add_counting(&mut open.messages, chunks().map(|chunk| &chunk.unconfirmed));
-        open.lost = add_counting(&mut open.messages, chunks().map(|chunk| &chunk.lost));
+        let unconfirmed = union(chunks().map(|chunk| &chunk.unconfirmed));
+        let lost = union(chunks().map(|chunk| &chunk.lost));
+        open.unconfirmed = unconfirmed.count_without(&open.messages);
+        open.lost = lost.count_without(&open.messages);
+        open.messages.add(&unconfirmed);
+        open.messages.add(&lost);
         open.count = open.messages.count();
         open.oldest_failure = chunks().filter_map(|chunk| chunk.oldest_failure).min();
         open.newest_failure = chunks().filter_map(|chunk| chunk.newest_failure).max();
@@ -236,11 +240,10 @@ fn source_basis(queue: &Queue, topics: &BTreeMap<String, TopicInfo>) -> Vec<(Str
     basis.collect()
 }
 
-/// Returns how many of the messages are new to `all`.
-fn add_counting<'a>(all: &mut MessageSet, sets: impl Iterator<Item = &'a MessageSet>) -> u64 {
-    let before = all.count();
+fn union<'a>(sets: impl Iterator<Item = &'a MessageSet>) -> MessageSet {
+    let mut all = MessageSet::default();
     sets.for_each(|set| all.add(set));
-    all.count() - before
+    all
 }
 
 async fn read(

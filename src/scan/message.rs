@@ -99,6 +99,8 @@ pub struct Message {
     /// Whether that topic is the one that has the name today.
     pub is_source_current: bool,
     pub resolution: Resolution,
+    /// Whether neither the original record nor an embedded payload is left, whatever the state.
+    pub is_payload_gone: bool,
     /// The fingerprint of the embedded payload. It is computed only if it is needed to identify the message.
     pub embedded: Option<Fingerprint>,
     /// Set if the record that failed is a replayed one.

@@ -78,6 +78,7 @@ impl<'a> Rules<'a> {
             source_id,
             is_source_current,
             resolution,
+            is_payload_gone: false,
             embedded,
             replayed,
             action: None,
@@ -107,6 +108,7 @@ impl<'a> Rules<'a> {
             is_payload_gone: is_unavailable && (message.resolution.replaced || !self.may_hide(source)),
         };
         message.state = classify(facts);
+        message.is_payload_gone = facts.is_payload_gone;
         message.action = if facts.has_returned_since { None } else { action.cloned() };
     }
 
