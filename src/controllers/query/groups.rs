@@ -36,6 +36,7 @@ async fn count_groups(
     let selection = request.selection.clone().unwrap_or_default();
     let bucket_millis = i64::from(request.bucket_seconds.unwrap_or(DEFAULT_BUCKET_SECONDS)) * 1000;
     let mut scan = OrderedScan::start(snapshot, &selection, Order::Newest, request.cursor.as_deref()).await?;
+    scan.scanner.trace_first_failures();
     let mut answer = GroupsAnswer::default();
     while answer.groups.len() < MAX_GROUPS
         && answer.buckets.len() < MAX_BUCKETS
@@ -53,6 +54,7 @@ async fn count_groups(
 
 fn group_of_one(message: Message) -> Group {
     let returned = u64::from(message.returns() > 0);
+    let first = time(message.first_failed_at());
     let dead_letter = message.dead_letter;
     Group {
         cause: cause(dead_letter.cause),
@@ -60,7 +62,7 @@ fn group_of_one(message: Message) -> Group {
         count: 1,
         returned,
         deliveries: dead_letter.deliveries,
-        first: time(dead_letter.timestamp),
+        first,
         last: time(dead_letter.timestamp),
         source_topic: dead_letter.source.topic,
     }

@@ -83,6 +83,11 @@ impl<'a> IncrementalScanner<'a> {
         self.scanner.scan_excluded(spans).await
     }
 
+    /// From now on, looks up when each returned message first failed.
+    pub fn trace_first_failures(&mut self) {
+        self.scanner.classifier.traces_first_failure = true;
+    }
+
     pub fn exclude(&mut self, messages: &MessageSet) {
         self.scanner.excluded.add(messages);
     }
@@ -174,8 +179,8 @@ impl<'a> IncrementalScanner<'a> {
         let records = self.fetcher.fetch_as(sources, read).await?;
         let uncommitted = records.iter().map(|(at, (summary, _))| (at, *summary)).collect();
         let originals = Originals { uncommitted, ..Originals::default() };
+        self.trace_first_failures();
         let classifier = &mut self.scanner.classifier;
-        classifier.traces_first_failure = true;
         let messages = classifier.classify(dead_letters, |index| embedded[index].0, &originals, Fetch::All).await?;
 
         let mut resolved = messages.into_iter().zip(embedded).map(|(message, (_, embedded))| {
