@@ -72,7 +72,18 @@ pub fn add(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, aftermath: &A
         }
     }
     add_unconfirmed(page, cluster, replay, aftermath);
+    add_still_open(page, replay, aftermath);
     add_open(page, cluster, replay, aftermath);
+}
+
+fn add_still_open(page: &mut Page, replay: &DLQReplay, aftermath: &Aftermath) {
+    let target = aftermath.previewed.as_ref().and_then(|spec| spec.target.as_ref()?.topic.as_ref());
+    if let Some(topic) = target.filter(|_| status::progress(replay).sent > 0) {
+        page.text(format!(
+            "Unless {topic} is their source, the sent messages stay open for a replay to their source. To close them, \
+             dismiss them."
+        ));
+    }
 }
 
 fn headline(cluster: &Cluster, replay: &DLQReplay) -> (Tone, String) {
@@ -184,6 +195,8 @@ fn add_unconfirmed(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, after
             hints[1].1 = format!("rest {} --unconfirmed", replay.name_any());
         }
         hints::add(page, cluster, &hints);
+    } else if status::reason(replay) != Some(Reason::LedgerLost) {
+        hints::add(page, cluster, &[("Send them again", format!("rest {} --unconfirmed", replay.name_any()))]);
     }
 }
 

@@ -98,6 +98,9 @@ fn page(session: &Session, rows: &[Row<'_>], without_dlq: &[&str]) -> Page {
         _ => page.table(table(session, rows)),
     };
     add_freshness(&mut page, &session.cluster, rows);
+    if rows.iter().any(|row| row.cause.is_none() && row.has_cause() && row.liveness != Liveness::Silent) {
+        page.text("? marks a cause that this list could not count quickly. Use show to see it.");
+    }
     for row in rows {
         add_problems(&mut page, &session.cluster.in_namespace(row.queue.namespace()), row);
     }
@@ -182,6 +185,10 @@ fn add_stale_replay(page: &mut Page, cluster: &Cluster, row: &Row<'_>) {
 }
 
 impl Row<'_> {
+    fn has_cause(&self) -> bool {
+        self.open.as_ref().is_some_and(|open| open.messages > open.unconfirmed)
+    }
+
     fn cells(&self, now: Timestamp) -> [String; 9] {
         let queue = self.queue;
         let open = self.open.as_ref();
@@ -189,13 +196,12 @@ impl Row<'_> {
             let mark = if open.freshness == Freshness::Provisional { "~" } else { "" };
             format!("{mark}{}", number(open.messages))
         });
-        let has_cause = open.is_some_and(|open| open.messages > open.unconfirmed);
         [
             queue.namespace().into(),
             queue.name().into(),
             count.unwrap_or_else(|| "?".into()),
             or_dash(open.and_then(|open| open.oldest_time).map(|time| age(time, now))),
-            self.cause.map_or(if has_cause { "?" } else { "-" }, text::cause).into(),
+            self.cause.map_or(if self.has_cause() { "?" } else { "-" }, text::cause).into(),
             or_dash(self.replay.map(|replay| last_replay(replay, now))),
             queue.auto_replay().map_or("off".into(), |view| auto_replay::brief(view, now).0),
             queue.group_id().into(),
