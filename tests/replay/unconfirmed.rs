@@ -103,6 +103,12 @@ async fn messages_deleted_during_the_run_are_open() {
     let scenario = waiting_replay("unconfirmed-deleted").await;
     delete_replayed(&scenario).await;
     until_unconfirmed(&scenario, "Expired").await;
+    // The originals went with the replayed records, so the messages are lost too.
+    let counts = || async {
+        let backlog = json!(scenario.dlqs().get(&scenario.name).await.expect("the queue").status)["backlog"].take();
+        ["notReplayed", "unconfirmed", "lost"].map(|field| backlog[field].as_i64())
+    };
+    crate::support::until("the counts", counts, |counts| *counts == [Some(MESSAGES); 3]).await;
     assert_open_without_the_replay(&scenario).await;
 }
 
