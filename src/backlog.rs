@@ -34,6 +34,8 @@ const MAX_READERS: usize = 2;
 pub struct OpenMessages {
     /// Includes the unconfirmed and the lost ones.
     pub count: u64,
+    /// Those that are neither.
+    pub pending: u64,
     pub unconfirmed: u64,
     pub lost: u64,
     pub messages: MessageSet,

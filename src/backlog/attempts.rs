@@ -2,7 +2,7 @@
 
 use super::chunk::keep_oldest;
 use crate::api::MAX_AUTO_ATTEMPTS;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use crate::runtime::Millis;
 use crate::scan::identity::MessageSet;
 use crate::scan::message::{Message, State};
@@ -66,6 +66,12 @@ impl AttemptTally {
         if is_selected && message.state == State::Lost {
             self.lost.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
         }
+    }
+
+    /// Estimates the memory in bytes.
+    pub fn size(&self) -> usize {
+        let messages = self.groups.values().map(|group| group.messages.size());
+        messages.chain(self.lost.values().map(OffsetSet::size)).sum()
     }
 
     pub fn merge(&mut self, other: &Self) {

@@ -127,7 +127,8 @@ impl Chunk {
     pub fn size(&self) -> usize {
         let messages: usize = self.open_sets().iter().map(|set| set.size()).sum();
         let dead_letters = self.dead_letters.size() + self.unconfirmed_dead_letters.size();
-        size_of::<Self>() + messages + dead_letters + self.needed_originals.size() + self.failed.size()
+        let records = self.needed_originals.size() + self.failed.size();
+        size_of::<Self>() + messages + dead_letters + records + self.attempts.size()
     }
 
     pub fn open_sets(&self) -> [&MessageSet; 3] {

@@ -204,6 +204,7 @@ impl Counter {
             chunk.needed_originals.iter().for_each(|(at, offsets)| needed.add(at, offsets));
         }
         chunks().flat_map(|chunk| chunk.failed.iter()).for_each(|(at, offsets)| open.failed.add(at, offsets));
+        open.pending = open.messages.count();
         let unconfirmed = union(chunks().map(|chunk| &chunk.unconfirmed));
         let lost = union(chunks().map(|chunk| &chunk.lost));
         open.unconfirmed = unconfirmed.count_without(&open.messages);

@@ -129,7 +129,7 @@ fn set_counts(status: &mut AutoReplayStatus, policy: &AutoReplay, summary: &Open
     let count = |groups: &[AttemptGroup]| groups.iter().map(|group| group.messages).sum::<u64>();
     status.waiting = signed(count(waiting));
     status.parked = signed(count(parked));
-    status.outside_selection = signed(summary.count.saturating_sub(summary.unconfirmed + summary.lost + count(groups)));
+    status.outside_selection = signed(summary.pending.saturating_sub(count(groups)));
     let manual = parked.iter().filter_map(|group| group.oldest_failure).chain(summary.attempts.oldest_other);
     status.oldest_manual_time = manual.min().and_then(to_time);
 }

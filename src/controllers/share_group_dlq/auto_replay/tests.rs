@@ -129,7 +129,7 @@ fn each_obstacle_prevents_a_run() {
 #[test]
 fn open_messages_are_split_by_who_must_act() {
     let mut case = Case::new(&[(1, 10), (5, 2), (7, 1)]);
-    case.summary = OpenSummary { count: 20, unconfirmed: 1, lost: 2, ..case.summary };
+    case.summary = OpenSummary { count: 20, pending: 17, unconfirmed: 2, lost: 2, ..case.summary };
     let (status, _) = case.reconcile();
     assert_eq!((status.waiting, status.parked, status.outside_selection), (10, 3, 4));
     assert_eq!(status.oldest_manual_time, to_time(0));

@@ -149,6 +149,7 @@ pub enum OpenCount {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OpenSummary {
     pub count: u64,
+    pub pending: u64,
     pub unconfirmed: u64,
     pub lost: u64,
     pub oldest_failure: Option<i64>,
@@ -163,6 +164,7 @@ impl OpenSummary {
     pub fn new(open: &OpenMessages) -> Self {
         Self {
             count: open.count,
+            pending: open.pending,
             unconfirmed: open.unconfirmed,
             lost: open.lost,
             oldest_failure: open.oldest_failure,
