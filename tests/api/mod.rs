@@ -3,4 +3,5 @@
 pub mod dlq_replay;
 pub mod edit;
 pub mod rbac;
+mod selection;
 pub mod share_group_dlq;

@@ -43,7 +43,7 @@ impl Failure {
     }
 
     pub fn outdated_operator() -> Self {
-        Self::new("The operator is too old to filter by field or by displayed text. Upgrade it.")
+        Self::new("The operator is too old for one of these filters. Upgrade it.")
     }
 
     pub fn cannot_edit() -> Self {

@@ -1597,6 +1597,14 @@ spec:
                     description: "The selection and target in words, such as: every dead letter of the group, back to orders."
                     maxLength: 1024
                     type: string
+                  selectionVersion:
+                    description: >-
+                      The version of the filters that the operator applied. Absent if it knows only
+                      those of Redrive 0.1.0.
+                    format: int32
+                    maximum: 2147483647
+                    minimum: 2
+                    type: integer
                   summary:
                     description: A one-line summary that starts with any problems.
                     maxLength: 4096
@@ -2148,6 +2156,17 @@ spec:
             the preview comes from an operator that ignores spec.edit, so nothing is sent;
             upgrade the operator, then create a new DLQReplay
           rule: "!has(self.spec.edit) || self.spec.action != 'Replay' || !has(self.status) || !has(self.status.preview) || has(self.status.preview.edit)"
+        - message: >-
+            the preview comes from an operator that ignores a filter in spec.selection, so
+            nothing is sent or dismissed; upgrade the operator, then create a new DLQReplay
+          rule: >-
+            self.spec.action == 'Preview' || !has(self.spec.selection) || !has(self.status)
+            || !has(self.status.preview) || has(self.status.preview.selectionVersion) ||
+            !(has(self.spec.selection.sourceOffsets) ||
+            has(self.spec.selection.excludeSourceOffsets) || has(self.spec.selection.remainderOf) ||
+            has(self.spec.selection.returned) || has(self.spec.selection.unconfirmed) ||
+            has(self.spec.selection.skipSuperseded) || has(self.spec.selection.where) || has(self.spec.selection.contains) ||
+            has(self.spec.selection.minAttempts))
     served: true
     storage: true
     subresources:

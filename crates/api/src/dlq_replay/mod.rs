@@ -40,6 +40,8 @@ use serde::{Deserialize, Serialize};
     category = "redrive",
     validation = Rule::new("!has(self.spec.edit) || self.spec.action != 'Replay' || !has(self.status) || !has(self.status.preview) || has(self.status.preview.edit)")
         .message("the preview comes from an operator that ignores spec.edit, so nothing is sent; upgrade the operator, then create a new DLQReplay"),
+    validation = Rule::new(selection::applied_selection_rule())
+        .message("the preview comes from an operator that ignores a filter in spec.selection, so nothing is sent or dismissed; upgrade the operator, then create a new DLQReplay"),
     printcolumn = r#"{"name": "State", "type": "string", "jsonPath": ".status.conditions[?(@.type==\"Succeeded\")].reason"}"#,
     printcolumn = r#"{"name": "Step", "type": "integer", "jsonPath": ".status.step.number"}"#,
     printcolumn = r#"{"name": "Sent", "type": "integer", "jsonPath": ".status.progress.sent"}"#,

@@ -55,6 +55,11 @@ pub struct Preview {
     #[schemars(length(max = 1024))]
     pub selection: Option<String>,
 
+    /// The version of the filters that the operator applied. Absent if it knows only those of Redrive 0.1.0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 2))]
+    pub selection_version: Option<i32>,
+
     /// The target topic. If there are several, the first and the number of others.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 300))]

@@ -65,14 +65,15 @@ pub fn is_previewed(replay: &DLQReplay) -> bool {
     is_finished(replay) || conditions::find(conditions(replay), conditions::PREVIEWED).is_some_and(is_current)
 }
 
-/// Fails if the preview comes from an older operator, which ignores `where`, `contains` and `edit`, and so would send every
-/// message as it is.
+/// Fails if the preview comes from an older operator that ignores the edit or a filter, and so would send other messages
+/// than the user asked for.
 pub fn ensure_spec_applied(replay: &DLQReplay) -> Result<(), Failure> {
-    if replay.spec.edit.is_some() && preview(replay).is_some_and(|preview| preview.edit.is_none()) {
+    let Some(preview) = preview(replay) else { return Ok(()) };
+    if replay.spec.edit.is_some() && preview.edit.is_none() {
         return Err(Failure::cannot_edit());
     }
-    let has_filters = replay.spec.selection.as_ref().is_some_and(Selection::has_payload_filters);
-    if has_filters && preview(replay).is_some_and(|preview| preview.filters.is_none()) {
+    let required = replay.spec.selection.as_ref().map_or(1, Selection::required_version);
+    if preview.selection_version.unwrap_or(1) < required {
         return Err(Failure::outdated_operator());
     }
     Ok(())
@@ -173,18 +174,19 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn preview_without_a_filter_report_cannot_be_started() {
+    fn preview_that_ignored_a_filter_cannot_be_started() {
         let time = "2026-12-24T12:00:00Z";
-        for (selection, report, is_ok) in [
+        for (selection, version, is_ok) in [
             (json!({"where": [".a"]}), json!(null), false),
-            (json!({"contains": ["a"]}), json!(null), false),
-            (json!({"where": [".a"]}), json!({}), true),
+            (json!({"returned": false}), json!(null), false),
+            (json!({"minAttempts": 1}), json!(null), false),
+            (json!({"where": [".a"]}), json!(2), true),
             (json!({"keys": ["a"]}), json!(null), true),
         ] {
             let mut object = replay("a", json!({"selection": selection}), "AwaitingReplay", json!({}));
             let preview = json!({
                 "token": "t", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 3, "entries": 3,
-                "filters": report,
+                "selectionVersion": version,
             });
             object.status.as_mut().expect("a status").preview = serde_json::from_value(preview).expect("a preview");
             assert_eq!(ensure_spec_applied(&object).is_ok(), is_ok, "{selection}");

@@ -75,6 +75,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
         left_out: None,
         summary: String::new(),
         selection: Some(selection),
+        selection_version: Some(api::SELECTION_VERSION),
         destination: describe::destination(&targets),
         messages: signed(observed.scan.messages),
         entries: signed(observed.scan.dead_letters),

@@ -1,0 +1,34 @@
+//! A preview that ignored a filter cannot be started, on a real API server.
+
+use crate::support::Cluster;
+use crate::support::apply::Objects;
+use redrive::api::DLQReplay;
+use serde_json::json;
+
+#[tokio::test]
+async fn only_a_preview_that_applied_the_filters_can_be_started() {
+    let cluster = Cluster::shared().await;
+    cluster.create_namespace("api-selection").await;
+    let objects = Objects::new::<DLQReplay>(cluster.client().await, "api-selection");
+    let time = "2026-01-01T00:00:00Z";
+    for (name, selection, version, can_start) in [
+        ("released-filter", json!({"keys": ["a"]}), None, true),
+        ("ignored-where", json!({"where": [".a"]}), None, false),
+        ("ignored-returned", json!({"returned": false}), None, false),
+        ("applied", json!({"minAttempts": 1}), Some(2), true),
+    ] {
+        let spec = |action: &str| json!({"dlqRef": {"name": "orders"}, "action": action, "selection": selection});
+        let mut status = json!({"preview": {
+            "token": "pv1-0123456789abcdef", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 1, "entries": 1,
+        }});
+        if let Some(version) = version {
+            status["preview"]["selectionVersion"] = json!(version);
+        }
+        objects.apply(name, &spec("Preview")).await.expect("a valid spec");
+        objects.apply_status(name, &status).await.expect("a valid status");
+        match objects.apply(name, &spec("Replay")).await {
+            Ok(_) => assert!(can_start, "{name} was started"),
+            Err(error) => assert!(!can_start && error.contains("ignores a filter"), "{name}: {error}"),
+        }
+    }
+}
