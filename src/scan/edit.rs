@@ -86,6 +86,11 @@ pub struct Editable {
 }
 
 impl Editable {
+    /// Whether the record is the result of an edit, or at least of a replay that had one.
+    pub fn is_from_edit(&self) -> bool {
+        self.replay.as_ref().is_some_and(|replay| replay.edit_digest.is_some() || self.record.header(EDITED).is_some())
+    }
+
     pub fn decode<'a>(&'a self, decoder: &'a Decoder) -> DecodedMessage<'a> {
         let Record { key, value, headers, .. } = &self.record;
         let headers = headers.iter().map(|header| (header.key, header.value));
@@ -131,7 +136,8 @@ impl Editor {
         let open = |sealed: &String| NewValue::open(sealed, &key.0).ok_or(InvalidEdit::KeyLost);
         let new_value = spec.sealed_value.as_ref().map(open).transpose()?;
         let salted = new_value.as_ref().map(|new| [&new.salt, &new.document]);
-        let digest = Sha256::digest(json!([salted, spec.rules, spec.set_headers, spec.remove_headers]).to_string());
+        let normalized = edit::normalize(&spec.rules);
+        let digest = Sha256::digest(json!([salted, normalized, spec.set_headers, spec.remove_headers]).to_string());
         let value = match new_value {
             Some(new) if new.queue != queue => return Err(InvalidEdit::OtherQueue),
             Some(new) => ValueChange::Replace(new),

@@ -31,6 +31,14 @@ async fn token_and_remainder_do_not_inherit_an_edit() {
     let problem = &status.preview.expect("a preview").problems[0];
     assert_eq!((reason.as_str(), problem.name().as_str(), problem.messages), ("Blocked", "EditMismatch", 2));
 
+    let other_edit = json!({"edit": {"rules": [r#". |= sub("^"; "newer-")"#]}});
+    for (name, spec, warning, messages) in [("whole", json!({}), "EditUnfinished", 2), ("other", other_edit, "EditedBefore", 1)] {
+        scenario.create_replay(name, spec).await;
+        let problems = scenario.until_previewed(name).await.problems;
+        let found = problems.iter().find(|problem| problem.name() == warning);
+        assert_eq!(found.map(|problem| (problem.blocking, problem.messages)), Some((false, messages)), "{problems:?}");
+    }
+
     scenario.clients.change_rules(&scenario.name, accept()).await;
     scenario.create_replay("rest", json!({"action": "Replay", "selection": selection, "edit": edit})).await;
     assert_eq!(scenario.until_finished("rest").await.0, "AllSettled");

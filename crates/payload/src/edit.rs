@@ -105,6 +105,11 @@ impl Edit {
     }
 }
 
+/// Returns the rules as one text that does not depend on their spacing, or on how they are split into several.
+pub fn normalize(rules: &[impl AsRef<str>]) -> String {
+    rules.iter().map(|text| rule::normalize(text.as_ref())).collect::<Vec<_>>().join(" | ")
+}
+
 /// Writes the draft in the message's format, and verifies the result.
 fn encode(message: &DecodedMessage<'_>, draft: &Draft<'_>, max_bytes: usize) -> Result<Outcome, Failure> {
     let decoded = message.value();

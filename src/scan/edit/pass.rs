@@ -29,6 +29,8 @@ pub struct EditResult {
     pub changed: PartitionSets,
     /// The part of `changed` that its target would not accept.
     pub too_large: PartitionSets,
+    /// The part of `changed` that returned from a replay with another edit.
+    pub changed_again: PartitionSets,
     pub unchanged: PartitionSets,
     pub already_edited: PartitionSets,
     pub failed: PartitionSets,
@@ -37,7 +39,7 @@ pub struct EditResult {
 }
 
 enum Verdict {
-    Changed { fits: bool },
+    Changed { fits: bool, again: bool },
     Unchanged,
     AlreadyEdited,
     Failed(EditFailure),
@@ -153,7 +155,7 @@ struct SizeCheck {
 impl SizeCheck {
     fn judge(&self, editable: &Editable, applied: Result<Applied, EditFailure>) -> Verdict {
         match applied {
-            Ok(Applied::Changed { record, .. }) => Verdict::Changed { fits: self.fits(&editable.topic, &record) },
+            Ok(Applied::Changed { record, .. }) => Verdict::Changed { fits: self.fits(&editable.topic, &record), again: editable.is_from_edit() },
             Ok(Applied::Unchanged) => Verdict::Unchanged,
             Ok(Applied::AlreadyEdited) => Verdict::AlreadyEdited,
             Err(failure) => Verdict::Failed(failure),
@@ -173,8 +175,11 @@ impl EditResult {
     fn add(&mut self, (partition, offset): (i32, i64), verdict: Verdict) {
         let insert = |offsets: &mut PartitionSets| _ = offsets.entry(partition).or_default().insert(offset);
         match verdict {
-            Verdict::Changed { fits } => {
+            Verdict::Changed { fits, again } => {
                 insert(&mut self.changed);
+                if again {
+ insert(&mut self.changed_again);
+}
                 if !fits {
                     insert(&mut self.too_large);
                 }

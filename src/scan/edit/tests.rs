@@ -53,6 +53,14 @@ fn returned_message_is_not_edited_twice() {
 }
 
 #[test]
+fn spacing_does_not_make_another_edit() {
+    let digest = |rules: &[&str]| editor(json!({"rules": rules})).digest;
+    let compact = digest(&[r#".id|=(tostring|sub("^";"x"))"#, ".a=1"]);
+    assert_eq!(digest(&[r#" .id |= ( tostring | sub("^"; "x") ) | .a = 1"#]), compact);
+    assert_ne!(digest(&[r#".id|=(tostring|sub("^";"x "))"#, ".a=1"]), compact);
+}
+
+#[test]
 fn new_value_is_bound_to_its_leader_queue_and_message() {
     let key = EditKey::default();
     let spec = sealed(&key, "salt");

@@ -129,7 +129,7 @@ fn acknowledgments(problem: &Problem, spec: &DLQReplaySpec, preview: &Preview) -
     let checkbox = |flag, label| vec![Acknowledgment { flag, value: None, label }];
     let includes_replayed = spec.selection.as_ref().is_some_and(|selection| selection.include_replayed);
     match problem.type_ {
-        ProblemType::AlreadyReplayed if includes_replayed => {
+        ProblemType::AlreadyReplayed if includes_replayed && problem.subtype.is_none() => {
             checkbox("", format!("Send {count} already replayed or dismissed"))
         }
         _ if !problem.blocking => Vec::new(),

@@ -1,5 +1,6 @@
 //! Turns the text of a rule into operations, using the filter's parser.
 
+use jaq_core::load::lex::{Tok, Token};
 use jaq_core::load::parse::BinaryOp;
 
 use super::function::Function;
@@ -47,6 +48,20 @@ pub fn parse(text: &str, rule_count: usize) -> Result<Vec<Operation>, FilterErro
     let patterns = count(&tokens, &|token| matches!(token, "sub" | "gsub"));
     let max_regex_bytes = MAX_REGEX_BYTES.min(MAX_EDIT_REGEX_BYTES / rule_count) / patterns.max(1);
     stages(&term).into_iter().map(|stage| operation(stage, max_regex_bytes)).collect()
+}
+
+/// Returns the rule with one space between its tokens. Text that is no rule is returned as it is.
+pub fn normalize(text: &str) -> String {
+    compile::tokenize(text, Interpolation::Groups).map_or_else(|_| text.to_owned(), |tokens| join(&tokens))
+}
+
+fn join(tokens: &[Token<&str>]) -> String {
+    let spell = |token: &Token<&str>| match &token.1 {
+        // A block's tokens include its closing bracket, but not its opening one.
+        Tok::Block(inner) => format!("{} {}", &token.0[..1], join(inner)),
+        _ => token.0.to_owned(),
+    };
+    tokens.iter().map(spell).collect::<Vec<_>>().join(" ")
 }
 
 fn stages<'t, 'a>(term: &'t Term<'a>) -> Vec<&'t Term<'a>> {

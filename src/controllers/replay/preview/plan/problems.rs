@@ -43,7 +43,7 @@ const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 12] = [
 ];
 
 /// Rules for problems with the replay as a whole. They run only if at least one message is selected.
-const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 26] = [
+const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 28] = [
     safety::target_is_dead_letter_topic,
     readers::other_readers,
     groups::dead_letters_would_be_lost,
@@ -70,6 +70,8 @@ const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 26] = [
     partitioning::tolerance_reorders_keys,
     warnings::original_timestamps,
     edits::edit_unused,
+    edits::edited_before,
+    edits::edit_unfinished,
 ];
 
 pub fn find(input: &RuleInput<'_>) -> Evaluation {

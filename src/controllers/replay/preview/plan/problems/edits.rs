@@ -2,11 +2,12 @@
 
 use super::messages::for_dead_letters;
 use super::rule::{MessageProblem, RuleInput, problem};
-use crate::api::{Problem, ProblemType};
+use crate::api::{Action, Problem, ProblemType};
 use crate::controllers::replay::preview::plan::input::target_topic;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{ReplayHistory, Start};
+use crate::runtime::pluralize;
 
 fn unsendable(
     subtype: &str,
@@ -27,7 +28,7 @@ pub(super) fn edit_failed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     });
     // The cause is added last, because it may contain the markup of plurals.
     if let (Some(entry), Some((cause, _))) = (problems.first_mut(), edit.causes_by_count().first()) {
-        let label = if edit.causes.len() > 1 { "The most frequent cause" } else { "The cause" };
+        let label = if edit.causes.len() > 1 { "One cause" } else { "The cause" };
         entry.problem.message += &format!(". {label}: {}", cause.replace("; ", ", "));
     }
     problems
@@ -44,6 +45,46 @@ pub(super) fn edit_unused(input: &RuleInput<'_>) -> Vec<Problem> {
     vec![Problem { subtype: Some("EditUnused".into()), ..problem(ProblemType::ExclusionUnused, unchanged, message) }]
 }
 
+/// A rule such as one that adds a prefix corrupts a message that already has it.
+pub(super) fn edited_before(input: &RuleInput<'_>) -> Vec<Problem> {
+    let count = input.observed.scan.edit.as_ref().map_or(0, |edit| count(&edit.changed_again));
+    let message = format!(
+        "{count} <message|messages> returned from a replay with another edit, and this edit changes the edited <version|versions>; check the differences"
+    );
+    already_replayed("EditedBefore", count, &message)
+}
+
+/// Warns a user who replays, without any edit, what an edited replay left unsent.
+pub(super) fn edit_unfinished(input: &RuleInput<'_>) -> Vec<Problem> {
+    let spec = input.request.spec;
+    let is_remainder = spec.selection.as_ref().is_some_and(|selection| selection.remainder_of.is_some());
+    if spec.edit.is_some() || is_remainder || spec.action == Action::Dismiss {
+        return Vec::new();
+    }
+    for replay in input.observed.history.replays.values().filter(|replay| replay.is_for_group(input.request.group)) {
+        let Some(start) = replay.start.as_ref().filter(|start| start.edit.is_some()) else { continue };
+        let mut unsent = intersection(&input.observed.scan.selected, &start.selected);
+        by_partition::subtract(&mut unsent, &start.skipped);
+        by_partition::subtract(&mut unsent, &replay.sent_or_uncertain_to(start.destination.topic.as_deref()));
+        if let count @ 1.. = count(&unsent) {
+            let message = format!(
+                "{} was to send {count} of these messages with an edit, and this replay sends <it|them> unedited; to keep the edit, continue that replay instead",
+                start.name
+            );
+            return already_replayed("EditUnfinished", count, &message);
+        }
+    }
+    Vec::new()
+}
+
+fn already_replayed(subtype: &str, count: u64, message: &str) -> Vec<Problem> {
+    if count == 0 {
+        return Vec::new();
+    }
+    let problem = problem(ProblemType::AlreadyReplayed, count, pluralize(count, message));
+    vec![Problem { subtype: Some(subtype.into()), ..problem }]
+}
+
 /// A remainder inherits no edit, so it would otherwise send the rest of an edited replay differently from its beginning.
 pub(super) fn remainder_has_other_edit(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let name = input.request.spec.selection.as_ref().and_then(|selection| selection.remainder_of.as_ref());
@@ -54,7 +95,7 @@ pub(super) fn remainder_has_other_edit(input: &RuleInput<'_>) -> Vec<MessageProb
     let unsent = intersection(&input.observed.scan.selected, &start.selected);
     unsendable("EditMismatch", &unsent, |count, _| {
         format!(
-            "{} was to send {count} of these messages with an edit, which a remainder does not inherit; state the same edit, or select <it|them> without selection.remainderOf",
+            "{} was to send {count} of these messages with an edit, which a remainder does not inherit; state the same edit, or select <it|them> from the whole queue instead of as a remainder",
             start.name
         )
     })
