@@ -174,7 +174,8 @@ public final class Shop {
                 consumer.subscribe(List.of(TOPIC));
                 while (!stopping) {
                     for (var record : consumer.poll(Duration.ofMillis(200))) {
-                        boolean hitsBug = record.value().contains("\"CHF\"") && record.value().contains("\"iban\": null");
+                        String order = String.valueOf(record.value());
+                        boolean hitsBug = order.contains("\"CHF\"") && order.contains("\"iban\": null");
                         boolean succeeds = fixed || !hitsBug;
                         consumer.acknowledge(record, succeeds ? AcknowledgeType.ACCEPT : AcknowledgeType.REJECT);
                         if (succeeds) {

@@ -90,7 +90,7 @@ async fn concurrent_edits_give_one_send_and_one_error() {
     };
     let (mut first, mut second) = (start("first"), start("second"));
     let prompt = "Send 1 message to kr-edit-both, 1 edited? [y/N]";
-    assert_contains(&tokio::join!(first.wait_for(prompt), second.wait_for(prompt)).0, &[r#"+ .: {"by":"first"}"#]);
+    assert_contains(&tokio::join!(first.wait_for(prompt), second.wait_for(prompt)).0, &[r#"+ {"by":"first"}"#]);
     first.press("y\n");
     first.wait_for("running").await;
     second.press("y\n");

@@ -31,7 +31,8 @@ pub fn add(page: &mut Page, cluster: &Cluster, spec: &DLQReplaySpec, preview: &P
     for (message, error) in failed.iter().take(MAX_SHOWN) {
         page.colored(Tone::Warning, sanitize(&format!("{} cannot be edited: {error}", position(message))));
     }
-    if let Some((message, _)) = failed.first() {
+    // A tombstone has no value to replace.
+    if let Some((message, _)) = failed.iter().find(|(message, _)| message.value.is_some()) {
         hints::add(
             page,
             cluster,
@@ -43,9 +44,10 @@ pub fn add(page: &mut Page, cluster: &Cluster, spec: &DLQReplaySpec, preview: &P
 fn add_diff(page: &mut Page, message: &Message, diff: &EditDiff) {
     page.blank_line().verbatim(format!("{}   {}   {}", position(message), message.source, Part::key(message).line()));
     for change in &diff.changes {
+        let label = if change.path == "." { String::new() } else { format!("{}: ", change.path) };
         for (tone, sign, value) in [(Tone::Bad, '-', &change.before), (Tone::Good, '+', &change.after)] {
             if let Some(value) = value {
-                page.colored_verbatim(tone, sanitize(&format!("  {sign} {}: {value}", change.path)));
+                page.colored_verbatim(tone, sanitize(&format!("  {sign} {label}{value}")));
             }
         }
     }

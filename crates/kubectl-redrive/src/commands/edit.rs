@@ -59,10 +59,8 @@ impl EditSession<'_> {
     async fn in_editor(&self, message: &MessageToEdit) -> Result<Exit, Failure> {
         let row = &message.answer.message;
         let original = message.document().map_err(|cause| {
-            Failure::new(format!(
-                "{} cannot be opened in an editor: {cause}. Give its new value with --file.",
-                position(row)
-            ))
+            let remedy = if row.value.is_some() { "Give its new value with --file" } else { "Replay or dismiss it" };
+            Failure::new(format!("{} cannot be opened in an editor: {cause}. {remedy}.", position(row)))
         })?;
         let file = WorkingFile::create(original)?;
         let mut page = Page::new();
@@ -72,8 +70,8 @@ impl EditSession<'_> {
         }
         Stream::Err.show(&page)?;
         let result = self.edit_and_send(message, &file).await;
-        let is_unchanged = file.read().is_ok_and(|text| message.is_unchanged(&text));
-        if is_unchanged || (matches!(result, Ok(Exit::Success)) && !self.args.script.no_wait) {
+        let has_no_edit = file.read().is_ok_and(|text| text.is_empty() || message.is_unchanged(&text));
+        if has_no_edit || (matches!(result, Ok(Exit::Success)) && !self.args.script.no_wait) {
             file.remove()?;
             return result;
         }
@@ -91,8 +89,9 @@ impl EditSession<'_> {
         }
         let (queue, (partition, offset)) = (&self.args.queue.name, self.at);
         let unconfirmed = if self.args.unconfirmed { " --unconfirmed" } else { "" };
-        let words =
-            format!("edit {queue} {partition}@{offset} --file {path}{unconfirmed}{}", edit::flags(&self.headers));
+        let reason = self.args.overrides.reason.as_ref().map(|reason| format!(" --reason={}", shell_quote(reason)));
+        let flags = format!("{unconfirmed}{}{}", edit::flags(&self.headers), reason.unwrap_or_default());
+        let words = format!("edit {queue} {partition}@{offset} --file {path}{flags}");
         format!(
             "Your edit is kept. If the message is still open, send it with:\n  {}",
             self.session.cluster.command(&words)

@@ -70,6 +70,9 @@ fn page(answer: &MessageAnswer, as_hex: bool) -> Page {
     if let (Some(format), Some(raw)) = (value.format(), value.raw) {
         page.text(format!("Value: {format}, {}", plural(raw.size as i64, "byte")));
     }
+    if answer.attempts.iter().any(|attempt| attempt.edited && !attempt.came_back) {
+        page.text("This is the value before the edit.");
+    }
     add_warnings(&mut page, value);
     page.verbatim(match value.raw {
         Some(raw) if raw.size > 0 && as_hex => payload::hex(&raw.bytes),

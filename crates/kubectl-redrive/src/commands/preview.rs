@@ -18,8 +18,10 @@ const RECENT: SignedDuration = SignedDuration::from_secs(10);
 /// Renders the preview and the command that starts it.
 pub fn with_start_command(cluster: &Cluster, replay: &DLQReplay, listed: &[Message]) -> Page {
     let mut page = describe(cluster, replay, Action::Replay, listed);
-    // A replay's target is immutable, so this problem cannot be fixed.
-    let is_unresolvable = |problem: &Problem| problem.type_ == ProblemType::TargetIsDeadLetterTopic;
+    // A replay's target and edit are immutable, so fixing them takes a new preview.
+    let is_unresolvable = |problem: &Problem| {
+        problem.type_ == ProblemType::TargetIsDeadLetterTopic || (problem.blocking && problem.subtype.is_some())
+    };
     if let Some(preview) = startable(replay).filter(|preview| !preview.problems.iter().any(is_unresolvable)) {
         let label = if status::is_blocked(preview) { "After fixing that" } else { "To send exactly these messages" };
         let start = cluster.command(&format!("start {} --token {}", replay.name_any(), preview.token));

@@ -72,12 +72,23 @@ fn try_replace(message: &DecodedMessage<'_>, document: &str) -> Result<Outcome, 
     match (decoded.format, &decoded.value) {
         (Format::Avro | Format::Protobuf, original) => {
             let mut draft = original.as_ref().map_or(Draft::NULL, Draft::Original);
-            draft.assign(&Value::parse_json(document).map_err(Cause::InvalidResult)?);
+            draft.assign(&parse_json(document)?);
             encode(message, &draft, MAX_BYTES)
         }
         (Format::Json | Format::Text, _) | (_, Err(DecodeError::Binary)) => replace_text(message, payload, document),
         _ => Err(Failure::undecodable(decoded)),
     }
+}
+
+/// Locates a defect by line and column, as an editor does.
+fn parse_json(document: &str) -> Result<Value, Cause> {
+    Value::parse_json(document).map_err(|error| {
+        let DecodeError::Malformed { defect, position, .. } = error else { return Cause::InvalidResult(error) };
+        let before = String::from_utf8_lossy(&document.as_bytes()[..position.min(document.len())]);
+        let line = before.matches('\n').count() + 1;
+        let column = before.chars().rev().take_while(|character| *character != '\n').count() + 1;
+        Cause::InvalidJson { defect, line, column }
+    })
 }
 
 fn replace_text(message: &DecodedMessage<'_>, payload: &[u8], mut document: &str) -> Result<Outcome, Failure> {
@@ -88,7 +99,7 @@ fn replace_text(message: &DecodedMessage<'_>, payload: &[u8], mut document: &str
         document = document.strip_suffix("\r\n").or_else(|| document.strip_suffix('\n')).unwrap_or(document);
     }
     if before.format == Format::Json {
-        Value::parse_json(document).map_err(Cause::InvalidResult)?;
+        parse_json(document)?;
     }
     let bytes = [prefix, document.as_bytes()].concat();
     let after = message.decode_as_value(&bytes);

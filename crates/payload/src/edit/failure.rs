@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::filter::{Path, Root, Step};
-use crate::{DecodeError, Decoded};
+use crate::{DecodeError, Decoded, Defect};
 
 /// Displays only its cause, because the names in its path can be payload data.
 #[derive(Clone, PartialEq, Eq, thiserror::Error)]
@@ -45,6 +45,8 @@ pub enum Cause {
     TooPrecise,
     #[error("the new value cannot be read: {0}")]
     InvalidResult(DecodeError),
+    #[error("JSON {defect}, at line {line}, column {column}")]
+    InvalidJson { defect: Defect, line: usize, column: usize },
     #[error("the new value would not read back as it was written")]
     ReadsBackDifferently,
     #[error("the new value would be too large or too deeply nested")]

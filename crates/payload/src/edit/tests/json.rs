@@ -94,7 +94,9 @@ fn truncated_json_is_replaced_as_typed() {
     let original = prefixed(br#"{"a": 1.10, "b": "x"#);
     let message = message(&decoder, &original);
     let text = document(&message).unwrap();
-    assert!(matches!(failed(replace(&message, &text)).1, Cause::InvalidResult(_)));
+    assert!(matches!(failed(replace(&message, &text)).1, Cause::InvalidJson { .. }));
+    let cause = failed(replace(&message, "{\n  \"ä\" 1\n}")).1;
+    assert!(matches!(cause, Cause::InvalidJson { line: 2, column: 7, .. }), "{cause}");
     assert_eq!(
         changed(replace(&message, &format!("\u{feff}{text}\"}}\r\n"))).bytes,
         prefixed(br#"{"a": 1.10, "b": "x"}"#)
