@@ -132,11 +132,17 @@ spec:
                     default: 1m
                     description: "How long to wait after the last failure, such as 30s or 5m. A message's delay doubles with each attempt. Default: 1m."
                     maxLength: 20
-                    minLength: 2
+                    minLength: 1
                     pattern: >-
                       ^(write a duration like 30s, 5m or
                       1h30m){0}([0-9]{1,4}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$
                     type: string
+                  enabled:
+                    description: Not allowed. Automatic replay is on whenever autoReplay is set.
+                    type: boolean
+                    x-kubernetes-validations:
+                    - message: to turn automatic replay off, remove autoReplay, or set spec.suspend
+                      rule: "false"
                   maxAttempts:
                     default: 5
                     description: "A message that has returned from this many replays is parked: it stays open until a user replays or dismisses it. Default: 5."
@@ -148,7 +154,7 @@ spec:
                     default: 1h
                     description: "Upper limit of the delay, at most 168h. A message that has waited this long is sent even while others keep failing. Default: 1h."
                     maxLength: 20
-                    minLength: 2
+                    minLength: 1
                     pattern: >-
                       ^(write a duration like 30s, 5m or
                       1h30m){0}([0-9]{1,4}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$
@@ -581,17 +587,23 @@ spec:
                             errorContains, minDeliveries
                           rule: "false"
                     type: object
+                  suspend:
+                    description: Not allowed. Automatic replay is on whenever autoReplay is set.
+                    type: boolean
+                    x-kubernetes-validations:
+                    - message: to turn automatic replay off, remove autoReplay, or set spec.suspend
+                      rule: "false"
                 type: object
                 x-kubernetes-validations:
                 - fieldPath: .delay
                   message: delay must be at least 1s
-                  rule: duration(self.delay) >= duration('1s')
+                  rule: "[self.delay, self.maxDelay].exists(text, !text.matches('^([0-9]+[hms])+$')) || duration(self.delay) >= duration('1s')"
                 - fieldPath: .maxDelay
-                  message: maxDelay, which defaults to 1h, must be at least delay
-                  rule: duration(self.maxDelay) >= duration(self.delay)
+                  message: maxDelay must be at least delay; they default to 1h and 1m
+                  rule: "[self.delay, self.maxDelay].exists(text, !text.matches('^([0-9]+[hms])+$')) || duration(self.maxDelay) >= duration(self.delay)"
                 - fieldPath: .maxDelay
                   message: maxDelay must be at most 168h
-                  rule: duration(self.maxDelay) <= duration('168h')
+                  rule: "[self.delay, self.maxDelay].exists(text, !text.matches('^([0-9]+[hms])+$')) || duration(self.maxDelay) <= duration('168h')"
               copyRecords:
                 default: false
                 description: "Embed the original key and value in each dead letter, so that a message can be read and replayed after its source topic has deleted it. A message larger than max.message.bytes of the dead-letter topic is not embedded. Redrive sizes the topics it creates for the largest source message; for other topics, the Degraded condition warns if the limit is too low. Default: false."

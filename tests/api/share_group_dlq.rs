@@ -97,7 +97,8 @@ async fn invalid_spec_is_rejected_with_a_message() {
     let too_few_replicas = out_of_range("topic.replicationFactor", "greater than or equal to 1");
     let too_many_replicas = out_of_range("topic.replicationFactor", "less than");
     let rows = vec![
-        ("a delay without a unit", auto_replay(json!({"delay": "60"})), "write a duration like 30s"),
+        ("a delay without a unit", auto_replay(json!({"delay": "5"})), "write a duration like 30s"),
+        ("a switch", auto_replay(json!({"enabled": false})), "remove autoReplay"),
         ("no delay", auto_replay(json!({"delay": "0s"})), "delay must be at least 1s"),
         ("a delay above maxDelay", auto_replay(json!({"delay": "2h"})), "must be at least delay"),
         ("a long maxDelay", auto_replay(json!({"maxDelay": "169h"})), "maxDelay must be at most 168h"),

@@ -32,7 +32,9 @@ async fn token_and_remainder_do_not_inherit_an_edit() {
     assert_eq!((reason.as_str(), problem.name().as_str(), problem.messages), ("Blocked", "EditMismatch", 2));
 
     let other_edit = json!({"edit": {"rules": [r#". |= sub("^"; "newer-")"#]}});
-    for (name, spec, warning, messages) in [("whole", json!({}), "EditUnfinished", 2), ("other", other_edit, "EditedBefore", 1)] {
+    for (name, spec, warning, messages) in
+        [("whole", json!({}), "EditUnfinished", 2), ("other", other_edit, "EditedBefore", 1)]
+    {
         scenario.create_replay(name, spec).await;
         let problems = scenario.until_previewed(name).await.problems;
         let found = problems.iter().find(|problem| problem.name() == warning);

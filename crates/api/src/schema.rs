@@ -82,7 +82,7 @@ schemas! {
 
     /// A duration in whole seconds. As in `Ranges`, the pattern starts with a hint.
     Duration = {
-        "type": "string", "minLength": 2, "maxLength": 20,
+        "type": "string", "minLength": 1, "maxLength": 20,
         "pattern": r"^(write a duration like 30s, 5m or 1h30m){0}([0-9]{1,4}h)?([0-9]{1,5}m)?([0-9]{1,6}s)?$",
     };
 

@@ -155,7 +155,9 @@ struct SizeCheck {
 impl SizeCheck {
     fn judge(&self, editable: &Editable, applied: Result<Applied, EditFailure>) -> Verdict {
         match applied {
-            Ok(Applied::Changed { record, .. }) => Verdict::Changed { fits: self.fits(&editable.topic, &record), again: editable.is_from_edit() },
+            Ok(Applied::Changed { record, .. }) => {
+                Verdict::Changed { fits: self.fits(&editable.topic, &record), again: editable.is_from_edit() }
+            }
             Ok(Applied::Unchanged) => Verdict::Unchanged,
             Ok(Applied::AlreadyEdited) => Verdict::AlreadyEdited,
             Err(failure) => Verdict::Failed(failure),
@@ -178,8 +180,8 @@ impl EditResult {
             Verdict::Changed { fits, again } => {
                 insert(&mut self.changed);
                 if again {
- insert(&mut self.changed_again);
-}
+                    insert(&mut self.changed_again);
+                }
                 if !fits {
                     insert(&mut self.too_large);
                 }

@@ -1423,7 +1423,7 @@ spec:
                           minimum: 0
                           type: integer
                         subtype:
-                          description: "A more specific name for a problem with an edit: EditFailed, EditMismatch, EditUnused or OtherVersionSent."
+                          description: "A more specific name for a problem with an edit: EditFailed, EditMismatch, EditUnfinished, EditUnused, EditedBefore or OtherVersionSent."
                           maxLength: 64
                           type: string
                         type:

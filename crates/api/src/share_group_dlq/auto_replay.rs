@@ -18,13 +18,7 @@ const SUPPORTED_FILTERS: [&str; 5] = ["causes", "sourceTopics", "sourcePartition
 /// Replays failed messages automatically, with exponential backoff.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
-#[schemars(transform = tolerate_returns_by_default, extend("x-kubernetes-validations" = [
-    {"rule": "duration(self.delay) >= duration('1s')", "fieldPath": ".delay", "message": "delay must be at least 1s"},
-    {"rule": "duration(self.maxDelay) >= duration(self.delay)", "fieldPath": ".maxDelay",
-     "message": "maxDelay, which defaults to 1h, must be at least delay"},
-    {"rule": "duration(self.maxDelay) <= duration('168h')", "fieldPath": ".maxDelay",
-     "message": "maxDelay must be at most 168h"},
-]))]
+#[schemars(transform = tolerate_returns_by_default, transform = check_delays, transform = reject_switches)]
 pub struct AutoReplay {
     /// How long to wait after the last failure, such as 30s or 5m. A message's delay doubles with each attempt.
     #[serde(default = "default_delay")]
@@ -89,6 +83,38 @@ fn default_max_attempts() -> u32 {
 /// With 100%, only a step of five or more that returns entirely stops a replay.
 fn default_canary() -> Canary {
     Canary { max_returned: Tolerance::BasisPoints(10_000), ..Canary::default() }
+}
+
+fn check_delays(schema: &mut Schema) {
+    // The fields' own pattern reports a malformed duration, on which these rules would add only conversion errors.
+    let rule = |check: &str, field: &str, message: &str| {
+        let is_malformed = "[self.delay, self.maxDelay].exists(text, !text.matches('^([0-9]+[hms])+$'))";
+        json!({"rule": format!("{is_malformed} || {check}"), "fieldPath": field, "message": message})
+    };
+    let rules = [
+        rule("duration(self.delay) >= duration('1s')", ".delay", "delay must be at least 1s"),
+        rule(
+            "duration(self.maxDelay) >= duration(self.delay)",
+            ".maxDelay",
+            "maxDelay must be at least delay; they default to 1h and 1m",
+        ),
+        rule("duration(self.maxDelay) <= duration('168h')", ".maxDelay", "maxDelay must be at most 168h"),
+    ];
+    schema.insert("x-kubernetes-validations".into(), json!(rules));
+}
+
+/// The API server may drop an unknown field with only a warning, so `enabled: false` would turn automatic replay on.
+fn reject_switches(schema: &mut Schema) {
+    let Some(properties) = schema.get_mut("properties").and_then(Value::as_object_mut) else { return };
+    let message = "to turn automatic replay off, remove autoReplay, or set spec.suspend";
+    for name in ["enabled", "suspend"] {
+        let field = json!({
+            "type": "boolean",
+            "description": "Not allowed. Automatic replay is on whenever autoReplay is set.",
+            "x-kubernetes-validations": [{"rule": "false", "message": message}],
+        });
+        properties.insert(name.into(), field);
+    }
 }
 
 /// Without this, setting any other field of `canary` would reset the tolerance to a DLQReplay's default of 0.

@@ -137,6 +137,10 @@ impl Cluster {
 
     /// Suggests a similar name or another namespace. Users who cannot list the objects get no hint.
     async fn not_found_hint<K: Object>(&self, name: &str) -> Option<String> {
+        if let Some((queue, _)) = name.rsplit_once("-auto-").filter(|(_, run)| run.parse::<u32>().is_ok()) {
+            let log = self.command(&format!("log {}", shell_quote(queue)));
+            return Some(format!(" Only the latest automatic replays are kept. For earlier ones:   {log}"));
+        }
         let local: Vec<K> = self.list(Scope::Namespace, "names").await.ok()?;
         if let Some(similar) = closest_match(name, local.iter().map(ResourceExt::name_any)) {
             return Some(format!(" Did you mean {similar}?"));

@@ -14,6 +14,10 @@ pub struct Advice {
 
 pub fn after(replay: &DLQReplay) -> Advice {
     let progress = status::progress(replay);
+    if replay.auto_replay_run().is_some() && progress.returned + progress.remaining > 0 {
+        let finding = "While automatic replay is on, it retries the messages that are left until they are parked.";
+        return Advice { finding, hints: vec![("See what is next", format!("show {}", replay.spec.dlq_ref.name))] };
+    }
     if progress.returned == 0 || status::reason(replay) == Some(Reason::LedgerLost) {
         return Advice { finding: "", hints: Vec::from_iter(send_remaining(replay)) };
     }

@@ -95,6 +95,9 @@ fn headline(cluster: &Cluster, replay: &DLQReplay) -> (Tone, String) {
         Some(Reason::AllSettled) if is_certain && progress.settled == progress.selected => {
             (Tone::Good, format!("Done: {sent}. None returned."))
         }
+        Some(Reason::WithinTolerance) if replay.auto_replay_run().is_some() => {
+            (Tone::Good, format!("Done: {} of {sent} returned.{}", number(progress.returned), details(&progress)))
+        }
         Some(Reason::WithinTolerance) => {
             let tolerance = replay.spec.canary.max_returned;
             let returned = number(progress.returned);

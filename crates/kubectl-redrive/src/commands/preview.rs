@@ -81,7 +81,7 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action, listed: &
 /// Whether [`add_received`] replaces the problem.
 fn is_about_received(problem: &Problem, preview: &Preview) -> bool {
     problem.type_ == ProblemType::AlreadyReplayed
- && problem.subtype.is_none()
+        && problem.subtype.is_none()
         && preview.received.as_ref().is_some_and(|received| problem.message.contains(&received.replay))
 }
 

@@ -123,9 +123,10 @@ impl Report<'_> {
         }
         if answer.others == 0 {
             let filtered = if self.is_filtered() { " do not match the filters," } else { "" };
+            let list = self.suggest("messages", "", &[]);
             return format!(
-                "There is nothing to compare them with. The records around them failed too,{filtered} are no longer readable, \
-                 or have not been processed yet."
+                "There is nothing to compare them with. The records around them were dead-lettered too,{filtered} are no longer readable, \
+                 or have not been processed yet. Read the messages instead:   {list}"
             );
         }
         if answer.failed < MIN_SUPPORT as u64 {

@@ -39,7 +39,7 @@ fn next_run(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String
     };
     let cause = match status.state {
         State::StillFailing => ", unless more messages fail",
-        State::BackingOff => ", because the last run stopped early",
+        State::BackingOff => "; the last run stopped early",
         _ => "",
     };
     (value, format!("attempt {} of {attempts}{cause}", status.next_attempt.unwrap_or(1)))
@@ -96,7 +96,7 @@ mod tests {
     fn states_are_worded() {
         let backing_off = json!({"state": "BackingOff", "nextRunTime": "1970-01-01T00:00:40Z", "nextAttempt": 2});
         for (status, expected, is_blocked) in [
-            (backing_off, "next run in 40 s: attempt 2 of 5, because the last run stopped early", false),
+            (backing_off, "next run in 40 s: attempt 2 of 5; the last run stopped early", false),
             (json!({"state": "Idle", "parked": 19}), "19 parked: after 5 attempts", false),
             (json!({"state": "NoConsumer"}), "blocked: the group has no consumer", true),
             (json!({"state": "Blocked", "blockedBy": "TooLarge", "replay": "a"}), "blocked: TooLarge", true),

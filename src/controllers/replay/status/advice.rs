@@ -133,6 +133,9 @@ fn next_steps(reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> V
         return vec![format!("DLQReplay {later} has since taken over the messages that this one left")];
     }
     let progress = status.progress.clone().unwrap_or_default();
+    if object.auto_replay_run().is_some() {
+        return automatic_retry(&progress, object).into_iter().collect();
+    }
     let intro = match reason {
         // The messages for these reasons already include a remedy.
         Reason::LedgerLost | Reason::TargetChanged | Reason::Failed | Reason::Blocked => return Vec::new(),
@@ -146,6 +149,17 @@ fn next_steps(reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> V
         _ => "To replay the remaining messages",
     };
     replay_remainder(intro, &progress, object).into_iter().collect()
+}
+
+/// A user who dismissed what an automatic replay left would discard messages that have attempts left.
+fn automatic_retry(progress: &Progress, object: &DLQReplay) -> Option<String> {
+    let name = &object.spec.dlq_ref.name;
+    let namespace = object.namespace().unwrap_or_default();
+    (progress.returned + progress.remaining > 0).then(|| {
+        format!(
+            "While spec.autoReplay is set, the messages that are left are retried until they are parked: kubectl redrive show {name} -n {namespace}"
+        )
+    })
 }
 
 fn after_returns(diagnosis: Diagnosis, progress: &Progress, object: &DLQReplay) -> Vec<String> {
@@ -274,6 +288,22 @@ mod tests {
         assert!(!stopped(119, 0).contains("redrive rest"), "only the bad message is left to send");
         let broken = stopped(0, 30);
         assert!(broken.contains("Fix the consumer") && !broken.contains("dismiss"), "{broken}");
+    }
+
+    #[test]
+    fn automatic_replay_asks_for_no_action() {
+        let spec = json!({"dlqRef": {"name": "q"}, "action": "Replay"});
+        let mut object = DLQReplay::new("q-auto-1", serde_json::from_value(spec).expect("a spec"));
+        object.labels_mut().insert(crate::api::AUTO_REPLAY_RUN.into(), "1".into());
+        let progress = Some(Progress { sent: 10, returned: 10, remaining: 5, ..Progress::default() });
+        let status = DLQReplayStatus { progress, ..DLQReplayStatus::default() };
+        for reason in [Reason::MessagesReturned, Reason::WithinTolerance] {
+            let message = append_to("ended", reason, &status, &object);
+            assert!(
+                message.contains("retried") && !message.contains("dismiss") && !message.contains("rest"),
+                "{message}"
+            );
+        }
     }
 
     #[test]

@@ -256,6 +256,10 @@ pub fn emit_transition(context: &Context, object: &DLQReplay, reason: Reason, me
         (Reason::KafkaUnreachable | Reason::DLQNotReady, _) => {
             context.events.recurring_warning(&reference, &event_reason, action, message)
         }
+        // Automatic replay expects returns during an outage. The queue reports the messages that it gives up on.
+        (Reason::MessagesReturned, _) if object.auto_replay_run().is_some() => {
+            context.events.normal(&reference, &event_reason, action, message)
+        }
         (Reason::WaitingForDLQ, _) | (_, Stage::Failed) => {
             context.events.warning(&reference, &event_reason, action, message)
         }

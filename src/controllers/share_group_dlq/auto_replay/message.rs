@@ -5,12 +5,15 @@ use crate::api::{AutoReplayState as State, AutoReplayStatus, MAX_QUOTED_CHARS, P
 pub fn describe(status: &AutoReplayStatus) -> String {
     let replay = status.replay.as_deref().unwrap_or_default();
     match status.state {
+        State::Idle if status.parked > 0 => {
+            "the parked messages get no further attempts. Fix the cause and replay them, or dismiss them".into()
+        }
         State::Idle | State::Unknown => "no message is waiting for an automatic attempt".into(),
         State::Scheduled => "the next replay starts when the delay of its messages has passed".into(),
         State::StillFailing => "other messages have failed since. The next replay starts once none has for \
              spec.autoReplay.delay, or once a message has waited for spec.autoReplay.maxDelay"
             .into(),
-        State::BackingOff => "the last replay stopped early, so the next one waits longer".into(),
+        State::BackingOff => "the last replay stopped early, so the next one waits until nextRunTime".into(),
         State::Running => format!("DLQReplay {replay} is running"),
         State::WaitingForReplay => format!("DLQReplay {replay} was started by a user, and goes first"),
         State::Counting => "the open messages are being counted".into(),

@@ -45,8 +45,7 @@ fn describe_filters(selection: &Selection) -> String {
         period.from.map(|time| format!("since {}", time.0)),
         period.until.map(|time| format!("before {}", time.0)),
         selection.min_deliveries.map(|count| format!("with {count} or more deliveries")),
-        selection.max_attempts.map(|count| format!("with fewer than {count} earlier replays")),
-        selection.min_attempts.map(|count| format!("with {count} or more earlier replays")),
+        attempts(selection),
         selection.message_contains.as_ref().map(|text| format!("with {text:?} in the broker's error")),
         selection.error_contains.as_ref().map(|text| format!("with {text:?} in the broker's error")),
         if_any(selection.keys.len(), "with the given keys"),
@@ -64,6 +63,18 @@ fn describe_filters(selection: &Selection) -> String {
         text += &format!(", limited to the oldest {limit}");
     }
     text
+}
+
+fn attempts(selection: &Selection) -> Option<String> {
+    let count = match (selection.min_attempts.unwrap_or(0), selection.max_attempts.map(|limit| limit - 1)) {
+        (0, None) => return None,
+        (0, Some(0)) => "none".into(),
+        (0, Some(max)) => format!("at most {max}"),
+        (min, None) => format!("at least {min}"),
+        (min, Some(max)) if min == max => min.to_string(),
+        (min, Some(max)) => format!("{min} to {max}"),
+    };
+    Some(format!("with earlier replays: {count}"))
 }
 
 fn any_of(phrase: &str, values: &[impl Display]) -> Option<String> {

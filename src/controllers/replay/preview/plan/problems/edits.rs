@@ -7,7 +7,7 @@ use crate::controllers::replay::preview::plan::input::target_topic;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{ReplayHistory, Start};
-use crate::runtime::pluralize;
+use crate::runtime::plural::pluralize;
 
 fn unsendable(
     subtype: &str,
