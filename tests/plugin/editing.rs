@@ -113,8 +113,7 @@ async fn change_of_leader_sends_an_edit_once_or_not_at_all() {
     scenario.operator.until_exited().await;
     scenario.operator = start_operator(name).await;
     unsent.press("y\n");
-    unsent.wait_for_exit(0).await;
-    assert!(unsent.raw_output().contains("Submitting the edit again"));
+    assert_contains(&unsent.wait_for_exit(0).await, &["Submitting the edit again"]);
     assert_eq!(replayed(&scenario, "read_uncommitted").await, [("{}".to_owned(), true)]);
 
     let contains = vec![scenario.ledger(), "\"kind\":\"outcome\"".into()];
