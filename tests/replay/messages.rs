@@ -173,7 +173,7 @@ async fn preview_reports_messages_received_through_another_group() {
 async fn new_failures_of_a_recreated_source_are_sendable_at_once() {
     let name = "messages-recreated";
     let scenario = Scenario::with_one_partition(name, 2).await;
-    // A topic that is recreated within seconds, before the queue has recorded its ID, cannot be told from the new one.
+    // A topic that is recreated within seconds, before the queue has recorded its ID, cannot be distinguished from the new one.
     let status = || async { scenario.dlqs().get(name).await.expect("the ShareGroupDLQ").status.unwrap_or_default() };
     until("the source's ID", status, |status| !status.sources.is_empty()).await;
     scenario.clients.request("deleteTopic", json!({"topic": name})).await;

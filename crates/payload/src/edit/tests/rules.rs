@@ -22,7 +22,7 @@ fn mistakes_are_corrected() {
 }
 
 #[test]
-fn refusals_name_the_cause() {
+fn errors_name_the_cause() {
     let cases = [
         (" ", "empty"),
         (".a", "changes nothing"),
