@@ -279,6 +279,8 @@ impl Kafka {
         let copy_records = self.config(Resource::Group, group, COPY_RECORD) == Some("true");
         let payload = if copy_records { delivery.value.clone() } else { None };
         let mut dead_letter = record(payload, self.now);
+        // A record's key is its first value, which an edit does not change.
+        dead_letter.key = super::unedited(&dead_letter.key);
         dead_letter
             .headers
             .extend(headers.map(|(key, value)| (text(&format!("__dlq.errors.{key}")), Some(value.into()))));

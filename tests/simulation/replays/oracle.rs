@@ -2,11 +2,9 @@
 
 use super::cluster::EARLIER_REPLAY;
 use crate::simulation::kafka::log::Origin;
-use crate::simulation::kafka::share_group::DeadLetter;
-use crate::simulation::kafka::share_group::RecordPosition;
-use crate::simulation::kafka::unedited;
+use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
 use crate::simulation::kafka::wire::text;
-use crate::simulation::kafka::{Kafka, LEDGER};
+use crate::simulation::kafka::{Kafka, LEDGER, unedited};
 use crate::simulation::system::Millis;
 use bytes::Bytes;
 use kafka_protocol::records::Record;
