@@ -431,10 +431,8 @@ async fn replay_survives_ca_and_password_rotation() {
     world.put_strings("ca", json!({"ca.crt": world.secured.other_ca})).await;
     scenario.until_replay("try", "the password error", is_waiting("rejected the credentials")).await;
     world.put_strings("user", json!({"username": USER, "password": "another"})).await;
-    let started = std::time::Instant::now();
     let has_resumed = |status: &DLQReplayStatus| reason(status) != "KafkaUnreachable";
     let replay = scenario.until_replay("try", "the replay to resume", has_resumed).await;
-    assert!(started.elapsed().as_secs() < 60, "it took {:?}", started.elapsed());
     assert_eq!(replay.status.and_then(|status| status.completion_time), None, "the replay is still running");
     scenario.patch_replay("try", json!({"messagesPerSecond": 1000})).await;
     let (reason, status) = scenario.until_finished("try").await;

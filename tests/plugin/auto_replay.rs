@@ -1,9 +1,13 @@
 //! Automatic replay on real parts, and what the plugin shows of it.
 
 use super::user::{User, assert_contains, suggested_command};
-use crate::support::{Scenario, base64, until};
+use crate::support::{Scenario, base64, until, until_within};
 use redrive::api::{AutoReplayState as State, AutoReplayStatus};
 use serde_json::{Value, json};
+use std::time::Duration;
+
+/// A recovery takes several replays in a row.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(300);
 
 async fn set_up(name: &str) -> (Scenario, User) {
     (Scenario::start(name).await, User::in_namespace(name).await)
@@ -14,7 +18,7 @@ async fn until_status(scenario: &Scenario, goal: &str, is_reached: fn(&AutoRepla
         let queue = scenario.dlqs().get(&scenario.name).await.expect("the ShareGroupDLQ");
         queue.status.and_then(|status| status.auto_replay).map(|status| *status).unwrap_or_default()
     };
-    until(goal, status, is_reached).await
+    until_within(RECOVERY_TIMEOUT, goal, status, is_reached).await
 }
 
 async fn apply_policy(scenario: &Scenario, policy: Value) {

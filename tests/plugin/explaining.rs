@@ -79,5 +79,7 @@ async fn unbroken_failures_in_a_large_queue_are_a_sampled_outage() {
     );
     assert_eq!(answer["outages"][0]["failed"], answer["failed"]);
     let output = user.run("why kr-outage --source-partition 1", 0).await;
-    assert_eq!(user.json(suggested_command(&output, "messages"), 0).await["matching"], 750);
+    // The plugin omits the total if the operator could not count it within one query.
+    let matching = async || user.json(suggested_command(&output, "messages"), 0).await["matching"].take();
+    assert_eq!(until("the total", matching, |total| !total.is_null()).await, 750);
 }
