@@ -64,10 +64,16 @@ spec:
                 - message: "not an X25519 public key: encode its 32 raw bytes in base64, which gives 44 characters"
                   rule: self.matches('^[A-Za-z0-9+/]{43}=$')
               dlqRef:
-                description: The ShareGroupDLQ in this namespace to query.
+                description: The queue in this namespace to query.
                 properties:
+                  kind:
+                    description: Kind of the queue. Defaults to ShareGroupDLQ.
+                    enum:
+                    - ShareGroupDLQ
+                    - ConsumerGroupDLQ
+                    type: string
                   name:
-                    description: Name of the ShareGroupDLQ.
+                    description: Name of the queue.
                     maxLength: 253
                     minLength: 1
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
@@ -163,7 +169,7 @@ spec:
                       errorContains:
                         description: >-
                           Text to find in the broker's error message (the __dlq.errors.message header),
-                          ignoring case.
+                          or in an application's exception class, message or stack trace, ignoring case.
                         maxLength: 256
                         minLength: 1
                         type: string
@@ -530,7 +536,7 @@ spec:
                       errorContains:
                         description: >-
                           Text to find in the broker's error message (the __dlq.errors.message header),
-                          ignoring case.
+                          or in an application's exception class, message or stack trace, ignoring case.
                         maxLength: 256
                         minLength: 1
                         type: string
@@ -1036,7 +1042,7 @@ spec:
                       errorContains:
                         description: >-
                           Text to find in the broker's error message (the __dlq.errors.message header),
-                          ignoring case.
+                          or in an application's exception class, message or stack trace, ignoring case.
                         maxLength: 256
                         minLength: 1
                         type: string
@@ -1411,7 +1417,7 @@ spec:
                       errorContains:
                         description: >-
                           Text to find in the broker's error message (the __dlq.errors.message header),
-                          ignoring case.
+                          or in an application's exception class, message or stack trace, ignoring case.
                         maxLength: 256
                         minLength: 1
                         type: string

@@ -230,7 +230,7 @@ spec:
                       errorContains:
                         description: >-
                           Text to find in the broker's error message (the __dlq.errors.message header),
-                          ignoring case.
+                          or in an application's exception class, message or stack trace, ignoring case.
                         maxLength: 256
                         minLength: 1
                         type: string
@@ -1277,6 +1277,12 @@ spec:
                     description: Timestamp of the oldest dead letter, open or not.
                     format: date-time
                     type: string
+                  originalTimestamps:
+                    description: >-
+                      True if dead letters keep the timestamp of the original record, as in Kafka
+                      Connect and Kafka Streams. The times here then say when messages were produced, not
+                      when they failed.
+                    type: boolean
                   provisional:
                     description: >-
                       True while the operator is still counting, as after a restart. The numbers of

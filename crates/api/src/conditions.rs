@@ -3,7 +3,7 @@
 use super::{Condition, Time, clip};
 use std::fmt;
 
-// ShareGroupDLQ only.
+// Queues only.
 pub const SUPPORTED: &str = "Supported";
 pub const TOPIC_READY: &str = "TopicReady";
 pub const GROUP_CONFIGURED: &str = "GroupConfigured";

@@ -1,6 +1,6 @@
 //! Generates the CustomResourceDefinitions and their YAML files.
 
-use super::{DLQQuery, DLQReplay, ShareGroupDLQ};
+use super::{DLQQuery, DLQReplay, ShareGroupDLQ, consumer_group_dlq};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{CustomResourceDefinition, JSONSchemaProps};
 use kube::CustomResourceExt;
 use serde_json::Value;
@@ -22,7 +22,8 @@ const NO_PRUNE_ANNOTATIONS: [(&str, &str); 3] = [
 
 /// All CustomResourceDefinitions.
 pub fn crds() -> Vec<CustomResourceDefinition> {
-    [ShareGroupDLQ::crd(), DLQReplay::crd(), DLQQuery::crd()].map(forbid_null).map(prevent_pruning).into()
+    let all = [ShareGroupDLQ::crd(), DLQReplay::crd(), DLQQuery::crd(), consumer_group_dlq::crd::definition()];
+    all.map(forbid_null).map(prevent_pruning).into()
 }
 
 fn prevent_pruning(mut crd: CustomResourceDefinition) -> CustomResourceDefinition {

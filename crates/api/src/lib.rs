@@ -1,27 +1,31 @@
 //! Redrive's custom resources: types, schemas with CEL rules, and conditions. This crate does no I/O.
 
 pub mod conditions;
+pub mod consumer_group_dlq;
 mod crds;
 mod deprecated;
 pub mod dlq_query;
 pub mod dlq_replay;
 pub mod outcome;
+mod queue;
 mod reference;
 mod schema;
 pub mod share_group_dlq;
 
+pub use consumer_group_dlq::*;
 pub use crds::{PrintCrdError, crd_files, crds, crds_yaml};
 pub use deprecated::*;
 pub use dlq_query::DLQQuery;
 pub use dlq_replay::*;
 pub use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+pub use queue::{DlqRef, QueueKind, QueueResource};
 pub use reference::reference;
 pub use share_group_dlq::*;
 
-/// Annotation on a ShareGroupDLQ: the ID of a Kafka cluster to accept in place of the recorded one.
+/// Annotation on a queue: the ID of a Kafka cluster to accept in place of the recorded one.
 pub const ACCEPT_CLUSTER: &str = "redrive.dev/accept-cluster";
 
-/// Annotation on a ShareGroupDLQ: the topic ID of a ledger to accept in place of the recorded one. If the ledger no longer
+/// Annotation on a queue: the topic ID of a ledger to accept in place of the recorded one. If the ledger no longer
 /// exists, the value is `none-after-` followed by the recorded ID.
 pub const ACCEPT_LEDGER: &str = "redrive.dev/accept-ledger";
 

@@ -6,6 +6,9 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema, transform::tran
 use serde_json::{Map, Value};
 use std::borrow::Cow;
 
+pub const GROUP_ID_RULE: &str = r"!self.matches(r'^ | $|[\p{C}\x{2018}-\x{201F}]|[^\P{Z} ]')";
+pub const GROUP_ID_MESSAGE: &str = "groupId contains a leading or trailing space, an invisible character or a curly quote; retype the consumers' group.id";
+
 macro_rules! schemas {
     ($($(#[doc = $doc:literal])* $name:ident = $schema:tt;)*) => {$(
         $(#[doc = $doc])*
@@ -66,6 +69,12 @@ schemas! {
 
     /// A group ID. Kafka allows any string, but the default topic name is derived from it, so it has the same length limit.
     GroupId = {"type": "string", "minLength": 1, "maxLength": 249};
+
+    /// The name of a record header.
+    HeaderName = {"type": "string", "minLength": 1, "maxLength": 256};
+
+    /// A header name or prefix. A bare wildcard would remove all of a message's own headers.
+    HeaderPattern = {"type": "string", "minLength": 1, "maxLength": 256, "pattern": r"^(write a name or a prefix like dlq-){0}[^*]+\*?$"};
 
     /// Inclusive offset ranges. A CEL rule over 1000 strings of 64 KiB would exceed the cost budget, so this uses a pattern.
     /// The API server prints the pattern in its error, so the pattern starts with a hint that is matched zero times.

@@ -63,6 +63,7 @@ impl View {
             message: self.row(resolved, decoding)?,
             produced_at: original.filter(|record| record.timestamp >= 0).map(|record| time(record.timestamp)),
             headers: original.iter().flat_map(|record| record.headers.iter()).map(header).collect(),
+            trace: None,
             attempts: Vec::new(),
             draft: None,
         })
@@ -147,6 +148,8 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
         first_failed_at: replayed.and_then(|replayed| replayed.first_failed_at).map(time),
         cause: cause(dead_letter.cause),
         error: clip(&dead_letter.message, MAX_QUOTED_CHARS),
+        error_message: None,
+        original_timestamp: false,
         deliveries: dead_letter.deliveries,
         returns: message.returns(),
         state: state(message.state),

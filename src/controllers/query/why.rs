@@ -78,6 +78,7 @@ fn build_answer(choice: &Choice, loaded: &Loaded, explanation: Explanation) -> W
         others: loaded.others.len() as u64,
         unreadable: loaded.unreadable,
         undecodable: explanation.undecodable,
+        exceptions: Vec::new(),
         findings: explanation.findings.into_iter().map(finding).collect(),
         outages: explanation.outages.into_iter().map(outage).collect(),
         unexplained: explanation.unexplained.len() as u64,

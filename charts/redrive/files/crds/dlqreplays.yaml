@@ -93,6 +93,12 @@ spec:
                 - Replay
                 - Dismiss
                 type: string
+              allowInexactCopies:
+                description: >-
+                  If the original record is gone, send the dead letter's own key and value even
+                  though the application serialized them again, as Spring Kafka and SmallRye do.
+                  Such a copy can lack fields. Can change while action is Preview.
+                type: boolean
               allowOtherReaders:
                 description: >-
                   Other groups that are allowed to receive the replayed messages. Any other group
@@ -165,10 +171,16 @@ spec:
                   reason: FieldValueForbidden
                   rule: self || !oldSelf
               dlqRef:
-                description: The ShareGroupDLQ in this namespace whose dead letters are replayed.
+                description: The queue in this namespace whose dead letters are replayed.
                 properties:
+                  kind:
+                    description: Kind of the queue. Defaults to ShareGroupDLQ.
+                    enum:
+                    - ShareGroupDLQ
+                    - ConsumerGroupDLQ
+                    type: string
                   name:
-                    description: Name of the ShareGroupDLQ.
+                    description: Name of the queue.
                     maxLength: 253
                     minLength: 1
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
@@ -181,7 +193,7 @@ spec:
                   reason: FieldValueForbidden
                   rule: self == oldSelf
               edit:
-                description: "Changes to make to each message before it is sent. Starting such a replay requires the verb edit on the ShareGroupDLQ. An edit is never inherited through previewToken or selection.remainderOf: state the same one."
+                description: "Changes to make to each message before it is sent. Starting such a replay requires the verb edit on the queue. An edit is never inherited through previewToken or selection.remainderOf: state the same one."
                 properties:
                   removeHeaders:
                     description: Names of headers to remove.
@@ -366,7 +378,7 @@ spec:
                   errorContains:
                     description: >-
                       Text to find in the broker's error message (the __dlq.errors.message header),
-                      ignoring case.
+                      or in an application's exception class, message or stack trace, ignoring case.
                     maxLength: 256
                     minLength: 1
                     type: string
@@ -677,7 +689,8 @@ spec:
                   errorHeaders:
                     description: >-
                       Whether to Drop or Keep the __dlq.errors.* headers. Defaults to Keep if topic
-                      is set, and to Drop otherwise.
+                      is set, and to Drop otherwise. The headers that an application's framework adds
+                      are always dropped.
                     enum:
                     - Drop
                     - Keep
@@ -685,8 +698,8 @@ spec:
                   groupId:
                     description: >-
                       The group whose progress shows that a replayed message has settled. If omitted
-                      or empty, a source topic uses the group of the ShareGroupDLQ. Another topic uses
-                      its only active share group or, if it has none, its only active consumer group.
+                      or empty, a source topic uses the group of the queue. Another topic uses its only
+                      active share group or, if it has none, its only active consumer group.
                     maxLength: 249
                     type: string
                   keyHash:
@@ -833,6 +846,14 @@ spec:
               rule: >-
                 oldSelf.action == 'Preview' || (has(self.trustSources) ==
                 has(oldSelf.trustSources) && (!has(self.trustSources) || self.trustSources == oldSelf.trustSources))
+            - fieldPath: .allowInexactCopies
+              message: >-
+                allowInexactCopies cannot change once action is Replay or Dismiss; create a new
+                DLQReplay
+              reason: FieldValueForbidden
+              rule: >-
+                oldSelf.action == 'Preview' || (has(self.allowInexactCopies) &&
+                self.allowInexactCopies) == (has(oldSelf.allowInexactCopies) && oldSelf.allowInexactCopies)
           status:
             default:
               observedGeneration: -1
@@ -1287,6 +1308,17 @@ spec:
                         - reason
                         type: object
                     type: object
+                  format:
+                    description: The format of a ConsumerGroupDLQ's dead letters. Absent for a ShareGroupDLQ.
+                    enum:
+                    - Spring
+                    - SpringRetryTopics
+                    - SpringCloudStream
+                    - Connect
+                    - Streams
+                    - SmallRye
+                    - Custom
+                    type: string
                   lastFailureTime:
                     description: When the group's newest dead letter was written.
                     format: date-time
@@ -1382,8 +1414,8 @@ spec:
                     properties:
                       copyOnly:
                         description: >-
-                          Messages of which only the payload embedded in the dead letter is left, without
-                          headers.
+                          Messages of which only the payload embedded in the dead letter is left. Brokers
+                          embed no headers.
                         format: int64
                         maximum: 9007199254740991
                         minimum: 0
@@ -1423,7 +1455,7 @@ spec:
                           minimum: 0
                           type: integer
                         subtype:
-                          description: "A more specific name for a problem with an edit: EditFailed, EditMismatch, EditUnfinished, EditUnused, EditedBefore or OtherVersionSent."
+                          description: A more specific name for the problem, such as EditFailed or NotCommitted.
                           maxLength: 64
                           type: string
                         type:
@@ -1549,7 +1581,7 @@ spec:
                           minimum: 0
                           type: integer
                         message:
-                          description: The broker's error text.
+                          description: The broker's error text, or the class of the application's root exception.
                           maxLength: 1024
                           type: string
                         offset:
@@ -1605,6 +1637,12 @@ spec:
                     maximum: 2147483647
                     minimum: 2
                     type: integer
+                  settlement:
+                    description: "What it means that a message has settled, if the group of a ConsumerGroupDLQ settles it. Confirmed: the application commits a failed record only after writing its dead letter. NoFailureSeen: it can commit earlier, or without one."
+                    enum:
+                    - Confirmed
+                    - NoFailureSeen
+                    type: string
                   summary:
                     description: A one-line summary that starts with any problems.
                     maxLength: 4096
@@ -1618,7 +1656,7 @@ spec:
                     items:
                       properties:
                         authorized:
-                          description: Whether the credentials of the ShareGroupDLQ may write to it.
+                          description: Whether the credentials of the queue may write to it.
                           type: boolean
                         exists:
                           description: Whether the topic exists.
@@ -1696,6 +1734,15 @@ spec:
                     maxLength: 80
                     minLength: 1
                     type: string
+                  withoutCoordinates:
+                    description: >-
+                      Selected messages whose dead letter does not say where they came from. They
+                      need spec.target.topic, and sending them to a topic that the group reads closes
+                      them. Omitted if there are none.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
                 required:
                 - entries
                 - evaluationTime
@@ -2167,6 +2214,10 @@ spec:
             has(self.spec.selection.returned) || has(self.spec.selection.unconfirmed) ||
             has(self.spec.selection.skipSuperseded) || has(self.spec.selection.where) || has(self.spec.selection.contains) ||
             has(self.spec.selection.minAttempts))
+        - message: >-
+            the preview comes from an operator that ignores dlqRef.kind, so nothing is sent
+            or dismissed; upgrade the operator
+          rule: "!has(self.spec.dlqRef.kind) || self.spec.dlqRef.kind == 'ShareGroupDLQ' || !has(self.status) || !has(self.status.preview) || has(self.status.preview.format)"
     served: true
     storage: true
     subresources:

@@ -32,7 +32,7 @@ pub struct OpenCount {
     pub messages: u64,
     pub unconfirmed: u64,
     pub lost: u64,
-    /// These four are as in `status.backlog` of the ShareGroupDLQ.
+    /// These four are as in `status.backlog` of the queue.
     pub oldest_open_time: Option<Time>,
     pub expiry_time: Option<Time>,
     pub expiry_topic: Option<String>,
@@ -57,7 +57,10 @@ pub struct Message {
     pub partition: i32,
     pub offset: i64,
     pub dead_lettered_at: Time,
-    /// The location of the record that failed.
+    /// The dead letter has the timestamp of the original record, so `dead_lettered_at` is not the time of the failure.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub original_timestamp: bool,
+    /// The location of the record that failed. If the dead letter does not say, it is that of the dead letter itself.
     pub source: RecordLocation,
     /// The record that a producer first wrote, if `source` is a replayed record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -66,8 +69,11 @@ pub struct Message {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_failed_at: Option<Time>,
     pub cause: Cause,
-    /// The broker's error message.
+    /// The broker's error message, or the class of the application's root exception.
     pub error: String,
+    /// The message of the application's root exception, truncated. It may hold payload data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error_message: Option<Content>,
     pub deliveries: Option<i32>,
     /// How many times the message was replayed and returned before this dead letter.
     pub returns: u32,
@@ -137,7 +143,7 @@ pub enum UnconfirmedCause {
 pub enum Origin {
     /// The original record in the source topic, including its headers.
     Source,
-    /// The payload embedded in the dead letter, which lacks the original headers.
+    /// The payload embedded in the dead letter. A broker's lacks the original headers, and an application's may be inexact.
     Copy,
     Gone,
     /// There is no embedded payload, and the Kafka user is not authorized to read the source topic.
@@ -151,6 +157,9 @@ pub struct MessageAnswer {
     /// The timestamp of the original record.
     pub produced_at: Option<Time>,
     pub headers: Vec<MessageHeader>,
+    /// The application's stack trace. An export omits it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trace: Option<Content>,
     /// The replays and dismissals of the message, oldest first.
     pub attempts: Vec<Attempt>,
     /// Present if the query asked for it.
@@ -193,7 +202,8 @@ impl MessageAnswer {
         let headers = self.headers.iter_mut().flat_map(|header| &mut header.value);
         let decoded = decoded_key.iter_mut().chain(decoded_value).flat_map(|decoded| &mut decoded.json);
         let document = self.draft.iter_mut().flat_map(|draft| &mut draft.document);
-        key.iter_mut().chain(headers).chain(value).chain(decoded).chain(columns.iter_mut().flatten()).chain(document)
+        let bytes = key.iter_mut().chain(headers).chain(value);
+        bytes.chain(decoded).chain(columns.iter_mut().flatten()).chain(document).chain(&mut self.trace)
     }
 }
 
@@ -223,7 +233,7 @@ pub struct GroupsAnswer {
 #[serde(rename_all = "camelCase")]
 pub struct Group {
     pub cause: Cause,
-    /// The broker's error message.
+    /// The broker's error message, or the class of the application's root exception.
     pub error: String,
     pub source_topic: String,
     pub count: u64,

@@ -56,7 +56,7 @@ use serde::{Deserialize, Serialize};
     .field_path(".answerTo")
     .reason(Reason::FieldValueRequired))]
 pub struct DLQQuerySpec {
-    /// The ShareGroupDLQ in this namespace to query.
+    /// The queue in this namespace to query.
     pub dlq_ref: DlqRef,
 
     /// List messages, each with the start of its key and value.

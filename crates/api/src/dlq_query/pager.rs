@@ -27,7 +27,7 @@ pub enum PagerError {
 /// While [`Self::next_query`] returns an object, create it, wait until it has finished, pass it to [`Self::take`] and delete
 /// it. A caller can stop after any page and continue later from [`Self::cursor`].
 pub struct QueryPager<Q: Question> {
-    dlq: String,
+    dlq: DlqRef,
     question: Q,
     key: AnswerKey,
     /// All pages so far, merged. `None` before the first page.
@@ -43,7 +43,7 @@ pub struct QueryPager<Q: Question> {
 }
 
 impl<Q: Question> QueryPager<Q> {
-    pub fn new(dlq: impl Into<String>, question: Q) -> Self {
+    pub fn new(dlq: impl Into<DlqRef>, question: Q) -> Self {
         let key = AnswerKey::generate();
         Self { dlq: dlq.into(), question, key, answer: None, cursor: None, scanned: 0, remaining: 0, answer_bytes: 0 }
     }
@@ -55,7 +55,7 @@ impl<Q: Question> QueryPager<Q> {
             None => self.question.clone(),
         };
         let mut spec = DLQQuerySpec {
-            dlq_ref: DlqRef { name: self.dlq.clone() },
+            dlq_ref: self.dlq.clone(),
             answer_to: Some(self.key.public()),
             messages: None,
             message: None,

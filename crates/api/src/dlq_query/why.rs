@@ -1,6 +1,6 @@
 //! The `why` query: what failed messages have in common, compared with neighbors that did not fail.
 
-use super::{DLQQuerySpec, Question};
+use super::{Content, DLQQuerySpec, Question};
 use crate::{FilterReport, PartitionRanges, Selection, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -35,6 +35,9 @@ pub struct WhyAnswer {
     /// schema IDs and sizes were compared then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undecodable: Option<String>,
+    /// The failed messages by the application's root exception, largest first. Empty if their dead letters name none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub exceptions: Vec<ExceptionGroup>,
     /// Largest first. A message may match several.
     pub findings: Vec<Finding>,
     /// Largest first.
@@ -57,6 +60,16 @@ impl WhyAnswer {
             .flat_map(|offsets| offsets.ranges.split(',').map(|range| format!("{}@{range}", offsets.partition)));
         addresses.collect::<Vec<_>>().join(",")
     }
+}
+
+/// Failed messages with the same root exception.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+pub struct ExceptionGroup {
+    /// The class name, for `selection.errorContains`.
+    pub class: String,
+    /// The exception's message for one of them. It may hold payload data.
+    pub example: Option<Content>,
+    pub failed: u64,
 }
 
 /// A condition that is much more common among the failed messages than among their neighbors.

@@ -10,6 +10,7 @@ mod status;
 pub mod successor;
 mod tolerance;
 
+pub use crate::queue::DlqRef;
 pub use diagnosis::*;
 pub use edit::*;
 pub use filter_report::*;
@@ -42,6 +43,8 @@ use serde::{Deserialize, Serialize};
         .message("the preview comes from an operator that ignores spec.edit, so nothing is sent; upgrade the operator, then create a new DLQReplay"),
     validation = Rule::new(selection::applied_selection_rule())
         .message("the preview comes from an operator that ignores a filter in spec.selection, so nothing is sent or dismissed; upgrade the operator, then create a new DLQReplay"),
+    validation = Rule::new("!has(self.spec.dlqRef.kind) || self.spec.dlqRef.kind == 'ShareGroupDLQ' || !has(self.status) || !has(self.status.preview) || has(self.status.preview.format)")
+        .message("the preview comes from an operator that ignores dlqRef.kind, so nothing is sent or dismissed; upgrade the operator"),
     printcolumn = r#"{"name": "State", "type": "string", "jsonPath": ".status.conditions[?(@.type==\"Succeeded\")].reason"}"#,
     printcolumn = r#"{"name": "Step", "type": "integer", "jsonPath": ".status.step.number"}"#,
     printcolumn = r#"{"name": "Sent", "type": "integer", "jsonPath": ".status.progress.sent"}"#,
@@ -102,8 +105,12 @@ use serde::{Deserialize, Serialize};
     .message("trustSources cannot change once action is Replay or Dismiss; create a new DLQReplay")
     .field_path(".trustSources")
     .reason(Reason::FieldValueForbidden))]
+#[x_kube(validation = Rule::new("oldSelf.action == 'Preview' || (has(self.allowInexactCopies) && self.allowInexactCopies) == (has(oldSelf.allowInexactCopies) && oldSelf.allowInexactCopies)")
+    .message("allowInexactCopies cannot change once action is Replay or Dismiss; create a new DLQReplay")
+    .field_path(".allowInexactCopies")
+    .reason(Reason::FieldValueForbidden))]
 pub struct DLQReplaySpec {
-    /// The ShareGroupDLQ in this namespace whose dead letters are replayed.
+    /// The queue in this namespace whose dead letters are replayed.
     #[x_kube(validation = Rule::new("self == oldSelf")
         .message("dlqRef cannot change; create a new DLQReplay")
         .reason(Reason::FieldValueForbidden))]
@@ -135,7 +142,7 @@ pub struct DLQReplaySpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target: Option<Target>,
 
-    /// Changes to make to each message before it is sent. Starting such a replay requires the verb edit on the ShareGroupDLQ.
+    /// Changes to make to each message before it is sent. Starting such a replay requires the verb edit on the queue.
     /// An edit is never inherited through previewToken or selection.remainderOf: state the same one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub edit: Option<Edit>,
@@ -155,6 +162,11 @@ pub struct DLQReplaySpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<schema::TopicName>", length(min = 1, max = 256), extend("x-kubernetes-list-type" = "set"))]
     pub trust_sources: Vec<String>,
+
+    /// If the original record is gone, send the dead letter's own key and value even though the application serialized them
+    /// again, as Spring Kafka and SmallRye do. Such a copy can lack fields. Can change while action is Preview.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_inexact_copies: bool,
 
     /// Canary sends a few messages first, doubles the size of each step, and stops if more messages are dead-lettered again
     /// than canary.maxReturned allows. AllAtOnce sends everything in one step.
@@ -226,9 +238,9 @@ impl DLQReplay {
 
 impl DLQReplaySpec {
     /// Returns a spec that previews every open dead letter, using the schema's defaults.
-    pub fn preview_of(dlq: impl Into<String>) -> Self {
+    pub fn preview_of(dlq: impl Into<DlqRef>) -> Self {
         Self {
-            dlq_ref: DlqRef { name: dlq.into() },
+            dlq_ref: dlq.into(),
             action: Action::default(),
             preview_token: None,
             reason: None,
@@ -237,6 +249,7 @@ impl DLQReplaySpec {
             edit: None,
             allow_other_readers: Vec::new(),
             trust_sources: Vec::new(),
+            allow_inexact_copies: false,
             strategy: Strategy::default(),
             canary: Canary::default(),
             messages_per_second: default_rate(),
@@ -247,15 +260,6 @@ impl DLQReplaySpec {
             ttl_seconds_after_finished: None,
         }
     }
-}
-
-/// A ShareGroupDLQ in the same namespace.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
-#[serde(rename_all = "camelCase")]
-pub struct DlqRef {
-    /// Name of the ShareGroupDLQ.
-    #[schemars(with = "schema::ResourceName")]
-    pub name: String,
 }
 
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -290,12 +294,13 @@ pub struct Target {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timestamp: Option<RecordTime>,
 
-    /// Whether to Drop or Keep the __dlq.errors.* headers. Defaults to Keep if topic is set, and to Drop otherwise.
+    /// Whether to Drop or Keep the __dlq.errors.* headers. Defaults to Keep if topic is set, and to Drop otherwise. The
+    /// headers that an application's framework adds are always dropped.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error_headers: Option<ErrorHeaders>,
 
     /// The group whose progress shows that a replayed message has settled. If omitted or empty, a source topic uses the group
-    /// of the ShareGroupDLQ. Another topic uses its only active share group or, if it has none, its only active consumer group.
+    /// of the queue. Another topic uses its only active share group or, if it has none, its only active consumer group.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 249))]
     pub group_id: Option<String>,

@@ -1,6 +1,7 @@
 //! The preview in a DLQReplay's status: what a replay would do.
 
 use super::{super::Time, Cause, EditPreview, FilterReport, PartitionRanges, Problem, schema};
+use crate::DeadLetterFormat;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -59,6 +60,21 @@ pub struct Preview {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 2))]
     pub selection_version: Option<i32>,
+
+    /// The format of a ConsumerGroupDLQ's dead letters. Absent for a ShareGroupDLQ.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub format: Option<DeadLetterFormat>,
+
+    /// What it means that a message has settled, if the group of a ConsumerGroupDLQ settles it. Confirmed: the application
+    /// commits a failed record only after writing its dead letter. NoFailureSeen: it can commit earlier, or without one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub settlement: Option<SettlementStrength>,
+
+    /// Selected messages whose dead letter does not say where they came from. They need spec.target.topic, and sending them to
+    /// a topic that the group reads closes them. Omitted if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub without_coordinates: Option<i64>,
 
     /// The target topic. If there are several, the first and the number of others.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -141,6 +157,12 @@ impl Preview {
     }
 }
 
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SettlementStrength {
+    Confirmed,
+    NoFailureSeen,
+}
+
 /// Messages that another group's replay delivered to this group too, and that did not fail again.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
@@ -202,7 +224,7 @@ pub struct PreviewTarget {
     /// Whether the topic exists.
     pub exists: bool,
 
-    /// Whether the credentials of the ShareGroupDLQ may write to it.
+    /// Whether the credentials of the queue may write to it.
     pub authorized: bool,
 
     /// The number of messages that would be sent to it.
@@ -299,7 +321,7 @@ pub struct Payload {
     #[schemars(range(min = 0))]
     pub original: i64,
 
-    /// Messages of which only the payload embedded in the dead letter is left, without headers.
+    /// Messages of which only the payload embedded in the dead letter is left. Brokers embed no headers.
     #[schemars(range(min = 0))]
     pub copy_only: i64,
 
@@ -337,7 +359,7 @@ pub struct SampleMessage {
     /// Why it was dead-lettered.
     pub cause: Cause,
 
-    /// The broker's error text.
+    /// The broker's error text, or the class of the application's root exception.
     #[schemars(length(max = 1024))]
     pub message: String,
 

@@ -11,8 +11,7 @@ pub struct Problem {
     #[serde(rename = "type")]
     pub type_: ProblemType,
 
-    /// A more specific name for a problem with an edit: EditFailed, EditMismatch, EditUnfinished, EditUnused,
-    /// EditedBefore or OtherVersionSent.
+    /// A more specific name for the problem, such as EditFailed or NotCommitted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub subtype: Option<String>,

@@ -119,7 +119,8 @@ pub struct Selection {
     #[schemars(with = "schema::Text", extend("minLength" = 1, "maxLength" = 256))]
     pub payload_contains: Option<String>,
 
-    /// Text to find in the broker's error message (the __dlq.errors.message header), ignoring case.
+    /// Text to find in the broker's error message (the __dlq.errors.message header), or in an application's exception class,
+    /// message or stack trace, ignoring case.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub error_contains: Option<String>,
@@ -268,7 +269,7 @@ pub enum Cause {
     Rejected,
     /// It reached the group's delivery count limit.
     DeliveryLimit,
-    /// The broker reported another cause.
+    /// The broker reported another cause, or an application wrote the dead letter.
     Other,
 }
 

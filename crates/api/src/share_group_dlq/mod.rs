@@ -63,8 +63,7 @@ pub struct ShareGroupDLQSpec {
     #[x_kube(validation = Rule::new("self == oldSelf")
         .message("groupId cannot change; create a new ShareGroupDLQ")
         .reason(Reason::FieldValueForbidden))]
-    #[x_kube(validation = Rule::new(r"!self.matches(r'^ | $|[\p{C}\x{2018}-\x{201F}]|[^\P{Z} ]')")
-        .message("groupId contains a leading or trailing space, an invisible character or a curly quote; retype the consumers' group.id"))]
+    #[x_kube(validation = Rule::new(schema::GROUP_ID_RULE).message(schema::GROUP_ID_MESSAGE))]
     pub group_id: String,
 
     /// The dead-letter topic.

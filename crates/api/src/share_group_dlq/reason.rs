@@ -1,6 +1,6 @@
-//! The condition reasons of a ShareGroupDLQ.
+//! The condition reasons of a queue.
 
-/// A condition reason of a ShareGroupDLQ. Users and alerts rely on these names.
+/// A condition reason of a queue. Users and alerts rely on these names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, strum::Display)]
 pub enum DlqReason {
     // Supported
@@ -46,6 +46,15 @@ pub enum DlqReason {
     InvalidConfig,
     WaitingForTopic,
     NotAShareGroup,
+    // ConsumerGroupDLQ only
+    /// The group is a share group.
+    NotAConsumerGroup,
+    /// The records in the topic do not have the declared format.
+    FormatMismatch,
+    /// The dead letters do not say where their messages came from.
+    CoordinatesMissing,
+    /// The newest dead letters belong to another group or connector.
+    OtherOwner,
     // SchemasReady. The last two are also reasons of Degraded.
     SchemasAvailable,
     /// The schema registry is unreachable, slow or failing.

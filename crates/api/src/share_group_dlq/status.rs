@@ -244,6 +244,11 @@ pub struct Backlog {
     #[schemars(length(max = 249))]
     pub size_limited_topic: Option<String>,
 
+    /// True if dead letters keep the timestamp of the original record, as in Kafka Connect and Kafka Streams. The times here
+    /// then say when messages were produced, not when they failed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub original_timestamps: bool,
+
     /// Dead letters that arrived in the last hour, open or not.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
