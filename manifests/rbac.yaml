@@ -15,6 +15,10 @@ rules:
 - apiGroups: [redrive.dev]
   resources: [sharegroupdlqs]
   verbs: [get, list, watch, patch]
+# A ConsumerGroupDLQ has no finalizer, so it needs no patch.
+- apiGroups: [redrive.dev]
+  resources: [consumergroupdlqs]
+  verbs: [get, list, watch]
 # To read the Secrets that a queue names, in its own namespace. They are never listed or watched. Remove this rule if no
 # queue uses a Secret, or replace it with a Role in each namespace that does.
 - apiGroups: [""]
@@ -41,16 +45,16 @@ rules:
 - apiGroups: [redrive.dev]
   resources: [dlqreplays, dlqqueries]
   verbs: [get, list, watch, delete]
-# To write statuses.
 # For spec.autoReplay. These allow replays only to the source topics, and without edits.
 - apiGroups: [redrive.dev]
   resources: [dlqreplays]
   verbs: [create, patch]
 - apiGroups: [redrive.dev]
-  resources: [sharegroupdlqs]
+  resources: [sharegroupdlqs, consumergroupdlqs]
   verbs: [preview, replay, publish]
+# To write statuses.
 - apiGroups: [redrive.dev]
-  resources: [sharegroupdlqs/status, dlqreplays/status]
+  resources: [sharegroupdlqs/status, consumergroupdlqs/status, dlqreplays/status]
   verbs: [patch]
 - apiGroups: [redrive.dev]
   resources: [dlqqueries/status]

@@ -1,12 +1,12 @@
 apiVersion: v2
 name: redrive
-description: Operator for the dead-letter queues of Kafka share groups, and for replaying dead letters safely
+description: Operator for the dead-letter queues of Kafka share groups and consumer groups, and for replaying dead letters safely
 type: application
 version: 0.1.0
 appVersion: 0.1.0
 # The chart relies on CEL rules in CRDs and on ValidatingAdmissionPolicy.
 kubeVersion: ">=1.30.0-0"
-keywords: [kafka, dead-letter-queue, share-groups, operator]
+keywords: [kafka, dead-letter-queue, share-groups, spring-kafka, kafka-connect, kafka-streams, operator]
 annotations:
   artifacthub.io/license: Apache-2.0
   artifacthub.io/operator: "true"
@@ -17,6 +17,11 @@ annotations:
       name: sharegroupdlqs.redrive.dev
       displayName: Dead-letter queue of a share group
       description: Declares one share group's dead-letter topic
+    - kind: ConsumerGroupDLQ
+      version: v1alpha1
+      name: consumergroupdlqs.redrive.dev
+      displayName: Dead-letter queue of a consumer group
+      description: Observes a dead-letter topic that an application writes
     - kind: DLQReplay
       version: v1alpha1
       name: dlqreplays.redrive.dev

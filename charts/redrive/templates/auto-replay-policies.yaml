@@ -17,22 +17,28 @@ spec:
     resourceRules:
     - apiGroups: [redrive.dev]
       apiVersions: ["*"]
-      resources: [sharegroupdlqs]
+      resources: [sharegroupdlqs, consumergroupdlqs]
       operations: [CREATE, UPDATE]
       scope: "*"
   variables:
   - name: dlq
-    expression: "authorizer.group('redrive.dev').resource('sharegroupdlqs').namespace(request.namespace).name(object.metadata.name)"
+    expression: "authorizer.group('redrive.dev').resource(request.resource.resource).namespace(request.namespace).name(object.metadata.name)"
   - name: changed
     expression: >-
       oldObject == null ? has(object.spec.autoReplay)
       : (has(object.spec.autoReplay) || has(oldObject.spec.autoReplay)) && object.spec != oldObject.spec
+  # An application's exceptions can quote payloads, and the status counts the messages that match.
+  - name: searchesExceptions
+    expression: "request.resource.resource == 'consumergroupdlqs' && object.spec.?autoReplay.?selection.?errorContains.hasValue()"
   validations:
   - expression: "!variables.changed || variables.dlq.check('replay').allowed()"
-    messageExpression: "request.userInfo.username + ' may not set spec.autoReplay, or change a queue that has it: the verb replay on sharegroupdlqs/' + object.metadata.name + ' (redrive.dev) is not granted'"
+    messageExpression: "request.userInfo.username + ' may not set spec.autoReplay, or change a queue that has it: the verb replay on ' + request.resource.resource + '/' + object.metadata.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.changed || variables.dlq.check('publish').allowed()"
-    messageExpression: "request.userInfo.username + ' may not set spec.autoReplay, or change a queue that has it: the verb publish on sharegroupdlqs/' + object.metadata.name + ' (redrive.dev) is not granted'"
+    messageExpression: "request.userInfo.username + ' may not set spec.autoReplay, or change a queue that has it: the verb publish on ' + request.resource.resource + '/' + object.metadata.name + ' (redrive.dev) is not granted'"
+    reason: Forbidden
+  - expression: "!variables.changed || !variables.searchesExceptions || variables.dlq.check('preview').allowed()"
+    messageExpression: "request.userInfo.username + ' may not search exceptions with spec.autoReplay.selection.errorContains: the verb preview on consumergroupdlqs/' + object.metadata.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

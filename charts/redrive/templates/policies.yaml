@@ -24,8 +24,10 @@ spec:
       operations: [CREATE, UPDATE]
       scope: "*"
   variables:
+  - name: resource
+    expression: "object.spec.dlqRef.?kind.orValue('ShareGroupDLQ') == 'ConsumerGroupDLQ' ? 'consumergroupdlqs' : 'sharegroupdlqs'"
   - name: dlq
-    expression: "authorizer.group('redrive.dev').resource('sharegroupdlqs').namespace(request.namespace).name(object.spec.dlqRef.name)"
+    expression: "authorizer.group('redrive.dev').resource(variables.resource).namespace(request.namespace).name(object.spec.dlqRef.name)"
   - name: topics
     expression: "authorizer.group('redrive.dev').resource('targettopics').namespace(request.namespace)"
   # A change to only the metadata needs no permission to preview or replay.
@@ -48,16 +50,16 @@ spec:
       && !(oldObject != null && oldObject.spec.action == 'Replay' && (object.spec.suspend || object.spec.cancel))
   validations:
   - expression: "!variables.changed || variables.dlq.check('preview').allowed()"
-    messageExpression: "request.userInfo.username + ' may not preview: the verb preview on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
+    messageExpression: "request.userInfo.username + ' may not preview: the verb preview on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.changed || variables.action == 'Preview' || variables.dlq.check('replay').allowed()"
-    messageExpression: "request.userInfo.username + ' may not replay or dismiss: the verb replay on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
+    messageExpression: "request.userInfo.username + ' may not replay or dismiss: the verb replay on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.changed || !variables.sendsEdit || variables.dlq.check('edit').allowed()"
-    messageExpression: "request.userInfo.username + ' may not send edited messages: the verb edit on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
+    messageExpression: "request.userInfo.username + ' may not send edited messages: the verb edit on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.changed || variables.action != 'Replay' || variables.topic != '' || variables.dlq.check('publish').allowed()"
-    messageExpression: "request.userInfo.username + ' may not replay to the source topics: the verb publish on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
+    messageExpression: "request.userInfo.username + ' may not replay to the source topics: the verb publish on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.changed || variables.action != 'Replay' || variables.topic == '' || variables.topics.name(variables.topic).check('publish').allowed()"
     messageExpression: "request.userInfo.username + ' may not replay to ' + variables.topic + ': the verb publish on targettopics/' + variables.topic + ' (redrive.dev) is not granted'"
@@ -94,9 +96,12 @@ spec:
       resources: [dlqqueries]
       operations: [CREATE]
       scope: "*"
+  variables:
+  - name: resource
+    expression: "object.spec.dlqRef.?kind.orValue('ShareGroupDLQ') == 'ConsumerGroupDLQ' ? 'consumergroupdlqs' : 'sharegroupdlqs'"
   validations:
-  - expression: "authorizer.group('redrive.dev').resource('sharegroupdlqs').namespace(request.namespace).name(object.spec.dlqRef.name).check('preview').allowed()"
-    messageExpression: "request.userInfo.username + ' may not preview: the verb preview on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
+  - expression: "authorizer.group('redrive.dev').resource(variables.resource).namespace(request.namespace).name(object.spec.dlqRef.name).check('preview').allowed()"
+    messageExpression: "request.userInfo.username + ' may not preview: the verb preview on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -124,7 +129,7 @@ spec:
     resourceRules:
     - apiGroups: [redrive.dev]
       apiVersions: ["*"]
-      resources: [sharegroupdlqs]
+      resources: [sharegroupdlqs, consumergroupdlqs]
       operations: [CREATE, UPDATE]
       scope: "*"
   variables:
@@ -165,6 +170,63 @@ spec:
   validationActions: [Deny]
   {{- include "redrive.matchResources" . | nindent 2 }}
 ---
+# No prefix rule limits the topics that a ConsumerGroupDLQ names, so without this it could expose any topic to its previewers.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ $name }}-topics
+  {{- include "redrive.plainMetadata" . | nindent 2 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups: [redrive.dev]
+      apiVersions: ["*"]
+      resources: [consumergroupdlqs]
+      operations: [CREATE, UPDATE]
+      scope: "*"
+  variables:
+  # On another cluster, or with other credentials, the same names give access to other records.
+  - name: newConnection
+    expression: "oldObject == null || object.spec.kafka != oldObject.spec.kafka"
+  - name: changedSources
+    expression: "variables.newConnection || object.spec.?sourceTopics != oldObject.spec.?sourceTopics"
+  - name: changedRetryTopics
+    expression: "variables.newConnection || object.spec.?retryTopics != oldObject.spec.?retryTopics"
+  - name: changedMapping
+    expression: "variables.newConnection || object.spec.?custom != oldObject.spec.?custom"
+  # These fields decide which of the topic's records the queue shows.
+  - name: readsOtherRecords
+    expression: >-
+      variables.changedSources || variables.changedMapping
+      || object.spec.format != oldObject.spec.format || object.spec.?connector != oldObject.spec.?connector
+  # These fields can name other topics for the operator to read or replay to, or copy any header into a status.
+  - name: trustedFields
+    expression: >-
+      (has(object.spec.sourceTopics) && variables.changedSources ? ['spec.sourceTopics'] : []) +
+      (has(object.spec.retryTopics) && variables.changedRetryTopics ? ['spec.retryTopics'] : []) +
+      (has(object.spec.custom) && variables.changedMapping ? ['spec.custom'] : [])
+  validations:
+  - expression: "!variables.readsOtherRecords || authorizer.group('redrive.dev').resource('deadlettertopics').namespace(request.namespace).name(object.spec.topic.name).check('read').allowed()"
+    messageExpression: "request.userInfo.username + ' may not declare a queue on ' + object.spec.topic.name + ', or change how it is read: the verb read on deadlettertopics/' + object.spec.topic.name + ' (redrive.dev) is not granted'"
+    reason: Forbidden
+  - expression: "size(variables.trustedFields) == 0 || authorizer.group('redrive.dev').resource('targettopics').namespace(request.namespace).check('publish').allowed()"
+    messageExpression: "request.userInfo.username + ' may not set or change ' + variables.trustedFields.join(' and ') + ', or change spec.kafka of such a queue: the verb publish on all targettopics (redrive.dev) is not granted'"
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ $name }}-topics
+  {{- include "redrive.plainMetadata" . | nindent 2 }}
+spec:
+  policyName: {{ $name }}-topics
+  validationActions: [Deny]
+  {{- include "redrive.matchResources" . | nindent 2 }}
+---
 # Only the operator may write a status.
 {{- if .Values.policies.anyName }} Kustomize may rename its ServiceAccount everywhere but here, so it is
 # identified by its permission to write statuses in all namespaces. Grant that to no other ServiceAccount.
@@ -183,7 +245,7 @@ spec:
     resourceRules:
     - apiGroups: [redrive.dev]
       apiVersions: ["*"]
-      resources: [dlqqueries/status, dlqreplays/status, sharegroupdlqs/status]
+      resources: [dlqqueries/status, dlqreplays/status, sharegroupdlqs/status, consumergroupdlqs/status]
       operations: [UPDATE]
       scope: "*"
   validations:
@@ -219,7 +281,7 @@ metadata:
   {{- include "redrive.plainMetadataWith" (list $ $labels dict) | nindent 2 }}
 rules:
 - apiGroups: [redrive.dev]
-  resources: [sharegroupdlqs, dlqreplays]
+  resources: [sharegroupdlqs, consumergroupdlqs, dlqreplays]
   verbs: [get, list, watch]
 {{- if ne $role "viewer" }}
 - apiGroups: [redrive.dev]
@@ -229,26 +291,29 @@ rules:
   resources: [dlqqueries]
   verbs: [get, list, watch, create, delete]
 - apiGroups: [redrive.dev]
-  resources: [sharegroupdlqs]
+  resources: [sharegroupdlqs, consumergroupdlqs]
   verbs: [preview]
 {{- end }}
 {{- if has $role (list "replayer" "editor" "admin") }}
 - apiGroups: [redrive.dev]
-  resources: [sharegroupdlqs]
+  resources: [sharegroupdlqs, consumergroupdlqs]
   verbs: [replay, publish]
 {{- end }}
 {{- if has $role (list "editor" "admin") }}
 - apiGroups: [redrive.dev]
-  resources: [sharegroupdlqs]
+  resources: [sharegroupdlqs, consumergroupdlqs]
   verbs: [edit]
 {{- end }}
 {{- if eq $role "admin" }}
 - apiGroups: [redrive.dev]
-  resources: [sharegroupdlqs]
+  resources: [sharegroupdlqs, consumergroupdlqs]
   verbs: [create, update, patch, delete]
 - apiGroups: [redrive.dev]
   resources: [targettopics]
   verbs: [publish]
+- apiGroups: [redrive.dev]
+  resources: [deadlettertopics]
+  verbs: [read]
 {{- end }}
 {{- end }}
 {{- end }}
