@@ -56,7 +56,7 @@ fn metrics_in(text: &str) -> impl Iterator<Item = &str> {
 
 #[tokio::test]
 async fn alert_rules_pass_promtool_tests() {
-    let folder = rule_file("prometheusRule.enabled=true").await;
+    let folder = rule_file("prometheusRule.enabled=true,prometheusRule.runbookUrl=runbook").await;
     std::fs::write(folder.path().join("test.yaml"), include_str!("alerts/rules.test.yaml"))
         .expect("write the test cases");
     for arguments in [["check", "rules", "rules.json"], ["test", "rules", "test.yaml"]] {

@@ -117,6 +117,66 @@ tests:
     - {value: 1, labels: '{alertname="RedriveMessagesParked",name="poison"}'}
     - {value: 1, labels: '{alertname="RedriveAutoReplayBlocked",name="blocked"}'}
 
+- name: queues of different kinds with the same name do not affect each other
+  interval: 1m
+  input_series:
+  - {series: redrive_leader, values: 1x60}
+  # Only the ShareGroupDLQ is suspended, and only a share group's messages are dropped without a topic.
+  - {series: 'redrive_queue_ready{namespace="shop",name="missing",reason="TopicMissing"}', values: 0x60}
+  - {series: 'redrive_queue_suspended{namespace="shop",name="missing",reason="Suspended"}', values: 1x60}
+  - {series: 'redrive_queue_ready{namespace="shop",name="missing",kind="ConsumerGroupDLQ",reason="TopicMissing"}', values: 0x60}
+  - {series: 'redrive_queue_ready{namespace="shop",name="dropping",reason="TopicMissing"}', values: 0x60}
+  - {series: 'redrive_queue_suspended{namespace="shop",name="dropping",kind="ConsumerGroupDLQ",reason="Suspended"}', values: 1x60}
+  # The other kind's replay does not make up for a failed one.
+  - {series: 'redrive_replay_end_timestamp_seconds{name="failed",kind="ConsumerGroupDLQ",state="Failed",reason="Unsettled"}', values: 0x60}
+  - {series: 'redrive_replay_end_timestamp_seconds{name="failed",state="Succeeded",reason="AllSettled"}', values: 60x60}
+  # Automatic replay takes care of only the ShareGroupDLQ.
+  - {series: 'redrive_oldest_open_timestamp_seconds{namespace="shop",name="old"}', values: -400000x60}
+  - {series: 'redrive_auto_replay_waiting_messages{namespace="shop",name="old"}', values: 5x60}
+  - {series: 'redrive_oldest_open_timestamp_seconds{namespace="shop",name="old",kind="ConsumerGroupDLQ"}', values: -84000x60}
+  # Each has its own deadline and topic.
+  - {series: 'redrive_oldest_open_timestamp_seconds{name="expiring"}', values: 0x60}
+  - {series: 'redrive_open_expiry_timestamp_seconds{name="expiring"}', values: 3600x60}
+  - {series: 'redrive_open_expiry_info{name="expiring",topic="dlq.orders"}', values: 1x60}
+  - {series: 'redrive_oldest_open_timestamp_seconds{name="expiring",kind="ConsumerGroupDLQ"}', values: 0x60}
+  - {series: 'redrive_open_expiry_timestamp_seconds{name="expiring",kind="ConsumerGroupDLQ"}', values: 3600x60}
+  - {series: 'redrive_open_expiry_info{name="expiring",kind="ConsumerGroupDLQ",topic="orders-dlt"}', values: 1x60}
+  promql_expr_test:
+  - expr: count by (alertname, name, kind, topic) (ALERTS{alertstate="firing"})
+    eval_time: 40m
+    exp_samples:
+    - {value: 1, labels: '{alertname="RedriveQueueNotReady",name="missing",kind="ConsumerGroupDLQ"}'}
+    - {value: 1, labels: '{alertname="RedriveDeadLettersLost",name="dropping"}'}
+    - {value: 1, labels: '{alertname="RedriveReplayFailed",name="failed",kind="ConsumerGroupDLQ"}'}
+    - {value: 1, labels: '{alertname="RedriveDeadLettersWaiting",name="old",kind="ConsumerGroupDLQ"}'}
+    - {value: 1, labels: '{alertname="RedriveDeadLettersExpireSoon",name="expiring",topic="dlq.orders"}'}
+    - {value: 1, labels: '{alertname="RedriveDeadLettersExpireSoon",name="expiring",kind="ConsumerGroupDLQ",topic="orders-dlt"}'}
+  alert_rule_test:
+  - alertname: RedriveDeadLettersLost
+    eval_time: 40m
+    exp_alerts:
+    - exp_labels: {namespace: shop, name: dropping, reason: TopicMissing, severity: critical}
+      exp_annotations:
+        summary: Brokers are dropping the messages that fail in a share group.
+        description: "TopicMissing. For the remedy: kubectl -n shop describe sharegroupdlq dropping"
+        runbook_url: "runbook#redrivedeadletterslost"
+  - alertname: RedriveQueueNotReady
+    eval_time: 40m
+    exp_alerts:
+    - exp_labels: {namespace: shop, name: missing, kind: ConsumerGroupDLQ, reason: TopicMissing, severity: warning}
+      exp_annotations:
+        summary: A dead-letter queue does not work as declared.
+        description: "TopicMissing. For the remedy: kubectl -n shop describe consumergroupdlq missing"
+        runbook_url: "runbook#redrivequeuenotready"
+  - alertname: RedriveDeadLettersWaiting
+    eval_time: 40m
+    exp_alerts:
+    - exp_labels: {namespace: shop, name: old, kind: ConsumerGroupDLQ, severity: warning}
+      exp_annotations:
+        summary: Dead letters are waiting to be replayed or dismissed.
+        description: "The oldest was produced or first failed 1d 0h 0m 0s ago: kubectl redrive show consumergroupdlq/old -n shop"
+        runbook_url: "runbook#redrivedeadletterswaiting"
+
 - name: no replica is the leader, and then none can be scraped
   interval: 1m
   input_series:

@@ -1,129 +1,133 @@
 # The alerts for templates/monitoring.yaml, which fills in the uppercase placeholders.
 # Each drops the pod's labels, so that it keeps firing when the leader changes.
+# Only the series of a ConsumerGroupDLQ have the label `kind`, which separates it from a ShareGroupDLQ of the same name.
 - alert: RedriveDeadLettersLost
+  # Only brokers are known to drop a failed message when its topic is unusable. An application may block or create the topic.
   expr: |-
-    count by (namespace, name, reason) (redrive_queue_ready{reason=~"LOSING_REASONS"})
-    unless on (namespace, name) redrive_queue_suspended == 1
+    count by (namespace, name, kind, reason) (redrive_queue_ready{kind="", reason=~"LOSING_REASONS"})
+    unless on (namespace, name, kind) redrive_queue_suspended == 1
   for: 5m
   labels: {severity: critical}
   annotations:
     summary: Brokers are dropping the messages that fail in a share group.
-    description: "{{ $labels.reason }}. For the remedy: kubectl -n {{ $labels.namespace }} describe sharegroupdlq {{ $labels.name }}"
+    description: "{{ $labels.reason }}. For the remedy: kubectl -n {{ $labels.namespace }} describe QUEUE_KIND {{ $labels.name }}"
 
 - alert: RedriveDeadLettersExpireSoon
   # This waits for half of the retention to pass, because a short retention would otherwise page on every new dead letter.
   # `topk` keeps the match unique while an old and a new leader name different topics.
   expr: |-
-    min by (namespace, name) (
+    min by (namespace, name, kind) (
       redrive_open_expiry_timestamp_seconds - time()
       < clamp_max(time() - redrive_oldest_open_timestamp_seconds, EXPIRES_WITHIN_SECONDS)
     )
-    * on (namespace, name) group_left (topic) topk by (namespace, name) (1, redrive_open_expiry_info)
+    * on (namespace, name, kind) group_left (topic) topk by (namespace, name, kind) (1, redrive_open_expiry_info)
   for: 5m
   labels: {severity: critical}
   annotations:
     summary: Retention is about to make open messages impossible to replay.
-    description: "Replay them, or raise retention.ms of {{ $labels.topic }}: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+    description: "Replay them, or raise retention.ms of {{ $labels.topic }}: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
 
 - alert: RedriveMessagesLost
-  expr: max by (namespace, name) (redrive_lost_messages) > 0
+  expr: max by (namespace, name, kind) (redrive_lost_messages) > 0
   for: 5m
   labels: {severity: warning}
   annotations:
     summary: Open messages can't be replayed, because their original records are gone.
-    description: "Recover them elsewhere or dismiss them, and set spec.copyRecords: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+    description: "Recover them elsewhere or dismiss them{{ if not $labels.kind }}, and set spec.copyRecords{{ end }}: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
 
 - alert: RedriveMessagesUnconfirmed
-  expr: max by (namespace, name) (redrive_unconfirmed_messages) > 0
+  expr: max by (namespace, name, kind) (redrive_unconfirmed_messages) > 0
   for: 15m
   labels: {severity: warning}
   annotations:
     summary: Replayed messages may never have been processed.
-    description: "Check whether they were, then replay or dismiss them: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+    description: "Check whether they were, then replay or dismiss them: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
 
 - alert: RedriveMessagesParked
-  expr: max by (namespace, name) (redrive_parked_messages) > 0
+  expr: max by (namespace, name, kind) (redrive_parked_messages) > 0
   for: 5m
   labels: {severity: warning}
   annotations:
     summary: Messages have failed every automatic attempt.
-    description: "Fix the cause and replay them, or dismiss them: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+    description: "Fix the cause and replay them, or dismiss them: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
 
 - alert: RedriveAutoReplayBlocked
-  expr: max by (namespace, name) (redrive_auto_replay_blocked) == 1
+  expr: max by (namespace, name, kind) (redrive_auto_replay_blocked) == 1
   for: 15m
   labels: {severity: warning}
   annotations:
     summary: Automatic replay can't send the messages that are waiting for it.
-    description: "For the cause and the remedy: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+    description: "For the cause and the remedy: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
 
 - alert: RedriveOpenCountStale
-  expr: max by (namespace, name) (redrive_open_count_provisional) == 1
+  expr: max by (namespace, name, kind) (redrive_open_count_provisional) == 1
   for: 30m
   labels: {severity: warning}
   annotations:
     summary: The operator can't finish counting a queue's open messages, so its other alerts may be wrong.
-    description: "It is catching up with {{ $labels.name }}, or its log in the namespace RELEASE_NAMESPACE has the error."
+    description: "It is catching up with QUEUE_NAME, or its log in the namespace RELEASE_NAMESPACE has the error."
 
 - alert: RedriveDeadLettersWaiting
   # Messages that are waiting for an automatic attempt don't count, unless their queue is suspended.
   expr: |-
-    time() - min by (namespace, name) (
+    time() - min by (namespace, name, kind) (
       redrive_oldest_open_timestamp_seconds
-      unless on (namespace, name) (redrive_auto_replay_waiting_messages > 0 unless on (namespace, name) redrive_queue_suspended == 1)
+      unless on (namespace, name, kind) (redrive_auto_replay_waiting_messages > 0 unless on (namespace, name, kind) redrive_queue_suspended == 1)
       or redrive_oldest_manual_timestamp_seconds
     ) > OPEN_FOR_SECONDS
   for: 5m
   labels: {severity: warning}
   annotations:
     summary: Dead letters are waiting to be replayed or dismissed.
-    description: "The oldest first failed {{ $value | humanizeDuration }} ago: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+    description: "The oldest {{ if $labels.kind }}was produced or {{ end }}first failed {{ $value | humanizeDuration }} ago: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
 
 - alert: RedriveQueueNotReady
   expr: |-
-    count by (namespace, name, reason) (redrive_queue_ready{reason!~"Ready|LOSING_REASONS"})
-    unless on (namespace, name) redrive_queue_suspended == 1
+    count by (namespace, name, kind, reason) (
+      redrive_queue_ready{reason!="Ready"} unless redrive_queue_ready{kind="", reason=~"LOSING_REASONS"}
+    )
+    unless on (namespace, name, kind) redrive_queue_suspended == 1
   for: 15m
   labels: {severity: warning}
   annotations:
     summary: A dead-letter queue does not work as declared.
-    description: "{{ $labels.reason }}. For the remedy: kubectl -n {{ $labels.namespace }} describe sharegroupdlq {{ $labels.name }}"
+    description: "{{ $labels.reason }}. For the remedy: kubectl -n {{ $labels.namespace }} describe QUEUE_KIND {{ $labels.name }}"
 
 - alert: RedriveQueueDegraded
   expr: |-
-    max by (namespace, name, reason) (
+    max by (namespace, name, kind, reason) (
       redrive_queue_degraded{reason=~"LedgerLost|NotAuthorized|UnderReplicated|PrefixDiffersBetweenBrokers|DeadLetterCycle|MessageSizeBelowSource"}
     ) == 1
-    and on (namespace, name) redrive_queue_ready == 1
+    and on (namespace, name, kind) redrive_queue_ready == 1
   for: 30m
   labels: {severity: warning}
   annotations:
     summary: A dead-letter queue works, but is at risk.
-    description: "{{ $labels.reason }}. For the remedy: kubectl -n {{ $labels.namespace }} describe sharegroupdlq {{ $labels.name }}"
+    description: "{{ $labels.reason }}. For the remedy: kubectl -n {{ $labels.namespace }} describe QUEUE_KIND {{ $labels.name }}"
 
 - alert: RedriveReplayFailed
   # Fires for an hour, or until a later replay of the queue has settled. A replay that was rejected before sending doesn't count.
   expr: |-
-    max by (namespace, name, reason) (
+    max by (namespace, name, kind, reason) (
       redrive_replay_end_timestamp_seconds{state="Failed", reason!~"Blocked|TokenUnknown|SelectionChanged"}
     ) > time() - 3600
-    unless on (namespace, name) (
-      max by (namespace, name) (redrive_replay_end_timestamp_seconds{reason=~"AllSettled|WithinTolerance"})
-      > max by (namespace, name) (redrive_replay_end_timestamp_seconds{state="Failed", reason!~"Blocked|TokenUnknown|SelectionChanged"})
+    unless on (namespace, name, kind) (
+      max by (namespace, name, kind) (redrive_replay_end_timestamp_seconds{reason=~"AllSettled|WithinTolerance"})
+      > max by (namespace, name, kind) (redrive_replay_end_timestamp_seconds{state="Failed", reason!~"Blocked|TokenUnknown|SelectionChanged"})
     )
   for: 10m
   labels: {severity: warning}
   annotations:
     summary: A replay failed.
-    description: "{{ $labels.reason }}. Read its status before you send anything again: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+    description: "{{ $labels.reason }}. Read its status before you send anything again: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
 
 - alert: RedriveReplayStuck
-  expr: max by (namespace, name) (redrive_replays{reason=~"WaitingForDLQ|DLQNotReady|KafkaUnreachable|Recovering"})
+  expr: max by (namespace, name, kind) (redrive_replays{reason=~"WaitingForDLQ|DLQNotReady|KafkaUnreachable|Recovering"})
   for: 15m
   labels: {severity: warning}
   annotations:
     summary: A replay is waiting for Kafka or for its queue.
-    description: "It belongs to the queue {{ $labels.name }}: kubectl -n {{ $labels.namespace }} get dlqreplay"
+    description: "It belongs to the queue QUEUE_NAME: kubectl -n {{ $labels.namespace }} get dlqreplay"
 
 - alert: RedriveNoLeader
   expr: absent(redrive_leader == 1)

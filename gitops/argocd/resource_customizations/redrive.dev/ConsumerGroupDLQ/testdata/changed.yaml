@@ -1,0 +1,12 @@
+apiVersion: redrive.dev/v1alpha1
+kind: ConsumerGroupDLQ
+metadata: {name: billing, namespace: shop, generation: 2}
+spec:
+  groupId: billing
+  topic: {name: orders-dlt}
+  format: Spring
+  kafka: {bootstrapServers: "kafka:9092"}
+status:
+  observedGeneration: 1
+  conditions:
+  - {type: Ready, status: "True", reason: Ready, message: dead letters go to orders-dlt}

@@ -1,0 +1,13 @@
+# Previews a replay of the ConsumerGroupDLQ in spring.yaml.
+apiVersion: redrive.dev/v1alpha1
+kind: DLQReplay
+metadata:
+  name: billing-first
+  namespace: shop
+spec:
+  dlqRef:
+    kind: ConsumerGroupDLQ
+    name: billing
+  canary:
+    # A message that fails again holds up the live traffic of its partition, so try one instead of the default of ten.
+    initialStepSize: 1
