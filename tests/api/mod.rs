@@ -1,5 +1,7 @@
 //! Validation, defaults and RBAC, as a real API server applies them.
 
+mod consumer_group_dlq;
+mod dlq_ref;
 pub mod dlq_replay;
 pub mod edit;
 pub mod rbac;

@@ -1,5 +1,7 @@
 //! The admission policies and the chart's roles, tested by impersonating users with and without each permission.
 
+mod consumer_group_dlq;
+
 use crate::install::chart::chart;
 use crate::support::apply::merge_patch;
 use crate::support::{Cluster, until};
@@ -19,8 +21,9 @@ const OPERATOR_ONLY: &str = "only the operator";
 /// The RBAC rules of every user. They allow all writes, so any denial comes from an admission policy.
 const BASE_RULES: &str = "[\
     {apiGroups: [redrive.dev], verbs: [get, list, create, update, patch, delete], \
-     resources: [dlqqueries, dlqqueries/status, dlqreplays, dlqreplays/status, sharegroupdlqs/status]}, \
-    {apiGroups: [redrive.dev], resources: [sharegroupdlqs], verbs: [get, create, patch]}]";
+     resources: [dlqqueries, dlqqueries/status, dlqreplays, dlqreplays/status, sharegroupdlqs/status, \
+                 consumergroupdlqs/status]}, \
+    {apiGroups: [redrive.dev], resources: [sharegroupdlqs, consumergroupdlqs], verbs: [get, create, patch]}]";
 
 /// Each user's name and RBAC rules in addition to [`BASE_RULES`].
 const USERS: [(&str, &str); 6] = [
@@ -75,7 +78,7 @@ impl Fixture {
         cluster.create_namespace(NAMESPACE).await;
         let values = format!("--set=crds.install=false,watchNamespaces={{{NAMESPACE}}}");
         cluster.helm(&["install", "rbac", &chart(), "-n", NAMESPACE, &values, IMAGE]).await.expect("helm install");
-        for (user, extra_rules) in USERS {
+        for (user, extra_rules) in USERS.into_iter().chain(consumer_group_dlq::USERS) {
             let base = role_and_binding(user, user, BASE_RULES);
             let extra = role_and_binding(&format!("{user}-extra"), user, extra_rules);
             cluster
@@ -172,6 +175,7 @@ async fn policies_enforce_permissions_and_record_the_requester() {
     check_dlq_status(&fixture).await;
     check_queries(&fixture).await;
     check_requester_annotation(&fixture).await;
+    consumer_group_dlq::check(&fixture).await;
     let deleted = fixture.kubectl_as("basic", &["delete", "dlqreplay", "preview", "--wait=false"]).await;
     assert_allowed("delete without custom verbs", deleted);
 }
@@ -405,7 +409,7 @@ async fn check_requester_annotation(fixture: &Fixture) {
 const ROLES: [&str; 5] = ["viewer", "previewer", "replayer", "editor", "admin"];
 
 /// A verb, a resource, and whether each of [`ROLES`] allows them.
-const ALLOWED: [(&str, &str, [bool; 5]); 14] = [
+const ALLOWED: [(&str, &str, [bool; 5]); 21] = [
     ("get", "dlqqueries", [false, true, true, true, true]),
     ("watch", "dlqqueries", [false, true, true, true, true]),
     ("create", "dlqqueries", [false, true, true, true, true]),
@@ -419,6 +423,13 @@ const ALLOWED: [(&str, &str, [bool; 5]); 14] = [
     ("publish", "sharegroupdlqs", [false, false, true, true, true]),
     ("edit", "sharegroupdlqs", [false, false, false, true, true]),
     ("patch", "sharegroupdlqs", [false, false, false, false, true]),
+    ("list", "consumergroupdlqs", [true, true, true, true, true]),
+    ("preview", "consumergroupdlqs", [false, true, true, true, true]),
+    ("replay", "consumergroupdlqs", [false, false, true, true, true]),
+    ("publish", "consumergroupdlqs", [false, false, true, true, true]),
+    ("edit", "consumergroupdlqs", [false, false, false, true, true]),
+    ("patch", "consumergroupdlqs", [false, false, false, false, true]),
+    ("read", "deadlettertopics", [false, false, false, false, true]),
     ("publish", "targettopics", [false, false, false, false, true]),
 ];
 

@@ -4,7 +4,7 @@ use super::*;
 use crate::support::apply::{Objects, merge_patch};
 use crate::support::{Cluster, Scenario, free_port, until};
 use redrive::api::outcome::{self, Reason, Stage};
-use redrive::api::{DLQReplay, ShareGroupDLQ, Time};
+use redrive::api::{ConsumerGroupDLQ, DLQReplay, ShareGroupDLQ, Time};
 
 fn read_yaml(path: PathBuf) -> Value {
     yaml(&std::fs::read_to_string(path).expect("a file"))
@@ -18,7 +18,7 @@ fn non_empty(list: &Value) -> &[Value] {
 
 #[test]
 fn argo_cd_test_fixtures_pass() {
-    for kind in ["ShareGroupDLQ", "DLQReplay"] {
+    for kind in ["ShareGroupDLQ", "ConsumerGroupDLQ", "DLQReplay"] {
         let folder = argocd_dir().join("resource_customizations/redrive.dev").join(kind);
         for test in non_empty(&read_yaml(folder.join("health_test.yaml"))["tests"]) {
             assert_eq!(health(&read_yaml(folder.join(text(&test["inputPath"])))), test["healthStatus"], "{test}");
@@ -37,6 +37,15 @@ fn argo_cd_test_fixtures_pass() {
                 object(&test["expectedOutputPath"])
             );
         }
+    }
+}
+
+/// Argo CD's layout needs a copy of the scripts for each kind.
+#[test]
+fn both_kinds_of_queue_have_the_same_scripts() {
+    for section in ["health", "actions"] {
+        let scripts = |kind| customization(section, &json!({"kind": kind}));
+        assert_eq!(scripts("ConsumerGroupDLQ"), scripts("ShareGroupDLQ"));
     }
 }
 
@@ -90,6 +99,35 @@ async fn every_queue_state_maps_to_a_health_status() {
         assert_eq!(health_statuses(&unreconciled), ["Progressing", "InProgress"]);
         let is_reconciled = |queue: &Value| queue["status"]["observedGeneration"] == queue["metadata"]["generation"];
         let queue = async || json!(scenario.dlqs().get(name).await.expect("the queue"));
+        until(&format!("{name} as {expected:?}"), queue, |queue| {
+            is_reconciled(queue) && health_statuses(queue) == expected
+        })
+        .await;
+    }
+}
+
+#[tokio::test]
+async fn consumer_group_queue_states_map_to_a_health_status() {
+    let scenario = Scenario::start("gitops-applications").await;
+    let topic = "gitops-applications-dlt";
+    scenario.clients.create_topic(topic, 1, json!({})).await;
+    let client = scenario.dlqs().into_client();
+    let queues = Objects::new::<ConsumerGroupDLQ>(client.clone(), &scenario.namespace);
+    let api = kube::Api::<ConsumerGroupDLQ>::namespaced(client, &scenario.namespace);
+    let kafka = json!({"bootstrapServers": scenario.kafka.proxied()});
+    let spec = json!({"kafka": kafka, "groupId": "gitops-spring", "topic": {"name": topic}, "format": "Spring"});
+    let unreachable =
+        json!({"groupId": "gitops-nowhere", "kafka": {"bootstrapServers": format!("127.0.0.1:{}", free_port())}});
+    for (name, change, expected) in [
+        ("first", json!({}), ["Healthy", "Current"]),
+        ("first", json!({"suspend": true}), ["Suspended", "Current"]),
+        ("ledger", json!({"topic": {"name": "redrive.ledger"}}), ["Degraded", "Failed"]),
+        ("unreachable", unreachable, ["Progressing", "InProgress"]),
+    ] {
+        let unreconciled = queues.apply(name, &merge_patch(&spec, change)).await.expect("a valid object");
+        assert_eq!(health_statuses(&unreconciled), ["Progressing", "InProgress"]);
+        let is_reconciled = |queue: &Value| queue["status"]["observedGeneration"] == queue["metadata"]["generation"];
+        let queue = async || json!(api.get(name).await.expect("the queue"));
         until(&format!("{name} as {expected:?}"), queue, |queue| {
             is_reconciled(queue) && health_statuses(queue) == expected
         })
