@@ -10,7 +10,7 @@ use axum::http::{Request, Response};
 use bytes::Bytes;
 use futures::channel::oneshot;
 use kube::Client;
-use redrive::api::{DLQReplay, ShareGroupDLQ, Time};
+use redrive::api::{ConsumerGroupDLQ, DLQReplay, ShareGroupDLQ, Time};
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex};
 
@@ -22,6 +22,7 @@ type PendingRequest = (Request<Bytes>, oneshot::Sender<Response<Body>>);
 pub struct ApiServer {
     pub replays: Store<DLQReplay>,
     pub queues: Store<ShareGroupDLQ>,
+    pub consumer_queues: Store<ConsumerGroupDLQ>,
     /// A ShareGroupDLQ that only GET returns. If a list or watch returned it, the DLQReplay controller would reconcile
     /// its replays in an order that depends on memory addresses.
     pub unlisted_queue: Option<Bytes>,
@@ -80,6 +81,9 @@ impl ApiServer {
             _ if is_write && now() < self.rejects_writes_until => return Err(500),
             ([.., "sharegroupdlqs", _], Some(queue)) => queue.clone().into(),
             ([_, _, _, "sharegroupdlqs", rest @ ..], _) => self.queues.handle(method, rest, query, request.body())?,
+            ([_, _, _, "consumergroupdlqs", rest @ ..], _) => {
+                self.consumer_queues.handle(method, rest, query, request.body())?
+            }
             ([_, _, _, "dlqreplays", rest @ ..], _) => self.replays.handle(method, rest, query, request.body())?,
             _ => panic!("the model API server does not support {method} {}", request.uri()),
         };
@@ -89,11 +93,13 @@ impl ApiServer {
     pub fn stall_watches(&mut self) {
         self.replays.stall_watches();
         self.queues.stall_watches();
+        self.consumer_queues.stall_watches();
     }
 
     pub fn close_watches(&mut self) {
         self.replays.close_watches();
         self.queues.close_watches();
+        self.consumer_queues.close_watches();
     }
 
     pub fn stop_for(&mut self, duration: Millis) {

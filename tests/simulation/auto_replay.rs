@@ -130,13 +130,6 @@ impl World<AutoReplays> {
             && self.unresolved().is_empty()
     }
 
-    fn run_for(&mut self, duration: Millis) {
-        let end = now() + duration;
-        while now() < end {
-            self.step();
-        }
-    }
-
     fn run_until(&mut self, goal: &str, is_reached: fn(&Self) -> bool) {
         let deadline = now() + RECOVERY_TIMEOUT;
         while !is_reached(self) {

@@ -67,6 +67,7 @@ impl<W: Workload> World<W> {
         ("writes to the API server conflict", |world, _| {
             world.api.replays.conflicts = 3;
             world.api.queues.conflicts = 3;
+            world.api.consumer_queues.conflicts = 3;
         }),
     ];
 

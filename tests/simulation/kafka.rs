@@ -1,6 +1,7 @@
 //! The model of a Kafka cluster: plain state that changes with each request and as time advances.
 
 pub mod configs;
+pub mod consumer_group;
 mod describe;
 mod fetch;
 pub mod log;
@@ -11,6 +12,7 @@ pub mod transactions;
 pub mod wire;
 
 use self::configs::Configs;
+use self::consumer_group::ConsumerGroup;
 use self::log::{Log, record};
 use self::share_group::ShareGroup;
 use self::transactions::Coordinator;
@@ -65,6 +67,8 @@ pub struct Kafka {
     pub transactions: Coordinator,
     pub group: ShareGroup,
     pub other_group: Option<ShareGroup>,
+    /// A cluster with consumer groups has no share groups, like Kafka 3.9.
+    pub consumer_groups: BTreeMap<String, ConsumerGroup>,
     pub group_configs: BTreeMap<String, Configs>,
     pub broker_configs: Configs,
     pub changes: Vec<Change>,
@@ -87,6 +91,7 @@ impl Kafka {
             transactions: Coordinator::default(),
             group: ShareGroup::default(),
             other_group: None,
+            consumer_groups: BTreeMap::new(),
             group_configs: BTreeMap::new(),
             broker_configs: Configs::new(),
             changes: Vec::new(),
@@ -129,8 +134,13 @@ impl Kafka {
 
     /// Writes a record with a unique value to the source topic, as an application would.
     pub fn produce(&mut self) {
+        self.produce_with_headers(&[]);
+    }
+
+    pub fn produce_with_headers(&mut self, names: &[&str]) {
         self.produced += 1;
-        let record = record(Some(format!("m{}", self.produced).into()), self.now);
+        let mut record = record(Some(format!("m{}", self.produced).into()), self.now);
+        record.headers.extend(names.iter().map(|name| (wire::text(name), Some("text".into()))));
         let partition = self.rng.index(self.topics[SOURCE].partitions.len());
         self.logs(SOURCE)[partition].append_plain(record);
     }

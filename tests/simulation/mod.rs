@@ -2,6 +2,7 @@
 //! time. A seed determines the whole run. See docs/design/simulation.md.
 
 mod api_server;
+mod applications;
 mod auto_replay;
 mod conformance;
 mod faults;
@@ -17,6 +18,7 @@ mod schemas;
 mod system;
 mod world;
 
+use self::applications::Applications;
 use self::auto_replay::AutoReplays;
 use self::queues::Queues;
 use self::replays::Replays;
@@ -48,6 +50,11 @@ fn queue_invariants_hold() {
 #[test]
 fn auto_replay_invariants_hold() {
     run_seeds::<AutoReplays>();
+}
+
+#[test]
+fn consumer_group_invariants_hold() {
+    run_seeds::<Applications>();
 }
 
 fn run_seeds<W: Workload>() {
@@ -87,7 +94,9 @@ fn run_seeds<W: Workload>() {
 #[test]
 fn same_seed_gives_same_trace() {
     let runs = (0..10).flat_map(|seed| [(Replays::TEST_NAME, seed), (Queues::TEST_NAME, seed)]);
-    for (test, seed) in runs.chain((0..3).map(|seed| (AutoReplays::TEST_NAME, seed))) {
+    for (test, seed) in
+        runs.chain((0..3).flat_map(|seed| [(AutoReplays::TEST_NAME, seed), (Applications::TEST_NAME, seed)]))
+    {
         let trace = Run::in_child(test, seed).trace;
         assert!(trace.contains("checksum"), "{test}, seed {seed}: {trace}");
         assert_eq!(trace, Run::in_child(test, seed).trace, "{test}, seed {seed}");

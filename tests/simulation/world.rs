@@ -105,6 +105,13 @@ impl<W: Workload> World<W> {
         self.run_operators();
     }
 
+    pub fn run_for(&mut self, duration: Millis) {
+        let end = now() + duration;
+        while now() < end {
+            self.step();
+        }
+    }
+
     fn run_operators(&mut self) {
         let mut requests = Vec::new();
         for operator in self.operators.all.iter().filter(|operator| operator.is_running()) {

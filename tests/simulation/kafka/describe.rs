@@ -58,11 +58,15 @@ impl Kafka {
     }
 
     pub(super) fn list_groups(&self, broker: i32) -> ListGroupsResponse {
-        let listed = |id: &&str| {
-            list_groups_response::ListedGroup::default().with_group_id(text(id).into()).with_group_type(text("share"))
+        if broker != self.coordinator {
+            return ListGroupsResponse::default();
+        }
+        let listed = |id: &str, kind: &str| {
+            list_groups_response::ListedGroup::default().with_group_id(text(id).into()).with_group_type(text(kind))
         };
-        let ids = if broker == self.coordinator { self.group_ids() } else { &[] };
-        ListGroupsResponse::default().with_groups(ids.iter().map(listed).collect())
+        let share = self.group_ids().iter().map(|id| listed(id, "share"));
+        let consumer = self.consumer_groups.iter().map(|(id, group)| listed(id, group.protocol));
+        ListGroupsResponse::default().with_groups(share.chain(consumer).collect())
     }
 
     pub(super) fn describe_group(

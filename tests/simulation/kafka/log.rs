@@ -80,6 +80,12 @@ impl Log {
         self.append(vec![record], None)
     }
 
+    /// Opens a transaction of an application. It has no [`Origin`], because no operator wrote it.
+    pub fn append_uncommitted(&mut self, record: Record, producer: Producer) -> i64 {
+        self.producers.entry(producer.id).or_default().open = Some((self.end, usize::MAX));
+        self.append_plain(producer.stamp(record, 0))
+    }
+
     /// Returns the base offset. For a duplicate, it is the offset of the original record batch.
     pub fn append_transactional(&mut self, records: Vec<Record>, origin: Origin) -> Result<i64, ResponseError> {
         let first = &records[0];

@@ -126,7 +126,14 @@ impl ShareGroup {
 }
 
 impl Kafka {
+    pub fn has_share_groups(&self) -> bool {
+        self.consumer_groups.is_empty()
+    }
+
     pub fn group_ids(&self) -> &'static [&'static str] {
+        if !self.has_share_groups() {
+            return &[];
+        }
         if self.other_group.is_some() { &[GROUP, OTHER_GROUP] } else { &[GROUP] }
     }
 

@@ -15,14 +15,14 @@ const SUPPORTED_APIS: [(ApiKey, i16); 19] = [
     (FindCoordinator, 6),
     (DescribeConfigs, 4),
     (IncrementalAlterConfigs, 1),
-    (ListConfigResources, 1),
     (CreateTopics, 7),
     (CreatePartitions, 3),
     (DeleteTopics, 6),
     (DescribeAcls, 3),
     (ListGroups, 5),
-    (ShareGroupDescribe, 1),
-    (DescribeShareGroupOffsets, 1),
+    (DescribeGroups, 5),
+    (ConsumerGroupDescribe, 0),
+    (OffsetFetch, 9),
     (ListOffsets, 10),
     (Fetch, 18),
     (InitProducerId, 4),
@@ -30,6 +30,8 @@ const SUPPORTED_APIS: [(ApiKey, i16); 19] = [
     (Produce, 11),
     (EndTxn, 4),
 ];
+const SHARE_GROUP_APIS: [(ApiKey, i16); 3] =
+    [(ListConfigResources, 1), (ShareGroupDescribe, 1), (DescribeShareGroupOffsets, 1)];
 
 /// Throttles every request of one API for a fixed time (KIP-219).
 #[derive(Clone, Copy)]
@@ -44,7 +46,7 @@ impl Kafka {
         let mut call = RawRequest::parse(frame);
         let throttle = self.throttle(api_key(frame));
         match api_key(frame) {
-            ApiVersions => call.reply(versions()),
+            ApiVersions => call.reply(versions(self.has_share_groups())),
             Metadata => call.serve(|request| self.metadata(&request).with_throttle_time_ms(throttle)),
             FindCoordinator => call.serve(|request| self.find_coordinator(&request)),
             DescribeConfigs => call.serve(|request| self.describe_configs(&request)),
@@ -57,6 +59,9 @@ impl Kafka {
                 call.reply(DescribeAclsResponse::default().with_error_code(ResponseError::SecurityDisabled.code()))
             }
             ListGroups => call.reply(self.list_groups(broker)),
+            DescribeGroups => call.serve(|request| self.describe_classic_groups(broker, &request)),
+            ConsumerGroupDescribe => call.serve(|request| self.describe_consumer_groups(broker, &request)),
+            OffsetFetch => call.serve(|request| self.committed_offsets(broker, &request)),
             ShareGroupDescribe => call.serve(|request| self.describe_group(broker, &request)),
             DescribeShareGroupOffsets => {
                 // kafka-protocol lacks version 1, but its request is identical to version 0.
@@ -113,14 +118,16 @@ impl RawRequest {
     }
 }
 
-fn versions() -> ApiVersionsResponse {
-    let apis = SUPPORTED_APIS
-        .map(|(api, max_version)| ApiVersion::default().with_api_key(api as i16).with_max_version(max_version));
-    let share = FinalizedFeatureKey::default().with_name(text("share.version")).with_max_version_level(2);
-    ApiVersionsResponse::default()
-        .with_api_keys(apis.into())
-        .with_finalized_features_epoch(1)
-        .with_finalized_features(vec![share])
+fn versions(has_share_groups: bool) -> ApiVersionsResponse {
+    let version = |(api, max): (ApiKey, i16)| ApiVersion::default().with_api_key(api as i16).with_max_version(max);
+    let mut response = ApiVersionsResponse::default().with_finalized_features_epoch(1);
+    response.api_keys.extend(SUPPORTED_APIS.map(version));
+    if has_share_groups {
+        response.api_keys.extend(SHARE_GROUP_APIS.map(version));
+        let share = FinalizedFeatureKey::default().with_name(text("share.version")).with_max_version_level(2);
+        response.finalized_features.push(share);
+    }
+    response
 }
 
 pub fn with_size_prefix(bytes: &[u8]) -> Bytes {

@@ -1,0 +1,231 @@
+//! An application that consumes in order, commits its offsets, and writes what fails to a retry or dead-letter topic.
+
+use super::framework::Framework;
+use crate::simulation::kafka::consumer_group::{CLASSIC, CONSUMER, ConsumerGroup};
+use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
+use crate::simulation::kafka::transactions::Producer;
+use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
+use crate::simulation::rng::Rng;
+use crate::simulation::system::{Millis, now, trace};
+use kafka_protocol::records::Record;
+use std::collections::BTreeMap;
+
+/// Above the IDs that the transaction coordinator gives to operators.
+const FIRST_PRODUCER_ID: i64 = 1_000_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Behavior {
+    Accepts,
+    AcceptsSlowly,
+    Fails,
+    /// Fails half of its attempts, so a message can succeed in a retry topic.
+    Flaky,
+}
+
+pub struct Application {
+    pub framework: Framework,
+    pub behavior: Behavior,
+    /// The consumer of one stage stays in its group but finishes no record until this time.
+    pub stuck: (usize, Millis),
+    /// When each record of the source topic was first processed successfully, in any stage.
+    pub accepted: BTreeMap<RecordPosition, Millis>,
+    pub dead_letters: Vec<DeadLetter>,
+    /// The partition, offset and time of each commit in the source topic.
+    pub commits: Vec<(usize, i64, Millis)>,
+    /// The group and topic of each stage. The first reads the source topic, and the others read retry topics.
+    pub stages: Vec<(String, String)>,
+    tasks: Vec<Task>,
+    /// The source record of each retry record.
+    retried: BTreeMap<RecordPosition, RecordPosition>,
+    in_flight: Vec<(Millis, Write)>,
+    read_committed: bool,
+    is_transactional: bool,
+    next_producer_id: i64,
+    rng: Rng,
+}
+
+/// The consumer of one partition.
+#[derive(Default)]
+struct Task {
+    stage: usize,
+    partition: usize,
+    /// The offset after the last record that it finished. Like the Java frameworks, it never commits past a trailing marker.
+    finished: i64,
+    /// When the current record is done.
+    due: Option<Millis>,
+    next_commit: Millis,
+}
+
+enum Write {
+    Failure { stage: usize, source: RecordPosition, record: Record },
+    Marker { topic: String, partition: usize, producer: Producer },
+}
+
+impl Application {
+    /// Creates the application's topics and groups.
+    pub fn deploy(framework: Framework, kafka: &mut Kafka, mut rng: Rng) -> Self {
+        let retries = if framework == Framework::SpringRetryTopics { rng.within(1..3) } else { 0 };
+        let suffixes = [String::new()].into_iter().chain((0..retries).map(|index| format!("-retry-{index}")));
+        let stages: Vec<_> = suffixes.map(|suffix| (format!("{GROUP}{suffix}"), format!("{SOURCE}{suffix}"))).collect();
+        let protocol = rng.pick(&[CLASSIC, CONSUMER]);
+        let mut tasks = Vec::new();
+        for (stage, (id, topic)) in stages.iter().enumerate() {
+            let partitions = rng.pick(&[1, 2]);
+            kafka.create_topic(topic, partitions);
+            let group = ConsumerGroup { protocol, topic: topic.clone(), is_empty: false, committed: BTreeMap::new() };
+            kafka.consumer_groups.insert(id.clone(), group);
+            tasks.extend((0..partitions).map(|partition| Task { stage, partition, ..Task::default() }));
+        }
+        kafka.create_topic(DEAD_LETTERS, rng.pick(&[1, 2]));
+        let read_committed = rng.one_in(3);
+        let is_transactional = framework.is_spring() && rng.one_in(3);
+        trace(format!(
+            "{framework:?} with {retries} retry topics; {protocol} protocol; read_committed: {read_committed}; \
+             transactions: {is_transactional}"
+        ));
+        Self {
+            framework,
+            behavior: Behavior::Fails,
+            stuck: (0, 0),
+            accepted: BTreeMap::new(),
+            dead_letters: Vec::new(),
+            commits: Vec::new(),
+            stages,
+            tasks,
+            retried: BTreeMap::new(),
+            in_flight: Vec::new(),
+            read_committed,
+            is_transactional,
+            next_producer_id: FIRST_PRODUCER_ID,
+            rng,
+        }
+    }
+
+    pub fn advance(&mut self, kafka: &mut Kafka) {
+        let mut tasks = std::mem::take(&mut self.tasks);
+        for task in &mut tasks {
+            if !kafka.consumer_groups[&self.stages[task.stage].0].is_empty {
+                self.consume(kafka, task);
+                self.commit(kafka, task);
+            }
+        }
+        self.tasks = tasks;
+        while let Some(index) = self.in_flight.iter().position(|(due, _)| *due <= now()) {
+            match self.in_flight.remove(index).1 {
+                Write::Failure { stage, source, record } => self.write_failure(kafka, stage, source, record),
+                Write::Marker { topic, partition, producer } => {
+                    trace(format!("the application's commit marker reaches {topic}-{partition}"));
+                    kafka.logs(&topic)[partition].append_marker(producer, true, now());
+                }
+            }
+        }
+    }
+
+    /// Whether every record has been finished and committed, and every write has arrived.
+    pub fn is_idle(&self, kafka: &Kafka) -> bool {
+        let is_done =
+            |task: &Task| self.next_record(kafka, task).is_none() && self.committed(kafka, task) == task.finished;
+        self.in_flight.is_empty() && self.tasks.iter().all(is_done)
+    }
+
+    /// Drops the work that was not committed, so the application processes those records again.
+    pub fn rewind(&mut self, kafka: &Kafka) {
+        let mut tasks = std::mem::take(&mut self.tasks);
+        for task in &mut tasks {
+            task.finished = self.committed(kafka, task);
+            task.due = None;
+        }
+        self.tasks = tasks;
+    }
+
+    fn committed(&self, kafka: &Kafka, task: &Task) -> i64 {
+        kafka.consumer_groups[&self.stages[task.stage].0].committed.get(&task.partition).copied().unwrap_or(0)
+    }
+
+    fn next_record(&self, kafka: &Kafka, task: &Task) -> Option<Record> {
+        let log = &kafka.topics[&self.stages[task.stage].1].partitions[task.partition];
+        let offsets = task.finished.max(log.start)..log.end_for(self.read_committed);
+        let is_hidden = |record: &Record| record.control || (self.read_committed && log.is_aborted(record));
+        log.records().find(|record| offsets.contains(&record.offset) && !is_hidden(record)).cloned()
+    }
+
+    fn consume(&mut self, kafka: &mut Kafka, task: &mut Task) {
+        let Some(record) = self.next_record(kafka, task) else {
+            task.due = None;
+            return;
+        };
+        let is_slow = task.stage > 0 || self.behavior == Behavior::AcceptsSlowly;
+        let due = *task.due.get_or_insert_with(|| now() + self.rng.within(0..if is_slow { 2000 } else { 200 }));
+        if now() < due || (self.stuck.0 == task.stage && now() < self.stuck.1) {
+            return;
+        }
+        task.due = None;
+        task.finished = record.offset + 1;
+        let topic = &self.stages[task.stage].1;
+        let position = (kafka.topics[topic].id, task.partition, record.offset);
+        let source = self.retried.get(&position).copied().unwrap_or(position);
+        let fails = self.behavior == Behavior::Fails || (self.behavior == Behavior::Flaky && self.rng.one_in(2));
+        let outcome = if fails { "fails" } else { "accepts" };
+        trace(format!("the application {outcome} {topic}-{}@{}", task.partition, record.offset));
+        if !fails {
+            self.accepted.entry(source).or_insert(now());
+            return;
+        }
+        let record = self.framework.failure_record(&record, source);
+        if self.framework.commits_first() {
+            let due = now() + self.rng.within(0..self.framework.max_write_delay());
+            self.in_flight.push((due, Write::Failure { stage: task.stage, source, record }));
+        } else {
+            self.write_failure(kafka, task.stage, source, record);
+        }
+    }
+
+    fn commit(&mut self, kafka: &mut Kafka, task: &mut Task) {
+        if now() < task.next_commit || !kafka.is_up(kafka.coordinator) {
+            return;
+        }
+        task.next_commit = now() + self.framework.commit_interval();
+        if self.committed(kafka, task) == task.finished {
+            return;
+        }
+        let (id, topic) = &self.stages[task.stage];
+        trace(format!("{id} commits {topic}-{}@{}", task.partition, task.finished));
+        kafka.consumer_groups.get_mut(id).expect("the group").committed.insert(task.partition, task.finished);
+        if task.stage == 0 {
+            self.commits.push((task.partition, task.finished, now()));
+        }
+    }
+
+    /// Writes a record that failed in `stage` to the next retry topic, or after the last one to the dead-letter topic.
+    fn write_failure(&mut self, kafka: &mut Kafka, stage: usize, source: RecordPosition, record: Record) {
+        let name = self.stages.get(stage + 1).map_or(DEAD_LETTERS, |(_, topic)| topic).to_owned();
+        let topic = kafka.topics[&name].id;
+        let value = record.value.clone();
+        let logs = kafka.logs(&name);
+        let partition = if self.framework.is_spring() { source.1 % logs.len() } else { self.rng.index(logs.len()) };
+        let offset = if self.is_transactional {
+            // The markers of a transaction arrive separately, so its offsets can be visible before its records are.
+            self.next_producer_id += 1;
+            let producer = Producer { id: self.next_producer_id, epoch: 0 };
+            let marker = Write::Marker { topic: name.clone(), partition, producer };
+            self.in_flight.push((now() + self.rng.within(0..2500), marker));
+            logs[partition].append_uncommitted(record, producer)
+        } else {
+            logs[partition].append_plain(record)
+        };
+        trace(format!("the application writes {SOURCE}-{}@{} to {name}-{partition}@{offset}", source.1, source.2));
+        if name == DEAD_LETTERS {
+            let location = (partition as i32, offset);
+            self.dead_letters.push(DeadLetter {
+                topic,
+                location,
+                written_at: now(),
+                source,
+                payload: value.clone(),
+                value,
+            });
+        } else {
+            self.retried.insert((topic, partition, offset), source);
+        }
+    }
+}

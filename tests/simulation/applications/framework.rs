@@ -1,0 +1,109 @@
+//! What each framework writes, and when it commits. It does not use Redrive's presets, so that it can contradict them.
+
+use crate::simulation::kafka::share_group::RecordPosition;
+use crate::simulation::kafka::wire::text;
+use crate::simulation::kafka::{GROUP, SOURCE};
+use crate::simulation::system::{EPOCH, Millis, now};
+use bytes::Bytes;
+use kafka_protocol::records::Record;
+use serde_json::{Value, json};
+
+const COMMIT_INTERVAL_SECONDS: i64 = 3;
+const GRACE_PERIOD_SECONDS: i64 = 4;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Framework {
+    Spring,
+    SpringRetryTopics,
+    SmallRye,
+    Connect,
+    /// Connect's default, in which a dead letter is a plain copy.
+    ConnectWithoutHeaders,
+    Streams,
+}
+
+use Framework::*;
+
+impl Framework {
+    /// Returns the fields of the ConsumerGroupDLQ that describe the application.
+    pub fn spec(self) -> Value {
+        let format = if self == ConnectWithoutHeaders { Connect } else { self };
+        json!({
+            "format": format!("{format:?}"),
+            "commitIntervalSeconds": self.commit_interval() / 1000,
+            "gracePeriodSeconds": self.commits_first().then_some(GRACE_PERIOD_SECONDS),
+        })
+    }
+
+    pub fn commit_interval(self) -> Millis {
+        if self.is_spring() { 0 } else { COMMIT_INTERVAL_SECONDS * 1000 }
+    }
+
+    /// Whether a record can be committed before its dead letter is written.
+    pub fn commits_first(self) -> bool {
+        matches!(self, Connect | ConnectWithoutHeaders | Streams)
+    }
+
+    /// The longest time from a failure to its dead letter, which leaves one time step of the grace period to spare.
+    pub fn max_write_delay(self) -> Millis {
+        if self.commits_first() { GRACE_PERIOD_SECONDS * 1000 - 600 } else { 0 }
+    }
+
+    pub fn is_spring(self) -> bool {
+        matches!(self, Spring | SpringRetryTopics)
+    }
+
+    pub fn has_coordinates(self) -> bool {
+        self != ConnectWithoutHeaders
+    }
+
+    pub fn exception_header(self) -> Option<&'static str> {
+        match self {
+            Spring => Some("kafka_dlt-exception-fqcn"),
+            SpringRetryTopics => Some("kafka_exception-fqcn"),
+            SmallRye => Some("dead-letter-exception-class-name"),
+            Connect => Some("__connect.errors.exception.class.name"),
+            ConnectWithoutHeaders => None,
+            Streams => Some("__streams.errors.exception"),
+        }
+    }
+
+    /// Builds the dead letter or retry record for a record that failed. It keeps the record's own headers.
+    pub fn failure_record(self, failed: &Record, source: RecordPosition) -> Record {
+        let mut record = crate::simulation::kafka::log::record(failed.value.clone(), now());
+        record.timestamp = if self.commits_first() { failed.timestamp } else { EPOCH + now() };
+        record.headers = failed.headers.clone();
+        let exception = self.exception_header().map(|name| (name.to_owned(), Bytes::from("java.io.IOException")));
+        let headers = self.source_headers(source).into_iter().chain(exception);
+        record.headers.extend(headers.map(|(name, value)| (text(&name), Some(value))));
+        record
+    }
+
+    fn source_headers(self, (_, partition, offset): RecordPosition) -> Vec<(String, Bytes)> {
+        let prefix = match self {
+            Spring => "kafka_dlt-original-",
+            SpringRetryTopics => "kafka_original-",
+            SmallRye => "dead-letter-",
+            Connect => "__connect.errors.",
+            Streams => "__streams.errors.",
+            ConnectWithoutHeaders => return Vec::new(),
+        };
+        let (partition, offset): (Vec<u8>, Vec<u8>) = if self.is_spring() {
+            ((partition as i32).to_be_bytes().into(), offset.to_be_bytes().into())
+        } else {
+            (partition.to_string().into(), offset.to_string().into())
+        };
+        let mut headers = vec![
+            (format!("{prefix}topic"), SOURCE.into()),
+            (format!("{prefix}partition"), partition.into()),
+            (format!("{prefix}offset"), offset.into()),
+        ];
+        if self.is_spring() {
+            headers.push(("kafka_dlt-original-consumer-group".into(), GROUP.into()));
+        }
+        if self == SpringRetryTopics {
+            headers.push(("retry_topic-attempts".into(), 2_i32.to_be_bytes().to_vec().into()));
+        }
+        headers
+    }
+}

@@ -1,0 +1,114 @@
+//! Consumer groups as their coordinator sees them: members and committed offsets.
+
+use super::Kafka;
+use super::wire::{code, text};
+use bytes::{BufMut, Bytes};
+use kafka_protocol::ResponseError::GroupIdNotFound;
+use kafka_protocol::messages::offset_fetch_response::{
+    OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
+};
+use kafka_protocol::messages::*;
+use std::collections::BTreeMap;
+
+/// The group types of the classic protocol and of KIP-848.
+pub const CLASSIC: &str = "classic";
+pub const CONSUMER: &str = "consumer";
+
+/// A group with at most one member, which reads one topic.
+pub struct ConsumerGroup {
+    pub protocol: &'static str,
+    pub topic: String,
+    pub is_empty: bool,
+    pub committed: BTreeMap<usize, i64>,
+}
+
+impl ConsumerGroup {
+    fn state(&self) -> &'static str {
+        if self.is_empty { "Empty" } else { "Stable" }
+    }
+
+    /// Encodes a ConsumerProtocolSubscription in version 0.
+    fn subscription(&self) -> Bytes {
+        let version = 0;
+        let topic_count = 1;
+        let no_user_data = -1;
+        let mut out = Vec::new();
+        out.put_i16(version);
+        out.put_i32(topic_count);
+        out.put_i16(self.topic.len() as i16);
+        out.put_slice(self.topic.as_bytes());
+        out.put_i32(no_user_data);
+        out.into()
+    }
+}
+
+impl Kafka {
+    pub(super) fn committed_offsets(&self, broker: i32, request: &OffsetFetchRequest) -> OffsetFetchResponse {
+        let groups = request.groups.iter().map(|requested| {
+            let mut response = OffsetFetchResponseGroup::default()
+                .with_group_id(requested.group_id.clone())
+                .with_error_code(code(&self.check_coordinator(broker)));
+            let Some(group) = self.consumer_groups.get(requested.group_id.as_str()) else { return response };
+            assert!(requested.topics.is_none(), "the model returns only the offsets of all topics");
+            if response.error_code == 0 && !group.committed.is_empty() {
+                let partitions = group.committed.iter().map(|(partition, offset)| {
+                    OffsetFetchResponsePartitions::default()
+                        .with_partition_index(*partition as i32)
+                        .with_committed_offset(*offset)
+                });
+                let topic = OffsetFetchResponseTopics::default().with_name(text(&group.topic).into());
+                response.topics.push(topic.with_partitions(partitions.collect()));
+            }
+            response
+        });
+        OffsetFetchResponse::default().with_groups(groups.collect())
+    }
+
+    /// Up to version 5, a group that is unknown or has another type is described as `Dead`, without an error.
+    pub(super) fn describe_classic_groups(
+        &self,
+        broker: i32,
+        request: &DescribeGroupsRequest,
+    ) -> DescribeGroupsResponse {
+        let groups = request.groups.iter().map(|id| {
+            let mut response = describe_groups_response::DescribedGroup::default()
+                .with_group_id(id.clone())
+                .with_error_code(code(&self.check_coordinator(broker)));
+            let Some(group) = self.group_of_protocol(id, CLASSIC) else {
+                return response.with_group_state(text("Dead"));
+            };
+            if !group.is_empty {
+                let member = describe_groups_response::DescribedGroupMember::default().with_member_id(text("member"));
+                response.members.push(member.with_member_metadata(group.subscription()));
+            }
+            response.with_protocol_type(text("consumer")).with_group_state(text(group.state()))
+        });
+        DescribeGroupsResponse::default().with_groups(groups.collect())
+    }
+
+    pub(super) fn describe_consumer_groups(
+        &self,
+        broker: i32,
+        request: &ConsumerGroupDescribeRequest,
+    ) -> ConsumerGroupDescribeResponse {
+        let groups = request.group_ids.iter().map(|id| {
+            let group = self
+                .check_coordinator(broker)
+                .and_then(|()| self.group_of_protocol(id, CONSUMER).ok_or(GroupIdNotFound));
+            let mut response = consumer_group_describe_response::DescribedGroup::default()
+                .with_group_id(id.clone())
+                .with_error_code(code(&group));
+            let Ok(group) = group else { return response };
+            if !group.is_empty {
+                let member = consumer_group_describe_response::Member::default().with_member_id(text("member"));
+                response.members.push(member.with_subscribed_topic_names(vec![text(&group.topic).into()]));
+            }
+            response.with_group_state(text(group.state()))
+        });
+        ConsumerGroupDescribeResponse::default().with_groups(groups.collect())
+    }
+
+    fn group_of_protocol(&self, id: &str, protocol: &str) -> Option<&ConsumerGroup> {
+        self.consumer_groups.get(id).filter(|group| group.protocol == protocol)
+    }
+}
