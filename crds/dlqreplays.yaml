@@ -135,7 +135,7 @@ spec:
                     minimum: 1
                     type: integer
                   maxReturned:
-                    description: "How many messages may be dead-lettered again before the replay stops: a count such as 20, or a percentage such as 5%. A percentage applies to the number sent so far, or to 100 while fewer were sent. With a percentage, a step of five or more in which every message returns stops the replay regardless. Defaults to 0, which stops at the first."
+                    description: "How many messages may be dead-lettered again before the replay stops: a count such as 20, or a percentage such as 5%. A percentage applies to the number sent so far, or to 100 while fewer were sent. With a percentage, the replay also stops once five or more messages in a row have returned as whole steps. Defaults to 0, which stops at the first."
                     maxLength: 16
                     maximum: 1000000000
                     minimum: 0

@@ -17,6 +17,7 @@ use crate::api::AutoReplaySelection;
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::PositionSet;
 use crate::queue::Queue;
+use crate::queue::format::Format;
 use crate::runtime::{IdleCache, Millis};
 use crate::scan::identity::MessageSet;
 use crate::scan::scope::ScanError;
@@ -57,8 +58,8 @@ pub struct OpenMessages {
 }
 
 /// The cluster ID, the dead-letter topic and the group. It includes the queue's namespace, because credentials differ by namespace.
-/// A new selection for automatic replay starts a new count.
-type Key = (String, String, String, String, Option<AutoReplaySelection>);
+/// A new format, or a new selection for automatic replay, starts a new count.
+type Key = (String, String, String, String, Format, Option<AutoReplaySelection>);
 
 fn key(queue: &Queue) -> Key {
     let namespace = queue.connector.namespace.clone();
@@ -67,6 +68,7 @@ fn key(queue: &Queue) -> Key {
         queue.cluster_id.clone(),
         queue.dead_letter_topic.clone(),
         queue.group.clone(),
+        queue.format.clone(),
         queue.auto_replay.clone(),
     )
 }

@@ -5,8 +5,7 @@ use crate::api::{DLQReplay, ShareGroupDLQ};
 use crate::backlog::Backlogs;
 use crate::connect::{AdminPool, ConnectionResolver};
 use crate::controllers::context::Context;
-use crate::controllers::share_group_dlq;
-use crate::controllers::{query, replay};
+use crate::controllers::{consumer_group_dlq, query, replay, share_group_dlq};
 use crate::engine::ownership::registry::Ownerships;
 use crate::payload::SchemaStore;
 use crate::queue::corrections::Corrections;
@@ -261,6 +260,7 @@ fn error_message(error: &kube::Error) -> String {
 fn start_controllers(context: &Arc<Context>, shutdown: &Shutdown) -> JoinSet<()> {
     let mut controllers = JoinSet::new();
     controllers.spawn(share_group_dlq::controller::run(context.clone(), shutdown.clone()));
+    controllers.spawn(consumer_group_dlq::controller::run(context.clone(), shutdown.clone()));
     controllers.spawn(replay::controller::run(context.clone(), shutdown.clone()));
     controllers.spawn(query::controller::run(context.clone(), shutdown.clone()));
     controllers

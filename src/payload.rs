@@ -13,11 +13,10 @@ pub use store::SchemaStore;
 
 use self::cache::Lookup;
 use self::registry::RegistryClient;
-use crate::api::{self, PayloadSpec, RecordPart, ShareGroupDLQ};
+use crate::api::{self, PayloadSpec, QueueResource, RecordPart};
 use crate::kafka::record::{Headers, Record};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
-use kube::ResourceExt;
 use redrive_payload::{Decoder, IdType, Part, Schema, SchemaError, SchemaId, Schemas, Settings};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -60,11 +59,11 @@ impl<'a> RecordRef<'a> {
 pub struct Payloads(Option<Arc<Loader>>);
 
 impl Payloads {
-    pub fn new(store: &SchemaStore, dlq: &ShareGroupDLQ) -> Self {
-        Self(dlq.spec.payload.as_ref().map(|spec| {
+    pub fn new(store: &SchemaStore, dlq: &dyn QueueResource) -> Self {
+        Self(dlq.payload().map(|spec| {
             Arc::new(Loader {
                 store: store.clone(),
-                namespace: dlq.namespace().unwrap_or_default(),
+                namespace: dlq.queue_namespace().into(),
                 registry: OnceCell::new(),
                 local: vec![OnceCell::new(); spec.schemas.len()],
                 spec: spec.clone(),

@@ -1,19 +1,22 @@
 //! The dead-letter queue that replays and queries work on, whichever resource declared it.
 
 pub mod corrections;
+pub mod format;
 pub mod handle;
 pub mod internal_topics;
 pub mod loss;
+pub mod settlement;
 
+use self::format::Format;
 use self::handle::{Connector, QueueHandle, Services, SharedKafkaSpec};
-use crate::api::{ACCEPT_LEDGER, AutoReplaySelection, ShareGroupDLQ, SourceStatus};
+use self::settlement::SettlementRule;
+use crate::api::{ACCEPT_LEDGER, AutoReplaySelection, QueueResource, SourceStatus};
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
 use crate::ledger::Ledger;
 use crate::payload::Payloads;
 use crate::runtime::Millis;
-use kube::ResourceExt;
 use std::sync::Arc;
 
 /// A queue resolved to a Kafka connection, a topic and a group.
@@ -26,6 +29,10 @@ pub struct Queue {
     /// Empty if the topic is missing and its name is unknown.
     pub dead_letter_topic: String,
     pub group: String,
+    pub format: Format,
+    pub settlement: SettlementRule,
+    /// If it is not empty, the only topics that dead letters may point to.
+    pub declared_sources: Vec<String>,
     /// The Kafka cluster ID, or empty if it is not known yet.
     pub cluster_id: String,
     /// The recorded IDs of the topics that the group reads.
@@ -44,32 +51,36 @@ pub struct Queue {
 }
 
 impl Queue {
-    /// Resolves a ShareGroupDLQ, given the connection settings for its `spec.kafka`. Returns `None` if it has no status yet.
+    /// Resolves a queue of either kind, given the connection settings for its `spec.kafka`. Returns `None` if it has no status yet.
     pub fn resolve(
-        dlq: &ShareGroupDLQ,
+        dlq: &dyn QueueResource,
         dead_letter_topic: String,
         settings: Settings,
         services: Services,
     ) -> Option<Self> {
-        let status = dlq.status.as_ref()?;
+        let status = dlq.queue_status()?;
+        let application = dlq.application();
         let broker = status.broker.as_ref();
         Some(Self {
-            sources_checked_at: dlq.uid().and_then(|uid| services.observations.get(&uid)),
+            sources_checked_at: dlq.object_meta().uid.as_ref().and_then(|uid| services.observations.get(uid)),
             admin: services.clusters.admin(&settings),
             settings,
             payloads: Payloads::new(&services.schemas, dlq),
             connector: Connector {
                 services: Arc::new(services),
-                namespace: dlq.namespace().unwrap_or_default(),
-                spec: SharedKafkaSpec::new(dlq.spec.kafka.clone()),
+                namespace: dlq.queue_namespace().into(),
+                spec: SharedKafkaSpec::new(dlq.kafka().clone()),
             },
             dead_letter_topic,
-            group: dlq.spec.group_id.clone(),
+            group: dlq.group_id().into(),
+            format: application.map(Format::of_application).unwrap_or_default(),
+            settlement: application.map(SettlementRule::of_application).unwrap_or_default(),
+            declared_sources: application.map(|spec| spec.source_topics.clone()).unwrap_or_default(),
             cluster_id: broker.and_then(|broker| broker.cluster_id.clone()).unwrap_or_default(),
             sources: status.sources.clone(),
-            auto_replay: dlq.spec.auto_replay.as_ref().map(|policy| policy.selection.clone()),
+            auto_replay: dlq.auto_replay().map(|policy| policy.selection.clone()),
             recorded_ledger_id: broker.and_then(|broker| broker.ledger_topic_id.clone()),
-            accepted_ledger_id: dlq.annotations().get(ACCEPT_LEDGER).cloned(),
+            accepted_ledger_id: dlq.annotation(ACCEPT_LEDGER).map(str::to_owned),
             expects_ledger_entries: false,
         })
     }

@@ -3,7 +3,6 @@
 pub mod added_partitions;
 pub mod classifier;
 pub mod edit;
-pub mod format;
 pub mod identity;
 pub mod message;
 pub mod newer_records;

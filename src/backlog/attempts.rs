@@ -6,7 +6,6 @@ use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use crate::runtime::Millis;
 use crate::scan::identity::MessageSet;
 use crate::scan::message::{Message, State};
-use crate::scan::select::Matcher;
 use std::collections::BTreeMap;
 
 /// Limits the ranges of lost dead letters, which are kept for each queue and copied into each automatic replay.
@@ -21,7 +20,7 @@ pub struct Attempts {
     pub groups: Vec<AttemptGroup>,
     /// When the oldest of all other open messages first failed.
     pub oldest_other: Option<Millis>,
-    /// The offset ranges of the selected messages that are lost, by dead-letter partition. A long list is truncated.
+    /// The offset ranges of the selected messages that are lost or have only an inexact copy, by dead-letter partition. A long list is truncated.
     pub lost: Vec<(i32, String)>,
 }
 
@@ -52,10 +51,11 @@ struct GroupTally {
 
 impl AttemptTally {
     /// `message` must be open.
-    pub fn add(&mut self, message: &Message, selection: &Matcher) {
+    pub fn add(&mut self, message: &Message, is_selected: bool) {
         let dead_letter = &message.dead_letter;
-        let is_selected = selection.miss(dead_letter, false).is_none();
-        if is_selected && matches!(message.state, State::Pending | State::InDoubt) {
+        // An inexact copy needs a user's consent.
+        let is_unsendable = message.state == State::Lost || message.has_only_inexact_copy();
+        if is_selected && !is_unsendable && matches!(message.state, State::Pending | State::InDoubt) {
             let group = self.groups.entry(message.returns().min(MAX_AUTO_ATTEMPTS)).or_default();
             group.messages.insert(message);
             keep_oldest(&mut group.waiting_since, dead_letter.timestamp.max(0));
@@ -63,7 +63,7 @@ impl AttemptTally {
             return;
         }
         keep_oldest(&mut self.oldest_other, message.first_failed_at());
-        if is_selected && message.state == State::Lost {
+        if is_selected && is_unsendable {
             self.lost.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
         }
     }

@@ -8,7 +8,6 @@ use crate::runtime::Millis;
 use crate::scan::identity::MessageSet;
 use crate::scan::message::{Message, State, state_after};
 use crate::scan::resolve::PayloadSource;
-use crate::scan::select::Matcher;
 
 #[derive(Debug)]
 pub struct Chunk {
@@ -20,7 +19,7 @@ pub struct Chunk {
     pub lost: MessageSet,
     pub dead_letters: OffsetSet,
     pub unconfirmed_dead_letters: OffsetSet,
-    /// The records without which an open message can't be sent.
+    /// The records without which an open message can't be sent unchanged.
     pub needed_originals: PositionSet,
     /// The source records of all dead letters, open or not. See [`super::OpenMessages::failed`].
     pub failed: PositionSet,
@@ -61,8 +60,8 @@ impl Chunk {
         self.failed.insert(Position::new(source, TopicId::nil()));
     }
 
-    /// `auto_replay` is the selection of the queue's automatic replay, if it has one.
-    pub fn add(&mut self, message: &Message, auto_replay: Option<&Matcher>) {
+    /// `is_auto_selected` says whether the queue's automatic replay selects the message, if it has one.
+    pub fn add(&mut self, message: &Message, is_auto_selected: Option<bool>) {
         let dead_letter = &message.dead_letter;
         if !message.resolution.replaced {
             self.note_failed_record(&dead_letter.source);
@@ -83,8 +82,8 @@ impl Chunk {
             }
             State::Sent | State::Dismissed | State::Duplicate | State::NotAMessage => return,
         };
-        if let Some(selection) = auto_replay {
-            self.attempts.add(message, selection);
+        if let Some(is_selected) = is_auto_selected {
+            self.attempts.add(message, is_selected);
         }
         self.dead_letters.insert(dead_letter.offset);
         keep_oldest(&mut self.oldest_failure, message.first_failed_at());
@@ -92,7 +91,7 @@ impl Chunk {
         if message.state == State::Pending || payload != PayloadSource::Unavailable {
             keep_oldest(&mut self.oldest_sendable, dead_letter.timestamp);
         }
-        if payload == PayloadSource::Original && !dead_letter.has_payload {
+        if payload == PayloadSource::Original && !dead_letter.has_exact_payload() {
             self.needed_originals.insert(message.source());
         }
     }

@@ -7,12 +7,12 @@ use super::chunk::Chunk;
 use super::deadline::{self, OriginalTimes};
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::record::Record;
-use crate::kafka::{Isolation, Span, TopicId};
+use crate::kafka::{Span, TopicId};
+use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::{Ledger, PositionSet};
 use crate::queue::Queue;
 use crate::runtime::now;
 use crate::scan::classifier::{Classifier, Fetch};
-use crate::scan::format;
 use crate::scan::identity::MessageSet;
 use crate::scan::past::Past;
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
@@ -20,7 +20,7 @@ use crate::scan::resolve::fingerprint;
 use crate::scan::scope::{ScanError, Scope};
 use crate::scan::select::Matcher;
 use crate::scan::timeline::Age;
-use crate::scan::topics::{LogRange, TopicInfo, look_up};
+use crate::scan::topics::{LogRange, TopicInfo, look_up, readable};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
@@ -72,6 +72,7 @@ impl Counter {
                 lookup: topics.remove(name).map(|info| info.lookup),
             });
         };
+        let log = readable(log, queue.format.isolation());
         if log.values().all(|range| range.start == range.end) {
             *self = Self::default();
             return Ok(Arc::default());
@@ -256,12 +257,13 @@ async fn read(
     let mut chunks: BTreeMap<_, _> =
         spans.iter().map(|span| ((span.partition, span.from), Chunk::new(*span, now()))).collect();
     let mut reader =
-        Reader::open(scope.settings, scope.dead_letter_topic, spans, Isolation::ReadUncommitted, Order::ByPartition);
+        Reader::open(scope.settings, scope.dead_letter_topic, spans, scope.format.isolation(), Order::ByPartition);
     while let Some(records) = reader.next_batch().await {
         let mut dead_letters = Vec::new();
         let mut open_records: Vec<Record> = Vec::new();
         for record in records? {
-            let Some(dead_letter) = format::parse(&record).ok().filter(|dead_letter| dead_letter.group == scope.group)
+            let Some(dead_letter) =
+                scope.format.parse(&record).ok().filter(|dead_letter| dead_letter.group == scope.group)
             else {
                 continue;
             };
@@ -278,15 +280,20 @@ async fn read(
             }
         }
         classifier.look_up_sources(&dead_letters).await?;
-        let needs_fingerprints = dead_letters.iter().any(|dead_letter| dead_letter.has_payload);
+        let needs_fingerprints = dead_letters.iter().any(DeadLetter::has_exact_payload);
         let options = SummaryOptions { fingerprint: needs_fingerprints, hashes: false, max_bytes: usize::MAX };
         let summarize = |record: &Record| RecordSummary::new(record, None, options);
         let originals = classifier.fetch_originals(&dead_letters, Fetch::Needed, summarize).await?;
         let embedded = |index: usize| Some(fingerprint(&open_records[index]));
         let messages = classifier.classify(dead_letters, embedded, &originals, Fetch::Needed).await?;
-        for message in &messages {
+        for (message, record) in messages.iter().zip(&open_records) {
+            let is_selected = |selection: &Matcher| {
+                selection.miss(&message.dead_letter, false).is_none()
+                    && selection.error_miss(&message.dead_letter, scope.format.error_texts(record)).is_none()
+                    && !scope.format.lacks_coordinates(&message.dead_letter.source.topic)
+            };
             if let Some(chunk) = chunk_at(&mut chunks, message.dead_letter.partition, message.dead_letter.offset) {
-                chunk.add(message, auto_replay);
+                chunk.add(message, auto_replay.map(is_selected));
             }
         }
     }

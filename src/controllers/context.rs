@@ -3,6 +3,7 @@
 //! It is separate from the manager, so that controllers know nothing about leader election, probes or signals.
 
 use super::replay_cache::ReplayCache;
+use crate::api::{ConsumerGroupDLQ, DlqRef, QueueKind, QueueResource, ShareGroupDLQ};
 use crate::backlog::Backlogs;
 use crate::connect::{AdminPool, ConnectionResolver};
 use crate::engine::ownership::registry::Ownerships;
@@ -15,6 +16,7 @@ use crate::scan::edit::EditKey;
 use kube::core::NamespaceResourceScope;
 use kube::core::error_boundary::InvalidObject;
 use kube::{Api, Client, Resource, ResourceExt};
+use serde::de::DeserializeOwned;
 
 /// Each term gets a new context. Connections, metrics and ownership records carry over.
 #[derive(Clone)]
@@ -58,6 +60,26 @@ impl Context {
         K::DynamicType: Default,
     {
         Api::namespaced(self.client.clone(), namespace)
+    }
+
+    /// Reads the queue that a replay or a query refers to. Returns `None` if it or its CRD does not exist.
+    pub async fn get_queue(&self, namespace: &str, queue: &DlqRef) -> kube::Result<Option<Box<dyn QueueResource>>> {
+        match queue.kind {
+            QueueKind::ShareGroupDLQ => self.get_boxed::<ShareGroupDLQ>(namespace, &queue.name).await,
+            QueueKind::ConsumerGroupDLQ => self.get_boxed::<ConsumerGroupDLQ>(namespace, &queue.name).await,
+        }
+    }
+
+    async fn get_boxed<K>(&self, namespace: &str, name: &str) -> kube::Result<Option<Box<dyn QueueResource>>>
+    where
+        K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
+            + QueueResource
+            + Clone
+            + DeserializeOwned
+            + 'static,
+    {
+        let queue = self.namespaced::<K>(namespace).get_opt(name).await?;
+        Ok(queue.map(|queue| Box::new(queue) as Box<dyn QueueResource>))
     }
 
     /// Returns one `Api` per watched namespace, or a single cluster-wide one.

@@ -1,6 +1,6 @@
 //! Lets other controllers read the DLQReplay controller's cache, so that they need no second watch.
 
-use crate::api::DLQReplay;
+use crate::api::{DLQReplay, DlqRef};
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::Store;
 use parking_lot::Mutex;
@@ -18,9 +18,9 @@ impl ReplayCache {
     }
 
     /// Applies `read` to each DLQReplay of a queue, in no particular order.
-    pub fn of_queue<T>(&self, namespace: &str, queue: &str, read: impl Fn(&DLQReplay) -> Option<T>) -> Vec<T> {
+    pub fn of_queue<T>(&self, namespace: &str, queue: &DlqRef, read: impl Fn(&DLQReplay) -> Option<T>) -> Vec<T> {
         let refers = |replay: &DLQReplay| {
-            replay.spec.dlq_ref.name == queue && replay.metadata.namespace.as_deref() == Some(namespace)
+            replay.spec.dlq_ref == *queue && replay.metadata.namespace.as_deref() == Some(namespace)
         };
         let stores = self.0.lock().clone();
         let replays = stores.iter().flat_map(|store| store.state_filter(|replay| replay.0.as_ref().is_ok_and(refers)));

@@ -8,7 +8,6 @@
 //! For a queue with `spec.autoReplay`, `auto_replay` runs before the last stage.
 
 mod apply;
-mod auto_replay;
 pub mod controller;
 mod observe;
 mod plan;

@@ -28,6 +28,8 @@ pub struct Policy {
     /// The delivery limit times the lock duration. A message that crashes its consumer takes this long to return, so a partly
     /// settled step is not trusted any earlier.
     pub redelivery_time: Millis,
+    /// Whether a step that only partly settles ends the replay, because one stuck message blocks its whole partition.
+    pub needs_whole_step: bool,
     /// Whether to send everything in one step instead of in growing steps.
     pub all_at_once: bool,
     /// The maximum number of records per partition in one transaction. `None` if no share group reads the target.
@@ -164,12 +166,24 @@ pub struct Canary {
     left_out: u64,
     /// The number and size of a step that an earlier owner started without sending anything.
     unsent_step: Option<(u32, u64)>,
+    /// The messages of the latest consecutive steps that returned entirely. Small steps count together.
+    returned_in_a_row: u64,
 }
 
 impl Canary {
     pub fn new(policy: Policy, selected: u64, has_settling_group: bool) -> Self {
         let phase = if selected == 0 { Phase::Finished(Verdict::AllSettled) } else { Phase::BetweenSteps };
-        Self { policy, selected, has_settling_group, phase, step: None, sent: 0, left_out: 0, unsent_step: None }
+        Self {
+            policy,
+            selected,
+            has_settling_group,
+            phase,
+            step: None,
+            sent: 0,
+            left_out: 0,
+            unsent_step: None,
+            returned_in_a_row: 0,
+        }
     }
 
     /// Continues where another owner stopped. The unsent messages of its last step go to later steps, so that no step exceeds
@@ -237,6 +251,9 @@ impl Canary {
         if observation.current.skipped + observation.earlier.skipped > 0 {
             return self.finish(Verdict::Unconfirmed, Some(StepVerdict::Stopped));
         }
+        if observation.current.cause == Cause::MembersLeft {
+            return self.finish(Verdict::Unsettled(Cause::MembersLeft), Some(StepVerdict::Stopped));
+        }
         match self.phase.clone() {
             Phase::BetweenSteps => self.between_steps(observation, request),
             Phase::Sending => self.sending(observation, request),
@@ -290,7 +307,7 @@ impl Canary {
         let is_step_sent = matches!(self.phase, Phase::Settling { .. });
         let has_step_failed =
             is_step_sent && current.settled + current.pending + current.expired + current.skipped == 0;
-        let failed_step = if has_step_failed { observation.returned_in_step } else { 0 };
+        let failed_step = if has_step_failed { self.returned_in_a_row + observation.returned_in_step } else { 0 };
         Returns { sent: self.sent, returned: observation.returned, failed_step }
     }
 
@@ -389,7 +406,7 @@ impl Canary {
             }
             return action;
         }
-        if self.remaining() == 0 {
+        if self.remaining() == 0 || self.policy.needs_whole_step {
             return self.finish(Verdict::Unsettled(settlement.cause.clone()), Some(StepVerdict::PartlySettled));
         }
         self.close_step(StepVerdict::PartlySettled, observation, request)
@@ -404,6 +421,8 @@ impl Canary {
     }
 
     fn close_step(&mut self, step_verdict: StepVerdict, observation: &Observation, request: Request) -> Action {
+        let has_failed = step_verdict == StepVerdict::Returned;
+        self.returned_in_a_row = if has_failed { self.returned_in_a_row + observation.returned_in_step } else { 0 };
         self.end_step(step_verdict);
         self.phase = Phase::BetweenSteps;
         self.between_steps(observation, request)

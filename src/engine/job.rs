@@ -5,12 +5,15 @@ use super::canary::Policy;
 use super::canary::consumer_wait::ConsumerWait;
 use super::ownership::registry::Ownerships;
 use super::send::route::Route;
+use super::settle::hold::GracePeriod;
 use super::settle::returns::SentIndex;
 use super::settle::sampler::SettlingGroup;
+use crate::api::RetryTopic;
 use crate::kafka::TopicId;
 use crate::ledger::{Lineage, Start};
 use crate::queue::corrections::Corrections;
 use crate::queue::handle::QueueHandle;
+use crate::queue::settlement::CommitRule;
 use crate::runtime::Leadership;
 use crate::runtime::Millis;
 use crate::scan::edit::Editor;
@@ -26,7 +29,7 @@ pub struct Job {
     pub cluster_id: String,
     /// The dead-letter topic's name.
     pub dead_letter_topic: String,
-    /// The share group that produced the dead letters.
+    /// The group that produced the dead letters.
     pub group: String,
     /// The group whose progress settles a message. With `None`, messages are sent without a check.
     pub settling_group: Option<SettlingGroup>,
@@ -57,6 +60,19 @@ impl Job {
     /// The group and the dead-letter topic that the messages come from.
     pub(super) fn group_and_topic_id(&self) -> (&str, TopicId) {
         (&self.group, self.queue.dead_letter_topic_id)
+    }
+
+    /// The rule for an application's commits, if the queue's own group settles the messages and is not a share group.
+    pub(super) fn commit_rule(&self) -> Option<&CommitRule> {
+        self.settling_group.as_ref()?.commit_rule.as_deref()
+    }
+
+    pub(super) fn retry_topics(&self) -> &[RetryTopic] {
+        self.settling_group.as_ref().map_or(&[], |group| &group.retry_topics)
+    }
+
+    pub(super) fn grace_period(&self) -> GracePeriod {
+        GracePeriod::new(self.commit_rule().map_or(0, |rule| rule.grace_period))
     }
 
     /// The expected ID of every topic that must not be recreated during the replay.

@@ -8,10 +8,11 @@ use super::error::RunError;
 use super::job::Job;
 use super::send::unsendable::format_offsets;
 use super::settle::offsets::Cause;
-use crate::api::Tolerance;
 use crate::api::outcome::Reason;
+use crate::api::{SettlementStrength, Tolerance};
 use crate::kafka::offset_set::by_partition::count;
 use crate::ledger::{Claim, Start};
+use crate::queue::settlement::CommitRule;
 use crate::runtime::plural::{counted, pluralize};
 
 /// What a replay is judged by.
@@ -20,11 +21,14 @@ pub struct Criteria<'a> {
     /// The group that has to settle the messages.
     pub group: &'a str,
     pub max_returned: Tolerance,
+    /// Set if that group belongs to an application that writes its own dead letters.
+    pub strength: Option<SettlementStrength>,
 }
 
 impl<'a> Criteria<'a> {
     pub fn of(job: &'a Job) -> Self {
-        Self { group: &job.start.settling_group, max_returned: job.policy.max_returned }
+        let strength = job.commit_rule().map(CommitRule::strength);
+        Self { group: &job.start.settling_group, max_returned: job.policy.max_returned, strength }
     }
 }
 
@@ -67,7 +71,7 @@ impl<'a> Tally<'a> {
 }
 
 pub fn explain(verdict: &Verdict, criteria: Criteria<'_>, account: &Account, counts: &StepCounts) -> (Reason, String) {
-    let Criteria { group, max_returned } = criteria;
+    let Criteria { group, max_returned, strength } = criteria;
     let tally = Tally::new(account);
     let Tally { sent, selected, .. } = tally;
     let unsent = tally.unsent_clauses();
@@ -76,8 +80,8 @@ pub fn explain(verdict: &Verdict, criteria: Criteria<'_>, account: &Account, cou
         Verdict::AllSettled | Verdict::WithinTolerance if !account.unconfirmed.is_empty() => {
             (Reason::Unconfirmed, unconfirmed(&tally, group, count(&account.unconfirmed.all()), None))
         }
-        Verdict::AllSettled => all_settled(&tally),
-        Verdict::WithinTolerance => within_tolerance(&tally, max_returned),
+        Verdict::AllSettled => with_strength(all_settled(&tally), strength),
+        Verdict::WithinTolerance => with_strength(within_tolerance(&tally, max_returned), strength),
         Verdict::Unconfirmed => (Reason::Unconfirmed, unconfirmed(&tally, group, counts.skipped, None)),
         Verdict::SentWithoutCheck => sent_without_check(&tally),
         Verdict::Returned => (Reason::MessagesReturned, returned(&tally, max_returned)),
@@ -140,6 +144,13 @@ pub fn revise(
         Verdict::AllSettled
     };
     Some(explain(&verdict, criteria, account, &counts))
+}
+
+fn with_strength((reason, message): (Reason, String), strength: Option<SettlementStrength>) -> (Reason, String) {
+    match strength {
+        Some(strength) if reason != Reason::Failed => (reason, format!("{message}; {}", strength.explanation())),
+        _ => (reason, message),
+    }
 }
 
 fn settled_late(tally: &Tally<'_>) -> String {
@@ -206,7 +217,8 @@ fn sent_without_check(tally: &Tally<'_>) -> (Reason, String) {
 fn returned(tally: &Tally<'_>, max_returned: Tolerance) -> String {
     let account = tally.account;
     let first =
-        account.listed_returns.first().map(|first| format!(" ({})", first.dead_letter.message)).unwrap_or_default();
+        account.listed_returns.first().map(|first| &first.dead_letter.message).filter(|error| !error.is_empty());
+    let first = first.map(|error| format!(" ({error})")).unwrap_or_default();
     let returned = account.returned();
     let sent = counted(tally.sent, "sent message");
     let dead_letters = pluralize(returned, "<a dead letter|dead letters>");
@@ -231,7 +243,7 @@ pub fn error_message(reason: Reason, error: &RunError, account: &Account, dead_l
             ". Nothing more is sent. Check what happened to the topic, then create a new DLQReplay, without selection.includeReplayed, for the remaining messages"
         }
         Reason::LedgerLost => {
-            ". Nothing more is sent. The Degraded condition of the ShareGroupDLQ shows the command that accepts a new ledger. After that, sent messages no longer count as replayed, so any new DLQReplay must list status.sent and status.uncertain of this and earlier replays in selection.excludeOffsets"
+            ". Nothing more is sent. The Degraded condition of the queue shows the command that accepts a new ledger. After that, sent messages no longer count as replayed, so any new DLQReplay must list status.sent and status.uncertain of this and earlier replays in selection.excludeOffsets"
         }
         _ => ". Nothing more is sent",
     };
@@ -255,7 +267,7 @@ pub fn superseded_message(superseding: &Start, account: &Account) -> String {
 pub fn dlq_deleted_message(account: &Account) -> String {
     let tally = Tally::new(account);
     format!(
-        "the ShareGroupDLQ was deleted, so failed messages might go unnoticed: {} of {} sent{}",
+        "the queue was deleted, so failed messages might go unnoticed: {} of {} sent{}",
         tally.sent,
         tally.selected,
         tally.unsent_clauses()
@@ -284,7 +296,7 @@ mod tests {
     use crate::kafka::offset_set::PartitionSets;
     use crate::ledger::{Intent, ReplayHistory, Settled};
 
-    const STRICT: Criteria<'_> = Criteria { group: "orders", max_returned: Tolerance::Count(0) };
+    const STRICT: Criteria<'_> = Criteria { group: "orders", max_returned: Tolerance::Count(0), strength: None };
 
     fn sets(from: i64, until: i64) -> PartitionSets {
         PartitionSets::from([(0, (from..until).collect())])

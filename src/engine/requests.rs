@@ -1,13 +1,13 @@
-//! Derives the live controls of a running replay from its DLQReplay and ShareGroupDLQ. No I/O.
+//! Derives the live controls of a running replay from its DLQReplay and queue. No I/O.
 
-use crate::api::{DLQReplaySpec, DlqReason, Kafka, ShareGroupDLQ, conditions};
+use crate::api::{DLQReplaySpec, DlqReason, Kafka, QueueResource, conditions};
 
-/// The state of the ShareGroupDLQ, as far as it affects a replay.
+/// The state of the queue, as far as it affects a replay.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DlqState {
     #[default]
     Ready,
-    /// The ShareGroupDLQ is not ready, but nothing suggests that dead letters are being lost.
+    /// The queue is not ready, but nothing suggests that dead letters are being lost.
     Unknown,
     /// A message that fails now may not become a dead letter.
     LosingDeadLetters,
@@ -36,15 +36,15 @@ pub fn from_spec(spec: &DLQReplaySpec, dlq: DlqState) -> Requests {
 }
 
 /// The Kafka cluster ID and the `spec.kafka` that was verified to reach it. `None` until the current spec has been verified.
-pub fn verified_connection(dlq: &ShareGroupDLQ) -> Option<(&str, &Kafka)> {
+pub fn verified_connection(dlq: &dyn QueueResource) -> Option<(&str, &Kafka)> {
     let supported = conditions::find(dlq.conditions(), conditions::SUPPORTED)?;
-    let is_verified = supported.status == "True" && supported.observed_generation == dlq.metadata.generation;
-    let cluster = dlq.status.as_ref()?.broker.as_ref()?.cluster_id.as_deref()?;
-    is_verified.then_some((cluster, &dlq.spec.kafka))
+    let is_verified = supported.status == "True" && supported.observed_generation == dlq.object_meta().generation;
+    let cluster = dlq.queue_status()?.broker.as_ref()?.cluster_id.as_deref()?;
+    is_verified.then_some((cluster, dlq.kafka()))
 }
 
-/// Classifies the ShareGroupDLQ. `None` means that it was deleted.
-pub fn dlq_state(dlq: Option<&ShareGroupDLQ>) -> DlqState {
+/// Classifies the queue. `None` means that it was deleted.
+pub fn dlq_state(dlq: Option<&dyn QueueResource>) -> DlqState {
     let Some(dlq) = dlq else { return DlqState::Deleted };
     let conditions = dlq.conditions();
     let is_losing = |type_: &&str| {
@@ -63,6 +63,7 @@ pub fn dlq_state(dlq: Option<&ShareGroupDLQ>) -> DlqState {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::ShareGroupDLQ;
     use crate::api::{Condition, ShareGroupDLQSpec, ShareGroupDLQStatus, Time};
     use serde_json::json;
 

@@ -3,11 +3,13 @@
 //! `poll` does so while the replay is sending and `post_run` afterward. Both apply the rules in `offsets`.
 
 pub(super) mod checkpoint;
+pub mod hold;
 pub(super) mod loss_detection;
 pub mod marker_wait;
 pub mod offsets;
 pub(super) mod poll;
 pub mod post_run;
+mod retries;
 pub mod returns;
 pub mod sampler;
 pub(super) mod targets;

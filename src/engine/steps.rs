@@ -13,6 +13,7 @@ use super::send::dead_letters::DeadLetterReader;
 use super::send::editing::BatchEditor;
 use super::send::rate::RateLimiter;
 use super::send::unsendable::Unsendable;
+use super::settle::hold::GracePeriod;
 use super::settle::loss_detection::LossDetector;
 use super::settle::marker_wait::MarkerWait;
 use super::settle::offsets::{Cause, Sample, Settlement, WatchedMessages};
@@ -81,6 +82,7 @@ pub(super) struct ActiveSteps {
     pub loss_detector: LossDetector,
     pub consumer_wait: ConsumerWait,
     pub marker_wait: MarkerWait,
+    pub grace_period: GracePeriod,
     /// Kafka could not be polled for a while, and that time does not count against the step's deadline.
     pub missed_polls: bool,
     /// The previous poll was slow.
@@ -94,7 +96,7 @@ impl ActiveSteps {
         let baseline = sample(job, &BTreeSet::new()).await?;
         let returns = match &job.settling_group {
             Some(settling_group) => {
-                let mut topics = BTreeSet::new();
+                let mut topics: BTreeSet<_> = job.retry_topics().iter().map(|retry| retry.name.clone()).collect();
                 if settling_group.group == job.group {
                     topics.insert(job.dead_letter_topic.clone());
                 }
@@ -136,6 +138,7 @@ impl ActiveSteps {
             loss_detector: LossDetector::new(),
             consumer_wait: job.consumer_wait,
             marker_wait: MarkerWait::new(job.policy.redelivery_time),
+            grace_period: job.grace_period(),
             missed_polls: false,
             was_slow: false,
             last_observation: None,

@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// The first `share.version` that supports dead letters.
-const MIN_SHARE_VERSION: i16 = 2;
+pub const MIN_SHARE_VERSION: i16 = 2;
 /// The size of the smallest dead letter without the group and source topic names: six headers, the record and its record batch.
 const MIN_DEAD_LETTER_BYTES: usize = 234;
 

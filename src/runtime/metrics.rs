@@ -2,7 +2,7 @@
 
 mod objects;
 
-use crate::api::{DLQReplay, ShareGroupDLQ};
+use crate::api::{ConsumerGroupDLQ, DLQReplay, ShareGroupDLQ};
 use objects::{Objects, Stores, Watched};
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue, text};
 use prometheus_client::metrics::counter::Counter;
@@ -171,6 +171,10 @@ impl Metrics {
     /// Exports metrics for these queues while this replica is the leader.
     pub fn watch_queues(&self, stores: Stores<ShareGroupDLQ>) {
         self.objects.watched().queues = stores;
+    }
+
+    pub fn watch_consumer_queues(&self, stores: Stores<ConsumerGroupDLQ>) {
+        self.objects.watched().consumer_queues = stores;
     }
 
     /// Exports metrics for these replays while this replica is the leader.

@@ -68,7 +68,7 @@ impl<'a> Classifier<'a> {
             now: now(),
             committed: Fetcher::read_committed(scope.settings),
             uncommitted: Fetcher::new(scope.settings),
-            tracer: Tracer::new(scope.admin, scope.settings, scope.dead_letter_topic),
+            tracer: Tracer::new(scope.admin, scope.settings, scope.dead_letter_topic, scope.format),
         }
     }
 

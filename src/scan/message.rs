@@ -1,7 +1,7 @@
 //! The message that a dead letter stands for, and its state. Previews, queries, the open count and replays all decide with
 //! [`classify`]. Pure.
 
-use super::resolve::{Fingerprint, Resolution};
+use super::resolve::{Fingerprint, PayloadSource, Resolution};
 use crate::api::dlq_query::UnconfirmedCause;
 use crate::kafka::TopicId;
 use crate::ledger::dead_letter::DeadLetter;
@@ -143,6 +143,11 @@ impl Message {
     /// The origin that a replay records and sorts by. A replay knows only the current topics.
     pub fn origin_to_send(&self) -> Position<'_> {
         if self.is_source_current { self.origin() } else { Position { id: TopicId::nil(), ..self.source() } }
+    }
+
+    /// Whether all that is left of the message is a copy that may differ from the original.
+    pub fn has_only_inexact_copy(&self) -> bool {
+        self.resolution.payload == PayloadSource::Embedded && !self.dead_letter.is_exact
     }
 
     pub fn returns(&self) -> u32 {

@@ -71,7 +71,7 @@ impl Past {
             if timeline.current().is_none_or(|current| Some(current) == parse_topic_id(&source.id)) {
                 continue;
             }
-            let offsets = scope.admin.share_group_offsets(scope.group, None).await?;
+            let offsets = scope.group_offsets().await?;
             let is_read = offsets.keys().any(|partition| partition.topic == source.topic);
             let until = if is_read { scope.sources_checked_at } else { Some(now()) };
             if let Some(until) = until {

@@ -10,13 +10,13 @@ use super::selected::SelectedDeadLetter;
 use crate::kafka::TopicPartition;
 use crate::kafka::record::{BATCH_OVERHEAD, Header, HeadersWriter, Record};
 use crate::kafka::sender::OutgoingRecord;
+use crate::queue::format::Format;
+use crate::queue::format::broker::CONTEXT_PREFIX;
 use std::fmt::{self, Write};
 use std::sync::Arc;
 
 /// The prefix of every header that Redrive adds. Replaying a record again replaces these headers.
 pub const REDRIVE_PREFIX: &[u8] = b"redrive.";
-/// The prefix of the context headers that the broker writes into a dead letter (KIP-1191).
-pub const CONTEXT_PREFIX: &[u8] = b"__dlq.errors.";
 
 pub const ORIGIN: &str = "redrive.origin";
 pub const REPLAYED_FROM: &str = "redrive.replayed_from";
@@ -42,6 +42,8 @@ pub struct Provenance {
     pub dead_letter_topic: String,
     /// `<namespace>/<name>/<uid>` of the DLQReplay.
     pub replay: String,
+    /// The format of the dead letters.
+    pub format: Format,
 }
 
 impl<'p> RecordBuilder<'p> {
@@ -60,22 +62,24 @@ impl<'p> RecordBuilder<'p> {
         let is_overridden = |key: &[u8]| {
             key.starts_with(CONTEXT_PREFIX) && dead_letter.error_headers.iter().any(|header| header.key == key)
         };
-        let is_inherited = |key: &[u8]| key == EDITED.as_bytes() && dead_letter.replayed_from.is_some();
+        let format = &self.provenance.format;
         self.build(dead_letter, original, timestamp, to, |key| {
-            (!key.starts_with(REDRIVE_PREFIX) || is_inherited(key)) && !is_overridden(key)
+            (!key.starts_with(REDRIVE_PREFIX) || is_inherited(dead_letter, key))
+                && !is_overridden(key)
+                && !format.is_stale_header(key)
         })
     }
 
-    /// Builds the record from the dead letter itself. The broker embeds the key and value but no headers, so every context
-    /// header in `embedded` is the broker's.
+    /// Builds the record from the dead letter itself, without the headers that its writer added.
     pub fn build_from_embedded(
         &mut self,
         dead_letter: &SelectedDeadLetter,
         embedded: Record,
         to: Arc<TopicPartition>,
     ) -> OutgoingRecord {
+        let format = &self.provenance.format;
         self.build(dead_letter, embedded, None, to, |key| {
-            !key.starts_with(REDRIVE_PREFIX) && !key.starts_with(CONTEXT_PREFIX)
+            (!key.starts_with(REDRIVE_PREFIX) || is_inherited(dead_letter, key)) && !format.is_context_header(key)
         })
     }
 
@@ -97,7 +101,7 @@ impl<'p> RecordBuilder<'p> {
     ) -> OutgoingRecord {
         record.headers.iter().filter(|header| keep(header.key)).for_each(|header| self.headers.push(header));
         self.headers.append(&dead_letter.error_headers);
-        let Provenance { dead_letter_topic, replay } = self.provenance;
+        let Provenance { dead_letter_topic, replay, .. } = self.provenance;
         self.add(REPLAYED_FROM, format_args!("{}", dead_letter.source));
         self.add(DEAD_LETTER, format_args!("{dead_letter_topic}-{}@{}", dead_letter.partition, dead_letter.offset));
         self.add(REPLAY, format_args!("{replay}"));
@@ -115,6 +119,11 @@ impl<'p> RecordBuilder<'p> {
         let _ = self.text.write_fmt(value);
         self.headers.push(Header::new(key, Some(self.text.as_bytes())));
     }
+}
+
+/// The mark of an earlier edit stays, provided that the ledger says that a replay wrote the record.
+fn is_inherited(dead_letter: &SelectedDeadLetter, key: &[u8]) -> bool {
+    key == EDITED.as_bytes() && dead_letter.replayed_from.is_some()
 }
 
 /// When a producer first wrote the message, if that is known. `record` is the one that failed. Its header is trusted only if the
@@ -162,7 +171,7 @@ mod tests {
     }
 
     fn provenance() -> Provenance {
-        Provenance { dead_letter_topic: "dlq.orders".into(), replay: "shop/fixed/u1".into() }
+        Provenance { dead_letter_topic: "dlq.orders".into(), replay: "shop/fixed/u1".into(), format: Format::default() }
     }
 
     fn to(topic: &str) -> Arc<TopicPartition> {

@@ -65,7 +65,7 @@ impl Deliveries {
         if self.selected.is_empty() {
             return Ok(None);
         }
-        let offsets = scope.admin.share_group_offsets(scope.group, None).await?;
+        let offsets = scope.group_offsets().await?;
         let mut received = Received::default();
         let mut latest: Option<&ReplayRef> = None;
         for (replay, sent) in lineage.sent_by_others(scope.group) {

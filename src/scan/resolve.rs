@@ -82,6 +82,8 @@ pub struct Evidence {
     pub timestamp: Millis,
     /// The fingerprint of the embedded payload, if there is one.
     pub embedded: Option<Fingerprint>,
+    /// If the embedded payload is not exact, it says nothing about the record at the source coordinates.
+    pub is_exact: bool,
     pub age: Age,
 }
 
@@ -96,7 +98,7 @@ pub struct Resolution {
 #[derive(Clone, Copy, Debug)]
 pub enum SourceRecord {
     Missing,
-    /// The fingerprint is only needed if the dead letter embeds a payload.
+    /// It has a fingerprint only if there is an exact embedded payload to compare it with.
     Present(Option<Fingerprint>),
 }
 
@@ -104,7 +106,8 @@ pub enum SourceRecord {
 ///
 /// `known_replaced` is set if evidence other than the content shows that the coordinates refer to a different message.
 pub fn choose_payload(embedded: Option<Fingerprint>, source: SourceRecord, known_replaced: bool) -> Resolution {
-    let differs = matches!(source, SourceRecord::Present(content) if embedded.is_some() && content != embedded);
+    let differs =
+        matches!(source, SourceRecord::Present(content @ Some(_)) if embedded.is_some() && content != embedded);
     let replaced = known_replaced || differs;
     let payload = if matches!(source, SourceRecord::Present(_)) && !replaced {
         PayloadSource::Original
@@ -121,10 +124,12 @@ pub fn choose_payload(embedded: Option<Fingerprint>, source: SourceRecord, known
 pub fn resolve(dead_letter: Evidence, record: Option<&RecordInfo>, now: Millis) -> Resolution {
     // Right around a known recreation, a newer record is far more likely to be another message than a sign of clock skew.
     let skew = if dead_letter.age == Age::DuringRecreation { 0 } else { MAX_CLOCK_SKEW };
-    let needs_timestamps = dead_letter.embedded.is_none() && dead_letter.age != Age::Current;
+    let can_compare = dead_letter.embedded.is_some() && dead_letter.is_exact;
+    let needs_timestamps = !can_compare && dead_letter.age != Age::Current;
     let is_newer = |record: &RecordInfo| is_newer(record.timestamp, dead_letter.timestamp.saturating_add(skew), now);
     let is_too_new = needs_timestamps && record.is_some_and(is_newer);
-    let source = record.map_or(SourceRecord::Missing, |record| SourceRecord::Present(record.fingerprint));
+    let present = |record: &RecordInfo| SourceRecord::Present(record.fingerprint.filter(|_| can_compare));
+    let source = record.map_or(SourceRecord::Missing, present);
     choose_payload(dead_letter.embedded, source, dead_letter.age == Age::Earlier || is_too_new)
 }
 
@@ -167,6 +172,7 @@ mod tests {
 
     fn dead_letter(embedded: Option<&str>) -> Evidence {
         Evidence {
+            is_exact: true,
             timestamp: START + 500_000,
             embedded: embedded.and_then(|value| record(0, value).fingerprint),
             age: Age::Unknown,
@@ -196,6 +202,9 @@ mod tests {
             (dead_letter(Some("a")), None, Embedded, false),
             (Evidence { age: Age::Current, ..dead_letter(None) }, Some(record(511_000, "a")), Original, false),
             (Evidence { age: Age::Current, ..dead_letter(Some("a")) }, Some(record(511_000, "b")), Embedded, true),
+            // A copy that was serialized again differs from its original, so only timestamps count.
+            (Evidence { is_exact: false, ..dead_letter(Some("a")) }, Some(record(499_000, "b")), Original, false),
+            (Evidence { is_exact: false, ..dead_letter(Some("a")) }, Some(record(511_000, "b")), Embedded, true),
             (Evidence { age: Age::Earlier, ..dead_letter(None) }, Some(record(499_000, "a")), Unavailable, true),
             (Evidence { age: Age::Earlier, ..dead_letter(Some("a")) }, None, Embedded, true),
         ];

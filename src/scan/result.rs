@@ -78,6 +78,10 @@ pub struct Findings {
     pub context_too_large: bool,
     /// The message has no key, and the target is compacted.
     pub keyless: bool,
+    /// The group has not committed past the record that failed.
+    pub not_committed: bool,
+    /// The record to send is a copy that may differ from the original.
+    pub inexact: bool,
 }
 
 /// Dead letters of one source topic that are older than the records they name.
@@ -173,6 +177,8 @@ pub struct ScanResult {
     pub too_large: PartitionSets,
     pub context_too_large: PartitionSets,
     pub keyless: PartitionSets,
+    pub not_committed: PartitionSets,
+    pub inexact: PartitionSets,
     pub aborted: u64,
     pub implausible: u64,
     pub expires_soon: u64,
@@ -337,14 +343,16 @@ impl ScanResult {
                 }
             }
         }
-        if findings.context_too_large {
-            insert(&mut self.context_too_large, dead_letter);
-        }
-        if findings.too_large {
-            insert(&mut self.too_large, dead_letter);
-        }
-        if findings.keyless {
-            insert(&mut self.keyless, dead_letter);
+        for (applies, dead_letters) in [
+            (findings.context_too_large, &mut self.context_too_large),
+            (findings.too_large, &mut self.too_large),
+            (findings.keyless, &mut self.keyless),
+            (findings.not_committed, &mut self.not_committed),
+            (findings.inexact, &mut self.inexact),
+        ] {
+            if applies {
+                insert(dead_letters, dead_letter);
+            }
         }
     }
 

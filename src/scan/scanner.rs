@@ -32,10 +32,10 @@ use super::resolve::{PayloadSource, fingerprint};
 use super::result::ScanResult;
 use super::scope::{ScanError, Scope};
 use super::select::{Matcher, Verdict};
+use crate::kafka::Span;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Order, Reader};
-use crate::kafka::record::{Headers, Record};
-use crate::kafka::{Isolation, Span};
+use crate::kafka::record::Record;
 use crate::ledger::PositionSet;
 use crate::ledger::dead_letter::DeadLetter;
 
@@ -60,7 +60,7 @@ pub struct Scanner<'a> {
 /// What a scan needs of a dead letter's record besides the parsed headers.
 #[derive(Default)]
 struct Content {
-    /// The embedded payload, which has no headers.
+    /// The embedded payload, with the message's own headers if the format keeps them.
     embedded: Option<Record>,
     /// What the content filters say about the embedded payload, if there are any and it is what would be sent.
     verdict: Option<Verdict>,
@@ -121,7 +121,7 @@ impl<'a> Scanner<'a> {
     }
 
     async fn scan_spans(&mut self, spans: Vec<Span>, order: Order) -> Result<(), ScanError> {
-        let mut reader = ParsedReader::start(self.open(spans, order));
+        let mut reader = ParsedReader::start(self.open(spans, order), self.classifier.scope.format.clone());
         let mut batcher = Batcher::default();
         while !self.is_full()
             && let Some(batch) = reader.next_batch().await
@@ -143,7 +143,7 @@ impl<'a> Scanner<'a> {
 
     fn open(&self, spans: Vec<Span>, order: Order) -> Reader {
         let scope = self.classifier.scope;
-        Reader::open(scope.settings, scope.dead_letter_topic, spans, Isolation::ReadUncommitted, order)
+        Reader::open(scope.settings, scope.dead_letter_topic, spans, scope.format.isolation(), order)
     }
 
     fn is_full(&self) -> bool {
@@ -192,11 +192,8 @@ impl<'a> Scanner<'a> {
     }
 
     fn content(&self, record: &Record) -> Content {
-        let payload =
-            || Record { key: record.key.clone(), value: record.value.clone(), headers: Headers::default(), ..*record };
-        let has_payload = record.key.is_some() || record.value.is_some();
         Content {
-            embedded: has_payload.then(payload),
+            embedded: self.classifier.scope.format.embedded(record),
             verdict: None,
             context_bytes: self.forwarded_context_bytes(record),
         }

@@ -7,9 +7,12 @@ use crate::kafka::admin::{Admin, AdminError, BrokerError, TopicLookup};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::ReadError;
 use crate::kafka::settings::Settings;
+use crate::kafka::share_groups::ShareOffsets;
 use crate::ledger::LedgerError;
 use crate::payload::{PayloadError, Payloads};
 use crate::queue::Queue;
+use crate::queue::format::Format;
+use crate::queue::settlement::SettlementRule;
 use crate::runtime::Millis;
 
 #[derive(Debug, thiserror::Error)]
@@ -26,7 +29,7 @@ pub enum ScanError {
     LoadSchemas(#[from] PayloadError),
     #[error("cannot load the schemas that the edit needs: {0}")]
     LoadEditSchemas(#[source] PayloadError),
-    #[error("dead-letter topic {topic} was not found ({lookup:?}); check the conditions of the ShareGroupDLQ")]
+    #[error("dead-letter topic {topic} was not found ({lookup:?}); check the conditions of the queue")]
     DeadLetterTopicNotFound { topic: String, lookup: Option<TopicLookup> },
     #[error("cannot read the offsets of {partition}: {error}")]
     ReadOffsets { partition: TopicPartition, error: BrokerError },
@@ -54,6 +57,10 @@ pub struct Scope<'a> {
     pub settings: &'a Settings,
     pub dead_letter_topic: &'a str,
     pub group: &'a str,
+    pub format: &'a Format,
+    pub settlement: &'a SettlementRule,
+    /// The group's committed offsets, if the scan is to find the messages that it has not passed.
+    pub committed: Option<&'a ShareOffsets>,
     pub payloads: &'a Payloads,
     /// The recorded IDs of the source topics.
     pub sources: &'a [SourceStatus],
@@ -94,6 +101,9 @@ impl<'a> Scope<'a> {
             settings: &queue.settings,
             dead_letter_topic: &queue.dead_letter_topic,
             group: &queue.group,
+            format: &queue.format,
+            settlement: &queue.settlement,
+            committed: None,
             payloads: &queue.payloads,
             sources: &queue.sources,
             sources_checked_at: queue.sources_checked_at,
@@ -101,6 +111,11 @@ impl<'a> Scope<'a> {
             send: None,
             skipped: PreviewSkips::default(),
         }
+    }
+
+    /// Reads the group's position in each of its partitions.
+    pub async fn group_offsets(&self) -> Result<ShareOffsets, ScanError> {
+        Ok(self.settlement.offsets(self.admin, self.group).await?)
     }
 
     /// The target topic, if it is not each message's source.

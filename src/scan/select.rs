@@ -148,15 +148,22 @@ impl Matcher {
                 Filter::MessageContains,
                 selection.message_contains.as_deref().is_none_or(|text| dead_letter.message.contains(text)),
             ),
-            (
-                Filter::ErrorContains,
-                self.in_error.as_ref().is_none_or(|text| text.is_match(dead_letter.message.as_bytes())),
-            ),
             (Filter::MinDeliveries, dead_letter.deliveries >= selection.min_deliveries),
             (Filter::SourceTopics, allows(&selection.source_topics, &dead_letter.source.topic)),
             (Filter::SourcePartitions, allows(&selection.source_partitions, &dead_letter.source.partition)),
             (Filter::DeadLettered, self.matches_time(dead_letter.timestamp)),
         ])
+    }
+
+    /// Applies `errorContains`. `details` holds an application's error texts, which are too large to keep with the dead letter.
+    pub fn error_miss<'r>(
+        &self,
+        dead_letter: &DeadLetter,
+        mut details: impl Iterator<Item = &'r [u8]>,
+    ) -> Option<Filter> {
+        let text = self.in_error.as_ref()?;
+        let is_match = text.is_match(dead_letter.message.as_bytes()) || details.any(|detail| text.is_match(detail));
+        (!is_match).then_some(Filter::ErrorContains)
     }
 
     /// Whether `sourceOffsets` or `excludeSourceOffsets` names the record.
@@ -287,13 +294,14 @@ mod tests {
             message: "Offset rejected by client.".into(),
             deliveries: Some(2),
             has_payload: false,
+            is_exact: true,
         }
     }
 
     fn matches(selection: Value) -> bool {
         let selection: api::Selection = serde_json::from_value(selection).expect("a selection");
         let matcher = Matcher::new(Some(&selection)).expect("a valid selection");
-        matcher.miss(&dead_letter(), false).is_none()
+        matcher.miss(&dead_letter(), false).or(matcher.error_miss(&dead_letter(), std::iter::empty())).is_none()
     }
 
     #[test]

@@ -2,10 +2,12 @@
 
 use super::prepare::TargetLimits;
 use super::scope::{ScanError, Scope};
-use crate::kafka::admin::{Admin, Configs, OffsetSpec, Topic, TopicLookup};
+use crate::kafka::admin::{Admin, ConfigNames, Configs, OffsetSpec, Topic, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
+
+pub const TIMESTAMP_TYPE: &str = "message.timestamp.type";
 
 #[derive(Clone)]
 pub struct TopicInfo {
@@ -126,6 +128,27 @@ pub async fn log_ranges(admin: &Admin, topic: &Topic) -> Result<BTreeMap<i32, Lo
         ranges.insert(partition.partition, range);
     }
     Ok(ranges)
+}
+
+/// The offsets of the dead-letter topic that can be read now. An open transaction hides everything after its first record.
+pub async fn dead_letter_log(scope: &Scope<'_>, topic: &Topic) -> Result<BTreeMap<i32, LogRange>, ScanError> {
+    Ok(readable(log_ranges(scope.admin, topic).await?, scope.format.isolation()))
+}
+
+pub fn readable(mut log: BTreeMap<i32, LogRange>, isolation: Isolation) -> BTreeMap<i32, LogRange> {
+    if isolation == Isolation::ReadCommitted {
+        log.values_mut().for_each(|range| range.end = range.stable.min(range.end).max(range.start));
+    }
+    log
+}
+
+/// Whether the dead letters' timestamps are those of their original records, and so say nothing about when they failed.
+pub async fn has_original_timestamps(scope: &Scope<'_>) -> Result<bool, ScanError> {
+    if !scope.format.keeps_timestamp(None) {
+        return Ok(false);
+    }
+    let configs = scope.admin.topic_config(scope.dead_letter_topic, ConfigNames::only([TIMESTAMP_TYPE])).await?;
+    Ok(scope.format.keeps_timestamp(configs.as_ref().ok().and_then(|configs| configs.value(TIMESTAMP_TYPE))))
 }
 
 /// One span per partition that covers its whole log.

@@ -4,7 +4,7 @@ use super::helpers::{gate, replay_spec, sent_count};
 use crate::support::proxy::{END_TXN, Gate, PRODUCE, Side};
 use crate::support::{Kafka, Scenario, WAIT_TIMEOUT, dead_letter_headers, message};
 use kafka_protocol::messages::ApiKey;
-use redrive::engine::settle::returns::{ReturnWatcher, SentIndex};
+use redrive::engine::settle::returns::{ReturnWatcher, TopicCursor};
 use redrive::engine::settle::sampler::WatchError;
 use redrive::kafka::admin::Admin;
 use redrive::kafka::settings::Settings;
@@ -81,8 +81,8 @@ async fn return_watcher_detects_topic_recreated_mid_poll() {
     clients.create_topic(topic, 1, json!({})).await;
     clients.produce(topic, 1, 1).await;
     let admin = Admin::connect(&settings).with_timeout(WAIT_TIMEOUT);
-    let sent = SentIndex::default();
-    let mut watcher = ReturnWatcher::start(&admin, "group", &[topic.into()].into()).await.expect("the watcher starts");
+    let watcher = ReturnWatcher::start(&admin, "group", &[topic.into()].into()).await.expect("the watcher starts");
+    let mut cursor = TopicCursor::new(watcher.starts().remove(0));
     let gate = Gate { api: ApiKey::ListOffsets as i16, nth: 1, side: Side::Request, contains: vec![topic.into()] };
     let held = kafka.proxy.hold(gate);
     let recreate = async {
@@ -92,6 +92,6 @@ async fn return_watcher_detects_topic_recreated_mid_poll() {
         clients.produce(topic, 1, 1).await;
         held.release();
     };
-    let (result, ()) = tokio::join!(watcher.read(&admin, &settings, &sent, ("group", Default::default())), recreate);
+    let (result, ()) = tokio::join!(cursor.read(&admin, &settings, drop), recreate);
     assert!(matches!(result, Err(WatchError::TopicLost { .. })), "{result:?}");
 }

@@ -82,6 +82,8 @@ pub trait QueueResource: fmt::Debug + Send + Sync {
     /// `spec.autoReplay`, with the defaults that depend on the kind and the format.
     fn auto_replay(&self) -> Option<Cow<'_, AutoReplay>>;
     fn is_suspended(&self) -> bool;
+    /// Whether new dead letters embed the payload.
+    fn copies_records(&self) -> bool;
     /// The spec that describes the application, or `None` if brokers write the dead letters.
     fn application(&self) -> Option<&ConsumerGroupDLQSpec>;
     fn object_reference(&self) -> ObjectReference;
@@ -166,6 +168,10 @@ impl QueueResource for ShareGroupDLQ {
         self.spec.auto_replay.as_deref().map(Cow::Borrowed)
     }
 
+    fn copies_records(&self) -> bool {
+        self.spec.copy_records
+    }
+
     fn application(&self) -> Option<&ConsumerGroupDLQSpec> {
         None
     }
@@ -187,6 +193,10 @@ impl QueueResource for ConsumerGroupDLQ {
             policy.canary.step_timeout_seconds = self.spec.canary().step_timeout_seconds;
         }
         Some(Cow::Owned(policy))
+    }
+
+    fn copies_records(&self) -> bool {
+        true
     }
 
     fn application(&self) -> Option<&ConsumerGroupDLQSpec> {

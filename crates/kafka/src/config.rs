@@ -22,6 +22,8 @@ pub const MAX_MESSAGE: &str = "max.message.bytes";
 pub const COMPRESSION: &str = "compression.type";
 /// Topic: how long records are retained, in milliseconds. -1 means forever.
 pub const RETENTION: &str = "retention.ms";
+/// Topic: the size at which a partition loses its oldest records.
+pub const RETENTION_BYTES: &str = "retention.bytes";
 /// Topic: how many replicas must be in sync for writes to succeed.
 pub const MIN_IN_SYNC: &str = "min.insync.replicas";
 /// Topic: whether an out-of-sync replica may become the leader.

@@ -10,18 +10,27 @@ pub struct DeadLetter {
     pub offset: i64,
     /// When it was dead-lettered, in milliseconds since the epoch.
     pub timestamp: i64,
-    /// The share group that failed to process the record.
+    /// The group that failed to process the record.
     pub group: String,
     /// The position of the original record, which identifies the message.
     pub source: Coordinates,
     pub cause: Cause,
-    /// The broker's error message, truncated. Empty if there is none.
+    /// The broker's error message, truncated, or the class of the application's exception. It holds no payload data. Empty if there is none.
     pub message: Cow<'static, str>,
     /// The delivery count, if the broker reported it.
     pub deliveries: Option<i32>,
     /// Whether the dead letter embeds a key or a value. The broker omits both when copying is off, and also, without saying so, for
     /// records that are too large or already deleted. Such a dead letter looks the same as one for a record with a null key and value.
     pub has_payload: bool,
+    /// Whether that key and value are the original's byte for byte. Some applications serialize them again.
+    pub is_exact: bool,
+}
+
+impl DeadLetter {
+    /// Whether the message can be sent unchanged without its original record.
+    pub fn has_exact_payload(&self) -> bool {
+        self.has_payload && self.is_exact
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -30,6 +39,6 @@ pub enum Cause {
     Rejected,
     /// The record reached `share.delivery.count.limit` without being accepted.
     DeliveryLimit,
-    /// A cause this version does not know.
+    /// A cause this version does not know, or a failure that an application reported.
     Other,
 }

@@ -90,12 +90,16 @@ impl ReplayIndex {
         let replay_ref = Arc::new(ReplayRef::new(dlq, start));
         let at = replay.last_action_time().unwrap_or(start.at);
         let action = |kind| Action { kind, replay: replay_ref.clone(), at, order: (replay.start_position, kind as u8) };
-        let sent = || replay.sent_moves().map(|(sent, ..)| sent).filter(|sent| sent.is_to(target));
+        // A dead letter without coordinates is its own source, and its message is replayed once any topic of the group has it.
+        let reaches_group = start.destination.topic.is_some() && !start.destination.is_elsewhere;
+        let counts =
+            |sent: &Move| sent.is_to(target) || (reaches_group && sent.source.topic == start.dead_letter_topic);
+        let sent = || replay.sent_moves().map(|(sent, ..)| sent).filter(|sent| counts(sent));
 
         sent().for_each(|sent| self.add_move(sent, &action(ActionKind::Sent)));
         self.add_dismissals(replay, &action(ActionKind::Dismissed));
         let interrupted = self.without_sent(replay.uncertain_offsets());
-        for (aborted, ..) in replay.uncertain_moves().filter(|(aborted, ..)| aborted.is_to(target)) {
+        for (aborted, ..) in replay.uncertain_moves().filter(|(aborted, ..)| counts(aborted)) {
             self.add_part(aborted, &interrupted, &action(ActionKind::Interrupted));
         }
         if may_have_sent_to(start, target) {

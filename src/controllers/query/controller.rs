@@ -7,12 +7,12 @@ use super::snapshot::{Snapshot, resolve_queue};
 use super::superseded::SupersededCache;
 use super::{activity, export, groups, message, messages, sent, status, why};
 use crate::api::dlq_query::{DLQQuerySpec, DLQQueryStatus, QueryReason, Recipient};
-use crate::api::{DLQQuery, ShareGroupDLQ};
+use crate::api::{DLQQuery, DlqRef, QueueResource};
 use crate::controllers::context::Context;
-use crate::runtime::{IdleCache, Shutdown, apply_status, spawn_reconcile, unpaged_watch_config};
+use crate::runtime::{IdleCache, Shutdown, apply_status, spawn_reconcile, unpaged_watch_config, wait_until_installed};
 use futures::future::{BoxFuture, join_all, ready};
 use futures::{FutureExt, StreamExt};
-use kube::api::{ApiResource, DeleteParams, ListParams, Object, Preconditions};
+use kube::api::{ApiResource, DeleteParams, Object, Preconditions};
 use kube::core::PartialObjectMeta;
 use kube::runtime::Controller as KubeController;
 use kube::runtime::controller::{self, Action};
@@ -21,7 +21,7 @@ use serde_json::Value;
 use std::pin::pin;
 use std::sync::Arc;
 use tokio::sync::SemaphorePermit;
-use tokio::time::{Duration, sleep, timeout};
+use tokio::time::{Duration, timeout};
 
 /// The controller's name in metrics.
 const CONTROLLER: &str = "dlqquery";
@@ -40,7 +40,7 @@ type UntypedQuery = Object<Value, DLQQueryStatus>;
 struct Controller {
     context: Arc<Context>,
     limits: Limits,
-    /// Keyed by the ShareGroupDLQ's UID.
+    /// Keyed by the queue's UID.
     superseded: IdleCache<String, Arc<SupersededCache>>,
 }
 
@@ -55,7 +55,7 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
 }
 
 async fn watch(api: Api<Query>, controller: Arc<Controller>) {
-    wait_for_crd(&api).await;
+    wait_until_installed(&api).await;
     let results = KubeController::new(api, unpaged_watch_config()).run(reconcile, on_error, controller);
     let log_error = |result| {
         // Failed reconciles are already logged, and a requester may delete a query at any time.
@@ -65,21 +65,6 @@ async fn watch(api: Api<Query>, controller: Arc<Controller>) {
         ready(())
     };
     results.for_each(log_error).await;
-}
-
-/// Waits until DLQQueries can be listed. An upgrade may roll out the operator before the CRD or its RBAC permissions, and the
-/// other controllers do not wait for them.
-async fn wait_for_crd(api: &Api<Query>) {
-    let mut was_logged = false;
-    while let Err(error) = api.list_metadata(&ListParams::default().limit(1)).await {
-        if !std::mem::replace(&mut was_logged, true) {
-            tracing::warn!(
-                %error,
-                "cannot list DLQQueries, so they are not answered; queues and replays still work. Install the CRDs and the operator's role for this version"
-            );
-        }
-        sleep(RETRY_DELAY).await;
-    }
 }
 
 fn reconcile(query: Arc<Query>, controller: Arc<Controller>) -> BoxFuture<'static, kube::Result<Action>> {
@@ -132,21 +117,22 @@ impl Controller {
     /// The outer error is retried. The inner one is the query's result.
     async fn read_within_limits(&self, query: &Query, spec: &DLQQuerySpec) -> kube::Result<Result<Page, QueryError>> {
         let namespace = query.namespace().unwrap_or_default();
-        let name = spec.dlq_ref.name.clone();
-        let dlq = match self.context.namespaced::<ShareGroupDLQ>(&namespace).get_opt(&name).await {
+        let DlqRef { kind, name } = spec.dlq_ref.clone();
+        let dlq = match self.context.get_queue(&namespace, &spec.dlq_ref).await {
             Ok(Some(dlq)) => dlq,
-            Ok(None) => return Ok(Err(QueryError::QueueNotFound { namespace, name })),
+            Ok(None) => return Ok(Err(QueryError::QueueNotFound { kind, namespace, name })),
             Err(kube::Error::SerdeError(error)) => {
                 return Ok(Err(QueryError::QueueNotReady { name, cause: error.to_string() }));
             }
             Err(error) => return Err(error),
         };
-        let limits = self.limits.for_queue(dlq.uid().unwrap_or_default());
+        let uid = dlq.object_meta().uid.clone().unwrap_or_default();
+        let limits = self.limits.for_queue(uid.clone());
         let Some(_permits) = self.acquire(query, &limits).await? else {
             return Ok(Err(QueryError::WaitTimeout(WAIT_TIMEOUT.as_secs())));
         };
-        let superseded = self.superseded.get_or_insert_with(dlq.uid().unwrap_or_default(), Arc::default);
-        let page = timeout(READ_TIMEOUT, read(&self.context, &superseded, &dlq, spec).boxed()).await;
+        let superseded = self.superseded.get_or_insert_with(uid, Arc::default);
+        let page = timeout(READ_TIMEOUT, read(&self.context, &superseded, &*dlq, spec).boxed()).await;
         let page = page.unwrap_or(Err(QueryError::ReadTimeout(READ_TIMEOUT.as_secs())));
         Ok(page.inspect(|page| limits.consume(page.answer.len())))
     }
@@ -184,7 +170,7 @@ impl Controller {
 async fn read(
     context: &Context,
     superseded: &SupersededCache,
-    dlq: &ShareGroupDLQ,
+    dlq: &dyn QueueResource,
     spec: &DLQQuerySpec,
 ) -> Result<Page, QueryError> {
     let recipient = spec.answer_to.as_deref().map(Recipient::new).transpose()?;

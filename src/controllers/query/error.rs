@@ -1,5 +1,6 @@
 //! Why a query fails.
 
+use crate::api::QueueKind;
 use crate::api::dlq_query::{QueryReason, SealError};
 use crate::kafka::Coordinates;
 use crate::payload::PayloadError;
@@ -35,9 +36,9 @@ pub enum QueryError {
     InvalidCursor,
     #[error("spec.answerTo is not usable: {0}. Generate a new X25519 key")]
     InvalidRecipient(#[from] SealError),
-    #[error("there is no ShareGroupDLQ {name} in namespace {namespace}. List them: kubectl redrive -n {namespace}")]
-    QueueNotFound { namespace: String, name: String },
-    #[error("ShareGroupDLQ {name} cannot be read yet: {cause}")]
+    #[error("there is no {kind} {name} in namespace {namespace}. List them: kubectl redrive -n {namespace}")]
+    QueueNotFound { kind: QueueKind, namespace: String, name: String },
+    #[error("queue {name} cannot be read yet: {cause}")]
     QueueNotReady { name: String, cause: String },
     #[error("there is no dead letter of group {group} at {at}: {cause}")]
     MessageNotFound { group: String, at: Coordinates, cause: String },
@@ -51,7 +52,7 @@ pub enum QueryError {
     ReadFailed(#[source] ScanError),
     #[error("cannot load the schemas that this query needs: {0}")]
     SchemasUnavailable(PayloadError),
-    #[error("Kafka did not respond within {0} s. Check the conditions of the ShareGroupDLQ, and retry")]
+    #[error("Kafka did not respond within {0} s. Check the conditions of the queue, and retry")]
     ReadTimeout(u64),
     #[error("cannot serialize the result as JSON: {0}")]
     SerializeFailed(#[from] serde_json::Error),

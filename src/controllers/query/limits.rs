@@ -15,7 +15,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 
 pub struct Limits {
     global: Arc<Limit>,
-    /// Keyed by the ShareGroupDLQ's UID.
+    /// Keyed by the queue's UID.
     queues: IdleCache<String, Arc<Limit>>,
 }
 

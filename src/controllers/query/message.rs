@@ -31,6 +31,7 @@ pub async fn answer(
     let not_found = |cause| QueryError::MessageNotFound { group: snapshot.scope.group.into(), at: at.clone(), cause };
     check_in_log(snapshot, &at).map_err(not_found)?;
     let mut scanner = snapshot.scanner(Matcher::default())?;
+    scanner.keep_traces();
     let resolved = scanner.resolve(std::slice::from_ref(&at), Record::clone).await?.pop().flatten();
     let resolved =
         resolved.ok_or_else(|| not_found("the record belongs to another group or is not a dead letter".into()))?;

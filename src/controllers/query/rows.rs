@@ -126,9 +126,10 @@ async fn read_batch(
         // The margin keeps records of varying size from overflowing every other batch.
         *size = (offsets.len().saturating_mul(MAX_BATCH_BYTES / 2) / bytes.max(1)).clamp(1, offsets.len() * 8);
         if bytes <= max_bytes {
-            let flatten = |ResolvedMessage { message, record, is_read_denied }: ResolvedMessage<Option<Record>>| {
-                ResolvedMessage { message, record: record.flatten(), is_read_denied }
-            };
+            let flatten =
+                |ResolvedMessage { message, record, is_read_denied, error }: ResolvedMessage<Option<Record>>| {
+                    ResolvedMessage { message, record: record.flatten(), is_read_denied, error }
+                };
             return Ok(batch.into_iter().map(|resolved| resolved.map(flatten)).collect());
         }
     }

@@ -6,7 +6,7 @@ use super::superseded::SupersededCache;
 use super::time;
 use super::view::Decoding;
 use crate::api::dlq_query::{OpenCount, Uncertain};
-use crate::api::{ShareGroupDLQ, Time, conditions};
+use crate::api::{QueueResource, Time, conditions};
 use crate::backlog::{Backlogs, OpenMessages};
 use crate::controllers::context::Context;
 use crate::kafka::record::Record;
@@ -19,9 +19,8 @@ use crate::scan::past::Past;
 use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
 use crate::scan::scope::{ScanError, Scope};
 use crate::scan::select::Matcher;
-use crate::scan::topics::{find_dead_letter_topic, full_spans, log_ranges};
+use crate::scan::topics::{dead_letter_log, find_dead_letter_topic, full_spans, has_original_timestamps};
 use jiff::Timestamp;
-use kube::ResourceExt;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,6 +35,7 @@ pub struct Snapshot<'a> {
     pub past: Past,
     pub superseded: &'a SupersededCache,
     pub edit_key: &'a EditKey,
+    has_original_timestamps: bool,
     queue: &'a Queue,
     backlogs: &'a Backlogs,
     /// The topics that the group reads or has read.
@@ -43,26 +43,29 @@ pub struct Snapshot<'a> {
 }
 
 /// Resolves the queue even if it is not Ready, because a broken queue is the one that users want to inspect.
-pub async fn resolve_queue(context: &Context, dlq: &ShareGroupDLQ) -> Result<Queue, QueryError> {
-    let not_ready = |cause| QueryError::QueueNotReady { name: dlq.name_any(), cause };
-    let topic = dlq.status.as_ref().and_then(|status| status.topic.as_ref());
+pub async fn resolve_queue(context: &Context, dlq: &dyn QueueResource) -> Result<Queue, QueryError> {
+    let not_ready = |cause| QueryError::QueueNotReady { name: dlq.queue_name().into(), cause };
+    let topic = dlq.queue_status().and_then(|status| status.topic.as_ref());
     let topic = topic.ok_or_else(|| not_ready(ready_message(dlq)))?;
-    let namespace = dlq.namespace().unwrap_or_default();
-    let settings = match context.connections.last_resolved(&namespace, &dlq.spec.kafka) {
+    let namespace = dlq.queue_namespace();
+    let settings = match context.connections.last_resolved(namespace, dlq.kafka()) {
         Some(settings) => Ok(settings),
-        None => context.connections.resolve(&context.client, &namespace, &dlq.spec.kafka).await,
+        None => context.connections.resolve(&context.client, namespace, dlq.kafka()).await,
     };
     let settings = settings.map_err(|error| not_ready(error.to_string()))?;
     Queue::resolve(dlq, topic.name.clone(), settings, context.services()).ok_or_else(|| not_ready(ready_message(dlq)))
 }
 
-fn ready_message(dlq: &ShareGroupDLQ) -> String {
+fn ready_message(dlq: &dyn QueueResource) -> String {
     let ready = conditions::find(dlq.conditions(), conditions::READY);
     ready.map_or("it has not been reconciled yet. Retry in a moment".into(), |ready| ready.message.clone())
 }
 
 async fn source_topics(queue: &Queue) -> Result<BTreeSet<String>, ScanError> {
-    let current = queue.admin.share_group_offsets(&queue.group, None).await?.into_keys().map(|at| at.topic);
+    if !queue.declared_sources.is_empty() {
+        return Ok(queue.declared_sources.iter().cloned().collect());
+    }
+    let current = queue.settlement.offsets(&queue.admin, &queue.group).await?.into_keys().map(|at| at.topic);
     Ok(queue.sources.iter().map(|source| source.topic.clone()).chain(current).collect())
 }
 
@@ -79,9 +82,20 @@ impl<'a> Snapshot<'a> {
             let ledger = Ledger::find(admin, &context.config.ledger_topic).await?;
             Past::read(&scope, topic.id, ledger.as_ref(), &context.histories).await
         };
-        let (log, sources, past) = tokio::try_join!(log_ranges(admin, &topic), source_topics(queue), past)?;
+        let (log, sources, past) = tokio::try_join!(dead_letter_log(&scope, &topic), source_topics(queue), past)?;
+        let has_original_timestamps = has_original_timestamps(&scope).await?;
         let Context { edit_key, backlogs, .. } = context;
-        Ok(Self { scope, spans: full_spans(&log), past, superseded, edit_key, queue, backlogs, sources })
+        Ok(Self {
+            scope,
+            spans: full_spans(&log),
+            past,
+            superseded,
+            edit_key,
+            has_original_timestamps,
+            queue,
+            backlogs,
+            sources,
+        })
     }
 
     pub fn scanner(&self, matcher: Matcher) -> Result<IncrementalScanner<'_>, QueryError> {
@@ -96,7 +110,7 @@ impl<'a> Snapshot<'a> {
             records.extend(resolved.record.as_ref().map(|record| RecordRef::new(topic, record)));
         }
         let (decoder, failure) = self.queue.payloads.load(records).await;
-        Decoding { decoder, failure }
+        Decoding { decoder, failure, has_original_timestamps: self.has_original_timestamps }
     }
 
     /// The name that binds a new value to this queue.

@@ -31,6 +31,8 @@ pub struct View {
 pub struct Decoding {
     pub decoder: Decoder,
     pub failure: Option<PayloadError>,
+    /// Whether their dead letters have the timestamps of the original records.
+    pub has_original_timestamps: bool,
 }
 
 pub fn parse_columns(expressions: &[String]) -> Result<Vec<Column>, QueryError> {
@@ -62,15 +64,15 @@ impl View {
         Ok(MessageAnswer {
             message: self.row(resolved, decoding)?,
             produced_at: original.filter(|record| record.timestamp >= 0).map(|record| time(record.timestamp)),
-            headers: original.iter().flat_map(|record| record.headers.iter()).map(header).collect(),
-            trace: None,
+            headers: resolved.record.iter().flat_map(|record| record.headers.iter()).map(header).collect(),
+            trace: resolved.error.trace.clone(),
             attempts: Vec::new(),
             draft: None,
         })
     }
 
     pub fn row(&self, resolved: &ResolvedMessage<Record>, decoding: &Decoding) -> Result<Message, QueryError> {
-        let row = without_payload(resolved);
+        let row = Message { original_timestamp: decoding.has_original_timestamps, ..without_payload(resolved) };
         let Some(record) = &resolved.record else {
             return Ok(Message { columns: vec![None; self.columns.len()], ..row });
         };
@@ -148,7 +150,7 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
         first_failed_at: replayed.and_then(|replayed| replayed.first_failed_at).map(time),
         cause: cause(dead_letter.cause),
         error: clip(&dead_letter.message, MAX_QUOTED_CHARS),
-        error_message: None,
+        error_message: resolved.error.message.clone(),
         original_timestamp: false,
         deliveries: dead_letter.deliveries,
         returns: message.returns(),

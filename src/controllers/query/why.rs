@@ -4,6 +4,7 @@
 //! both. The open count knows every record that failed, so none of this scans the whole queue.
 
 mod choose;
+mod exceptions;
 mod load;
 mod neighbors;
 
@@ -18,7 +19,6 @@ use crate::api::PartitionRanges;
 use crate::api::dlq_query::{Finding, Outage, Recipient, WhyAnswer, WhyQuestion};
 use crate::kafka::offset_set::by_partition;
 use crate::scan::scanner::Audience;
-use crate::scan::scope::ScanError;
 use crate::scan::select::Matcher;
 use redrive_payload::explain::{self, Explanation, Failed, Neighbor, Sample};
 
@@ -30,17 +30,18 @@ pub async fn answer(snapshot: &Snapshot<'_>, request: &WhyQuestion, recipient: &
         scanner.exclude(&superseded::find(snapshot, &selection, true).await?.messages);
     }
     // The offsets come first, so that the count includes every failure below them.
-    let progress =
-        snapshot.scope.admin.share_group_offsets(snapshot.scope.group, None).await.map_err(ScanError::from)?;
+    let progress = snapshot.scope.group_offsets().await?;
     let open = snapshot.open_messages().await?;
     let choice = choose::choose(snapshot, &mut scanner, &selection, &open).await?;
     let filters = scanner.filter_report(Audience::Sealed);
     let logs = SourceLogs::new(&choice.messages, scanner.rules(), &open.failed, &progress);
     let loaded = Loader::new(snapshot, &matcher, &logs).load(&mut scanner, &choice.messages).await?;
+    let exceptions = exceptions::group(snapshot, &mut scanner, &choice.messages).await?;
 
     let scanned = choice.scanned.cast_signed();
     // The comparison can take a few hundred milliseconds, which would delay other tasks.
-    let compare = move || WhyAnswer { filters, ..build_answer(&choice, &loaded, explain_loaded(&loaded, &logs)) };
+    let compare =
+        move || WhyAnswer { filters, exceptions, ..build_answer(&choice, &loaded, explain_loaded(&loaded, &logs)) };
     let answer = match tokio::task::spawn_blocking(compare).await {
         Ok(answer) => answer,
         Err(error) => std::panic::resume_unwind(error.into_panic()),

@@ -32,11 +32,14 @@ use super::status::writer::{self, emit_transition, is_transition};
 use super::status::{report, watch};
 use super::{CONTROLLER, Guarded};
 use crate::api::outcome::Reason;
-use crate::api::{Action as ReplayAction, DLQReplay, DLQReplaySpec, DLQReplayStatus, ShareGroupDLQ, conditions};
+use crate::api::{
+    Action as ReplayAction, ConsumerGroupDLQ, DLQReplay, DLQReplaySpec, DLQReplayStatus, DlqRef, QueueKind,
+    QueueResource, ShareGroupDLQ, conditions,
+};
 use crate::controllers::context::Context;
 use crate::engine::requests;
 use crate::queue::Queue;
-use crate::runtime::{Outcome, Shutdown, spawn_reconcile, unpaged_watch_config, watch_config};
+use crate::runtime::{Outcome, Shutdown, spawn_reconcile, unpaged_watch_config, watch_config, watch_when_installed};
 use crate::scan::edit::Editor;
 use crate::scan::select::Matcher;
 use futures::future::BoxFuture;
@@ -46,14 +49,14 @@ use kube::ResourceExt;
 use kube::core::PartialObjectMeta;
 use kube::runtime::controller::{self, Action};
 use kube::runtime::reflector::{ObjectRef, Store};
-use kube::runtime::{Controller as KubeController, watcher};
+use kube::runtime::{Controller as KubeController, WatchStreamExt, watcher};
 use parking_lot::Mutex;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// Limits concurrent reads of ShareGroupDLQs from the API server.
+/// Limits concurrent reads of queues from the API server.
 const MAX_CONCURRENT_DLQ_READS: usize = 32;
 /// How often a replay that waits for another one is reconciled.
 const WAITING_REQUEUE: Duration = Duration::from_secs(2);
@@ -63,7 +66,7 @@ pub(super) const SHORT_REQUEUE: Duration = Duration::from_millis(500);
 pub(super) const RUNNING_REQUEUE: Duration = Duration::from_secs(60);
 /// Multiplies the backoff after a rejected status write, because each retry may read the whole topic.
 const REJECTED_STATUS_BACKOFF_FACTOR: u32 = 10;
-const DLQ_GONE: &str = "the ShareGroupDLQ, and with it the Kafka connection, was deleted while no operator was running this replay: nothing more is sent. status.sent is as last reported; the ledger has the complete record";
+const DLQ_GONE: &str = "the queue, and with it the Kafka connection, was deleted while no operator was running this replay: nothing more is sent. status.sent is as last reported; the ledger has the complete record";
 
 pub(super) struct Controller {
     pub context: Arc<Context>,
@@ -84,19 +87,17 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
     let kube_controllers: Vec<_> = context
         .watched::<Guarded>()
         .into_iter()
-        // Only metadata is watched. A reconcile fetches the ShareGroupDLQ when it needs it.
+        // Only metadata is watched. A reconcile fetches the queue when it needs it.
         .zip(context.watched::<PartialObjectMeta<ShareGroupDLQ>>())
-        .map(|(replays, dlqs)| {
+        .zip(context.watched::<PartialObjectMeta<ConsumerGroupDLQ>>())
+        .map(|((replays, share_queues), consumer_queues)| {
             let kube_controller = KubeController::new(replays, unpaged_watch_config());
             let store = kube_controller.store();
-            let replay_store = store.clone();
-            let to_replays = move |dlq: PartialObjectMeta<ShareGroupDLQ>| {
-                let mut replays = referring_to((dlq.namespace(), &dlq.name_any()), &replay_store, |_| true);
-                // The store's order depends on memory addresses, which would make a simulation unrepeatable.
-                replays.sort_by_cached_key(|replay| replay.name_any());
-                replays.iter().map(|replay| ObjectRef::from_obj(&**replay)).collect::<Vec<_>>()
-            };
-            (store, kube_controller.watches(dlqs, watch_config(), to_replays))
+            let consumer_queues = watch_when_installed(consumer_queues).default_backoff().touched_objects();
+            let kube_controller = kube_controller
+                .watches(share_queues, watch_config(), replays_of(QueueKind::ShareGroupDLQ, store.clone()))
+                .watches_stream(consumer_queues, replays_of(QueueKind::ConsumerGroupDLQ, store.clone()));
+            (store, kube_controller)
         })
         .collect();
     let (stores, kube_controllers): (Vec<_>, Vec<_>) = kube_controllers.into_iter().unzip();
@@ -135,13 +136,23 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
     controller.runs.join_all().await;
 }
 
-/// The DLQReplays that refer to a ShareGroupDLQ and satisfy `predicate`.
+/// Maps a changed queue of this kind to its replays.
+fn replays_of<Q: ResourceExt>(kind: QueueKind, store: Store<Guarded>) -> impl Fn(Q) -> Vec<ObjectRef<Guarded>> {
+    move |dlq| {
+        let mut replays = referring_to((dlq.namespace(), &DlqRef { kind, name: dlq.name_any() }), &store, |_| true);
+        // The store's order depends on memory addresses, which would make a simulation unrepeatable.
+        replays.sort_by_cached_key(|replay| replay.name_any());
+        replays.iter().map(|replay| ObjectRef::from_obj(&**replay)).collect()
+    }
+}
+
+/// The DLQReplays that refer to a queue and satisfy `predicate`.
 fn referring_to(
-    (namespace, dlq): (Option<String>, &str),
+    (namespace, dlq): (Option<String>, &DlqRef),
     store: &Store<Guarded>,
     predicate: impl Fn(&DLQReplay) -> bool,
 ) -> Vec<Arc<Guarded>> {
-    let refers = |replay: &DLQReplay| replay.spec.dlq_ref.name == dlq && predicate(replay);
+    let refers = |replay: &DLQReplay| replay.spec.dlq_ref == *dlq && predicate(replay);
     store.state_filter(|replay| replay.namespace() == namespace && replay.0.as_ref().is_ok_and(refers))
 }
 
@@ -158,21 +169,22 @@ impl Controller {
             return Ok(Action::await_change());
         }
         let dlq = self.dlq_of(object).await?;
+        let dlq = dlq.as_deref();
         let is_finished = reason_of(object).is_some_and(Reason::is_final);
-        if let Some((cluster, kafka)) = dlq.as_ref().and_then(requests::verified_connection) {
+        if let Some((cluster, kafka)) = dlq.and_then(requests::verified_connection) {
             self.runs.update_connection(object, cluster, kafka);
         }
-        if self.runs.set_dlq_state(object, requests::dlq_state(dlq.as_ref())) {
+        if self.runs.set_dlq_state(object, requests::dlq_state(dlq)) {
             // If the final status is written, the object can be cleaned up once its task ends, which may still wait for Kafka.
             let backoff = || self.backoff.next_delay(&object.uid().unwrap_or_default());
             return Ok(Action::requeue(if is_finished { backoff() } else { RUNNING_REQUEUE }));
         }
-        // The TTL applies whatever the state of the ShareGroupDLQ.
+        // The TTL applies whatever the state of the queue.
         if ttl_remaining(object).is_some_and(|time_left| time_left.is_zero()) {
             return self.clean_up(object).await;
         }
         if is_finished {
-            return self.reconcile_finished(object, dlq.as_ref()).await;
+            return self.reconcile_finished(object, dlq).await;
         }
         if let Some(message) = self.validate(&object.spec) {
             return self.finish(object, Reason::Blocked, &message).await;
@@ -182,11 +194,11 @@ impl Controller {
         }
         let advance = async {
             // A cancellation skips the per-cluster limit, so that it takes effect in time.
-            let _permit = match &dlq {
+            let _permit = match dlq {
                 Some(dlq) if !object.spec.cancel => self.limits.acquire(dlq).await,
                 _ => None,
             };
-            self.advance(object, dlq.as_ref()).await
+            self.advance(object, dlq).await
         };
         self.unless_cancelled(object, advance.boxed()).await
     }
@@ -194,7 +206,7 @@ impl Controller {
     async fn reconcile_finished(
         &self,
         object: &DLQReplay,
-        dlq: Option<&ShareGroupDLQ>,
+        dlq: Option<&dyn QueueResource>,
     ) -> Result<Action, ReconcileError> {
         let object = self.acknowledge_generation(object).await?;
         if is_in_doubt(&object)
@@ -240,14 +252,16 @@ impl Controller {
     }
 
     /// Takes the preview and then starts the replay, as far as the spec requests and the queue allows.
-    async fn advance(&self, object: &DLQReplay, dlq: Option<&ShareGroupDLQ>) -> Result<Action, ReconcileError> {
-        let name = &object.spec.dlq_ref.name;
+    async fn advance(&self, object: &DLQReplay, dlq: Option<&dyn QueueResource>) -> Result<Action, ReconcileError> {
+        let DlqRef { kind, name } = &object.spec.dlq_ref;
         let Some(dlq) = dlq else {
             if has_started(object) {
                 let reason = if object.spec.cancel { Reason::Cancelled } else { Reason::DLQGone };
                 return self.finish(object, reason, DLQ_GONE).await;
             }
-            let message = format!("ShareGroupDLQ {name} is not in this namespace; create it, or delete this DLQReplay");
+            let message = format!(
+                "{kind} {name} is not in this namespace; create it, or check dlqRef.kind and delete this DLQReplay"
+            );
             return self.wait(object, Reason::WaitingForDLQ, &message).await;
         };
         let mut queue = self.queue(dlq);
@@ -260,7 +274,7 @@ impl Controller {
             if conditions::is_true(dlq.conditions(), conditions::READY) {
                 return Ok(Action::requeue(self.backoff.next_delay(&object.uid().unwrap_or_default())));
             }
-            let message = format!("ShareGroupDLQ {name} is not usable yet: {}", describe_readiness(dlq));
+            let message = format!("{kind} {name} is not usable yet: {}", describe_readiness(dlq));
             return self.wait(object, Reason::WaitingForDLQ, &message).await;
         };
         match preview_of(object) {
@@ -276,34 +290,35 @@ impl Controller {
         }
     }
 
-    pub(super) fn queue(&self, dlq: &ShareGroupDLQ) -> Option<Queue> {
-        self.resolve_queue(dlq, dlq.status.as_ref()?.topic.as_ref()?.name.clone())
+    pub(super) fn queue(&self, dlq: &dyn QueueResource) -> Option<Queue> {
+        self.resolve_queue(dlq, dlq.queue_status()?.topic.as_ref()?.name.clone())
     }
 
     /// Resolves the queue even if its dead-letter topic is missing.
-    pub(super) fn queue_without_topic(&self, dlq: &ShareGroupDLQ) -> Option<Queue> {
-        self.resolve_queue(dlq, dlq.spec.topic.name.clone().unwrap_or_default())
+    pub(super) fn queue_without_topic(&self, dlq: &dyn QueueResource) -> Option<Queue> {
+        self.resolve_queue(dlq, dlq.declared_topic().unwrap_or_default().into())
     }
 
-    /// Returns `None` until the ShareGroupDLQ controller has resolved the connection and written a status.
-    fn resolve_queue(&self, dlq: &ShareGroupDLQ, topic: String) -> Option<Queue> {
+    /// Returns `None` until the queue controller has resolved the connection and written a status.
+    fn resolve_queue(&self, dlq: &dyn QueueResource, topic: String) -> Option<Queue> {
         let context = &self.context;
-        let settings = context.connections.last_resolved(&dlq.namespace().unwrap_or_default(), &dlq.spec.kafka)?;
+        let settings = context.connections.last_resolved(dlq.queue_namespace(), dlq.kafka())?;
         let queue = Queue::resolve(dlq, topic, settings, context.services())?;
         Some(Queue { expects_ledger_entries: self.has_sent_or_dismissed(dlq), ..queue })
     }
 
     /// Whether any DLQReplay of the queue reports sent or dismissed messages.
-    fn has_sent_or_dismissed(&self, dlq: &ShareGroupDLQ) -> bool {
-        let has_any =
-            |store| !referring_to((dlq.namespace(), &dlq.name_any()), store, start::has_sent_or_dismissed).is_empty();
+    fn has_sent_or_dismissed(&self, dlq: &dyn QueueResource) -> bool {
+        let has_any = |store| {
+            !referring_to((dlq.object_meta().namespace.clone(), &dlq.dlq_ref()), store, start::has_sent_or_dismissed)
+                .is_empty()
+        };
         self.stores.iter().any(has_any)
     }
 
-    pub(super) async fn dlq_of(&self, object: &DLQReplay) -> Result<Option<ShareGroupDLQ>, ReconcileError> {
+    pub(super) async fn dlq_of(&self, object: &DLQReplay) -> Result<Option<Box<dyn QueueResource>>, ReconcileError> {
         let _permit = self.dlq_reads.acquire().await;
-        let api = self.context.namespaced::<ShareGroupDLQ>(&object.namespace().unwrap_or_default());
-        Ok(api.get_opt(&object.spec.dlq_ref.name).await?)
+        Ok(self.context.get_queue(&object.namespace().unwrap_or_default(), &object.spec.dlq_ref).await?)
     }
 
     pub(super) async fn wait(
@@ -316,7 +331,7 @@ impl Controller {
         Ok(match reason {
             Reason::Suspended => Action::await_change(),
             Reason::WaitingForReplay => Action::requeue(WAITING_REQUEUE),
-            // Changes to the ShareGroupDLQ trigger a reconcile, but its connection becoming known after a restart does not.
+            // Changes to the queue trigger a reconcile, but its connection becoming known after a restart does not.
             _ => Action::requeue(self.backoff.next_delay(&object.uid().unwrap_or_default())),
         })
     }

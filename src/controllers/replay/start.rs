@@ -183,10 +183,11 @@ fn reason_not_to_start(
 /// Reports messages that have lost their original record since the preview, so that only the embedded payload is left.
 fn lost_headers(before: &Preview, after: &Preview) -> Option<String> {
     let embedded = |preview: &Preview| preview.payload.as_ref().map(|payload| payload.copy_only);
+    let caveat = if after.format.is_none() { ", without their headers" } else { "" };
     let newly_embedded = embedded(after)? - embedded(before)?;
     (newly_embedded > 0).then(|| {
         format!(
-            "since the preview {newly_embedded} more messages were deleted from their source topic, and would be sent from the payload embedded in the dead letter, without their headers. Nothing is sent; create a new DLQReplay"
+            "since the preview {newly_embedded} more messages were deleted from their source topic, and would be sent from the payload embedded in the dead letter{caveat}. Nothing is sent; create a new DLQReplay"
         )
     })
 }
@@ -212,7 +213,7 @@ async fn find_ledger_loss(
     {
         let current = current_id.map_or_else(|| "missing".into(), topic_id_text);
         return Ok(Some(format!(
-            "the ledger had topic id {recorded} and is {current} now. The replay history is lost, so nothing is sent. See the Degraded condition of the ShareGroupDLQ"
+            "the ledger had topic id {recorded} and is {current} now. The replay history is lost, so nothing is sent. See the Degraded condition of the queue"
         )));
     }
     let Some(ledger) = ledger else { return Ok(None) };
@@ -242,9 +243,10 @@ pub fn has_sent_or_dismissed(object: &DLQReplay) -> bool {
 
 fn explain_loss(object: &DLQReplay, ledger: &Ledger, loss: &str) -> String {
     format!(
-        "the ledger {} has lost entries: {loss}. The replay history is incomplete, so nothing is sent. Once you accept the loss, a new DLQReplay may resend messages that were already replayed: put status.sent of earlier replays in its selection.excludeOffsets. To accept it: kubectl -n {} annotate sharegroupdlq {} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_LEDGER}={}",
+        "the ledger {} has lost entries: {loss}. The replay history is incomplete, so nothing is sent. Once you accept the loss, a new DLQReplay may resend messages that were already replayed: put status.sent of earlier replays in its selection.excludeOffsets. To accept it: kubectl -n {} annotate {} {} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_LEDGER}={}",
         ledger.topic,
         object.namespace().unwrap_or_default(),
+        object.spec.dlq_ref.kind.singular(),
         object.spec.dlq_ref.name,
         topic_id_text(ledger.id)
     )

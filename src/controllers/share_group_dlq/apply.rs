@@ -85,7 +85,7 @@ async fn record_ownership(
 ) -> Option<TopicId> {
     let owned = Owned { topic: topic.to_owned(), adopted, at: jiff::Timestamp::now().as_millisecond() };
     let admin = context.clusters.admin(settings);
-    match caches.ledgers.record_ownership(settings, &admin, &context.config.ledger(), id, owned).await {
+    match caches.counter.ledgers.record_ownership(settings, &admin, &context.config.ledger(), id, owned).await {
         Ok(ledger) => {
             tracing::info!(topic, "recorded topic ownership in the ledger");
             caches.clusters.set_ledger(settings, ledger).await;

@@ -1,19 +1,20 @@
 //! Reconciles each ShareGroupDLQ when its spec changes, and at least once per resync interval.
 
-mod count_triggers;
 mod finalizer;
 mod object_state;
 
 use self::object_state::ObjectStates;
 use super::apply::{self, Applied};
 use super::observe::object_index::{Guarded, ObjectIndex, ObjectKey};
-use super::observe::open_counts::OpenCounts;
 use super::observe::snapshot::{KafkaObservation, Observed, RecentActivity};
 use super::observe::{self, Caches};
 use super::plan::{self, Plan, Requeue};
-use super::{CONTROLLER, auto_replay, status};
-use crate::api::{ShareGroupDLQ, ShareGroupDLQStatus};
+use super::{CONTROLLER, status};
+use crate::api::{QueueKind, ShareGroupDLQ, ShareGroupDLQStatus};
 use crate::controllers::context::Context;
+use crate::controllers::queue_common::observe::Counter;
+use crate::controllers::queue_common::observe::open_counts::QueueName;
+use crate::controllers::queue_common::{auto_replay, until_next_resync};
 use crate::runtime::{Outcome, Shutdown, spawn_reconcile, throttled, watch_config};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
@@ -123,7 +124,7 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
     let (outdated_sender, outdated) = mpsc::unbounded_channel();
     let controller = Arc::new(Controller {
         context,
-        caches: Caches::new(OpenCounts::new(outdated_sender)),
+        caches: Caches::new(Counter::new(QueueKind::ShareGroupDLQ, outdated_sender)),
         states: ObjectStates::default(),
         new_spec_permits: Semaphore::new(MAX_NEW_SPECS),
         status_write_permits: Semaphore::new(MAX_STATUS_WRITES),
@@ -138,7 +139,8 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
     // The triggers keep running during the last reconciles, which may be waiting for a ledger poll's lock.
     tokio::select! {
         _ = futures::future::join_all(tasks) => {}
-        () = controller.run_count_triggers(outdated) => {}
+        () = controller.caches.counter.poll_ledgers(&controller.context) => {}
+        () = controller.enqueue_outdated(outdated) => {}
     }
 }
 
@@ -209,6 +211,18 @@ impl Controller {
         let _ = self.triggers[*watch].send(object.clone().into());
     }
 
+    /// Reconciles each queue whose count has finished or whose ledger entries have changed.
+    async fn enqueue_outdated(&self, mut outdated: mpsc::UnboundedReceiver<QueueName>) {
+        while let Some(queue) = outdated.recv().await {
+            for key in &self.index.in_group(&queue.group) {
+                let object = &key.1;
+                if object.name == queue.name && object.namespace.as_ref() == Some(&queue.namespace) {
+                    self.enqueue(key);
+                }
+            }
+        }
+    }
+
     async fn reconcile(&self, object: &ShareGroupDLQ) -> Result<Action, ReconcileError> {
         self.index.wait_until_synced().await;
         if object.meta().deletion_timestamp.is_some() {
@@ -232,7 +246,9 @@ impl Controller {
         drop(permit);
         let mut next_run = None;
         if auto_replay::applies_to(current) {
-            next_run = Box::pin(auto_replay::reconcile(&self.context, current, &mut plan)).await;
+            let is_ready = plan.checks.ready().is_true();
+            (plan.auto_replay, next_run) =
+                Box::pin(auto_replay::reconcile(&self.context, current, plan.count.as_deref(), is_ready)).await;
         }
         let object = updated.as_deref().unwrap_or(current);
         let written = self.report(object, current.status.as_ref(), &plan, &applied).await?;
@@ -353,7 +369,7 @@ impl Controller {
             Err(controller::Error::ObjectNotFound(deleted)) => {
                 let namespace = deleted.namespace.clone().unwrap_or_default();
                 self.states.forget(&namespace, &deleted.name);
-                self.caches.open_counts.forget(&namespace, &deleted.name);
+                self.caches.counter.open_counts.forget(&namespace, &deleted.name);
             }
             Err(controller::Error::ReconcilerFailed(error, object)) => {
                 tracing::warn!(%error, %object, "reconcile failed, retrying");
@@ -370,12 +386,6 @@ impl Controller {
 
 fn has_new_spec(object: &ShareGroupDLQ) -> bool {
     object.metadata.generation != object.status.as_ref().and_then(|status| status.observed_generation)
-}
-
-/// Aligns resyncs to multiples of the interval, so that the Kafka requests of all objects can be batched.
-fn until_next_resync(resync: Duration, elapsed: Duration) -> Duration {
-    let offset = elapsed.as_millis() % resync.as_millis().max(1);
-    resync.saturating_sub(Duration::from_millis(u64::try_from(offset).unwrap_or(0)))
 }
 
 fn reconcile(object: Arc<Guarded>, controller: Arc<Controller>) -> BoxFuture<'static, Result<Action, ReconcileError>> {

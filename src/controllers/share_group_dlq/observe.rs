@@ -1,44 +1,32 @@
 //! Reads the current state from Kubernetes and Kafka. All decisions are left to `plan`.
 
-mod backlog;
 pub mod cluster;
-pub mod count_inputs;
-mod count_state;
 pub mod dlq_routes;
 mod kafka_topics;
-mod ledger_cache;
 pub mod object_index;
-pub mod open_counts;
 pub mod related_objects;
 pub mod snapshot;
 mod source_topics;
 
 use self::cluster::{ClusterCache, ClusterInfo};
-use self::count_inputs::{CountInputs, Retention};
-use self::ledger_cache::{LedgerCache, LedgerView};
 use self::object_index::ObjectIndex;
-use self::open_counts::{OpenCounts, QueueName};
-use self::snapshot::{
-    KafkaObservation, KafkaState, Observed, OpenCount, OpenSummary, Ownership, RecentActivity, TopicUsers,
-};
+use self::snapshot::{KafkaObservation, KafkaState, Observed, RecentActivity, TopicUsers};
 use self::source_topics::SourceTopicCache;
-use super::CONTROLLER;
 use super::plan::{self, topic_name};
 use super::strimzi::search::KafkaTopicFinder;
-use crate::api::{Condition, DeletionPolicy, DlqReason, ShareGroupDLQ, conditions};
+use crate::api::{Condition, DeletionPolicy, DlqReason, QueueKind, ShareGroupDLQ, conditions};
 use crate::connect::ConnectError;
 use crate::controllers::context::Context;
+use crate::controllers::queue_common::observe::snapshot::Ownership;
+use crate::controllers::queue_common::observe::sources::{source_configs, source_ids};
+use crate::controllers::queue_common::observe::{Counter, backlog, schema_health};
 use crate::kafka::admin::{Admin, AdminError, BrokerError, ConfigNames, Configs, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::GroupKind;
 use crate::kafka::{TopicId, topic_id_text};
-use crate::ledger::LedgerError;
-use crate::payload::SchemaHealth;
-use crate::queue::Queue;
-use futures::future::try_join_all;
 use kube::ResourceExt;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -50,18 +38,16 @@ const DELETION_BACKLOG_TIMEOUT: Duration = Duration::from_secs(3);
 #[derive(Clone)]
 pub struct Caches {
     pub clusters: ClusterCache,
-    pub ledgers: LedgerCache,
-    pub open_counts: OpenCounts,
+    pub counter: Counter,
     pub source_topics: SourceTopicCache,
     pub kafka_topics: KafkaTopicFinder,
 }
 
 impl Caches {
-    pub fn new(open_counts: OpenCounts) -> Self {
+    pub fn new(counter: Counter) -> Self {
         Self {
             clusters: ClusterCache::default(),
-            ledgers: LedgerCache::default(),
-            open_counts,
+            counter,
             source_topics: SourceTopicCache::default(),
             kafka_topics: KafkaTopicFinder::default(),
         }
@@ -94,11 +80,6 @@ pub async fn observe(
     observed
 }
 
-async fn schema_health(context: &Context, object: &ShareGroupDLQ) -> SchemaHealth {
-    let Some(spec) = &object.spec.payload else { return SchemaHealth::default() };
-    Box::pin(context.schemas.health(&object.namespace().unwrap_or_default(), spec)).await
-}
-
 async fn observe_kafka(context: &Context, caches: &Caches, object: &ShareGroupDLQ) -> KafkaObservation {
     let settings = match settings(context, object).await {
         Ok(settings) => settings,
@@ -109,72 +90,33 @@ async fn observe_kafka(context: &Context, caches: &Caches, object: &ShareGroupDL
         Ok(cluster) => cluster,
         Err(error) => return KafkaObservation::Failed(error),
     };
+    if cluster.max_share_version == 0 {
+        return KafkaObservation::NoShareGroups;
+    }
     let mut kafka = match read_kafka_state(context, &admin, cluster, &caches.source_topics, object).await {
         Ok(kafka) => Box::new(kafka),
         Err(error) => return KafkaObservation::Failed(Arc::new(error)),
     };
-    let Some(dlq_id) = kafka.topic_id() else {
-        forget_count(caches, object);
-        return KafkaObservation::Reached(kafka);
-    };
-    match caches.ledgers.view(&settings, &admin, &context.config.ledger_topic, dlq_id).await {
-        Ok(view) => {
-            // If the ledger was deleted after the cluster was read, ownership is unknown. That keeps it from being silently recreated.
-            let is_gone = view.ledger_id.is_none() && kafka.cluster.ledger.is_some();
-            kafka.ownership = if is_gone { Ownership::Unknown } else { view.ownership };
-            let open = open_count(context, caches, object, settings, &kafka, &view).await;
+    if let Some(view) = caches.counter.ledger_view(context, object, &settings, &kafka.state()).await {
+        // If the ledger was deleted after the cluster was read, ownership is unknown. That keeps it from being silently recreated.
+        let is_gone = view.ledger_id.is_none() && kafka.cluster.ledger.is_some();
+        kafka.ownership = if is_gone { Ownership::Unknown } else { view.ownership };
+        if may_count(object, &kafka) {
+            let open = caches.counter.count(context, object, settings, &kafka.state(), &view).await;
             if let Some(stats) = &mut kafka.backlog {
                 stats.open = open;
             }
         }
-        Err(error) => log_ledger_error(context, &kafka.topic_name, &error),
     }
     KafkaObservation::Reached(kafka)
 }
 
-async fn open_count(
-    context: &Context,
-    caches: &Caches,
-    object: &ShareGroupDLQ,
-    settings: Settings,
-    kafka: &KafkaState,
-    view: &LedgerView,
-) -> OpenCount {
-    let (Some(stats), Some(dlq_id)) = (&kafka.backlog, kafka.topic_id()) else { return OpenCount::Unknown };
-    if stats.messages == 0 {
-        forget_count(caches, object);
-        return OpenCount::Counted { summary: OpenSummary::default(), is_provisional: false };
-    }
-    // A mistyped name may lead to a large topic of ordinary records, which must not be scanned.
+/// A mistyped name may lead to a large topic of ordinary records, which must not be scanned.
+fn may_count(object: &ShareGroupDLQ, kafka: &KafkaState) -> bool {
+    let is_empty = kafka.backlog.as_ref().is_some_and(|stats| stats.messages == 0);
     let is_enabled =
         kafka.readable_topic_configs().and_then(|configs| configs.value(config::DLQ_ENABLED)) == Some("true");
-    if !is_enabled && object.status.as_ref().is_none_or(|status| status.backlog.is_none()) {
-        return OpenCount::Unknown;
-    }
-    let count = async {
-        let Some(mut queue) = Queue::resolve(object, kafka.topic_name.clone(), settings, context.services()) else {
-            return OpenCount::Counting;
-        };
-        queue.cluster_id.clone_from(&kafka.cluster.id);
-        let inputs = CountInputs {
-            spans: stats.spans.clone(),
-            ledger_id: view.ledger_id,
-            ledger_revision: view.revision,
-            auto_replay: queue.auto_replay.clone(),
-            retention: Retention::of_dead_letter_topic(kafka),
-            recorded_sources: queue.sources.clone(),
-            source_ids: kafka.source_ids.clone(),
-            needed_sources: BTreeMap::new(),
-        };
-        let namespace = object.namespace().unwrap_or_default();
-        let name = QueueName { namespace, name: object.name_any(), group: queue.group.clone() };
-        caches.open_counts.get(context, name, queue, dlq_id, inputs).await
-    };
-    Box::pin(count).await
-}
-
-fn forget_count(caches: &Caches, object: &ShareGroupDLQ) {
-    caches.open_counts.forget(&object.namespace().unwrap_or_default(), &object.name_any());
+    is_empty || is_enabled || object.status.as_ref().is_some_and(|status| status.backlog.is_some())
 }
 
 /// Resolves the connection settings. The Secrets of a deleted object may be gone already, so it falls back to the cached ones.
@@ -187,12 +129,6 @@ async fn settings(context: &Context, object: &ShareGroupDLQ) -> Result<Settings,
         }
         resolved => resolved,
     }
-}
-
-/// An unreadable ledger does not affect dead-lettering. The status only omits the open count.
-fn log_ledger_error(context: &Context, topic: &str, error: &LedgerError) {
-    tracing::warn!(topic, %error, "cannot count the open dead letters");
-    context.metrics.failed(CONTROLLER, "ReadLedger");
 }
 
 impl KafkaState {
@@ -220,7 +156,7 @@ async fn read_kafka_state(
         TopicLookup::Found(topic) => {
             let configs = admin.topic_config(&topic_name, plan::topic_keys(object, topic));
             let backlog = async {
-                let stats = backlog::read(admin, metrics, topic);
+                let stats = backlog::read(admin, metrics, QueueKind::ShareGroupDLQ, topic);
                 match object.metadata.deletion_timestamp {
                     None => stats.await,
                     // The backlog only adds detail to the deletion Event, so it must not delay the deletion.
@@ -294,29 +230,6 @@ async fn topic_users(admin: &Admin, object: &ShareGroupDLQ, topic: &str) -> Resu
     Ok(Some(users))
 }
 
-async fn source_configs(admin: &Admin, sources: &BTreeSet<String>) -> Result<BTreeMap<String, Configs>, AdminError> {
-    let names = ConfigNames::only([config::MAX_MESSAGE, config::CLEANUP, config::RETENTION]);
-    let configs = try_join_all(sources.iter().map(|topic| admin.topic_config(topic, names.clone()))).await?;
-    Ok(sources
-        .iter()
-        .zip(configs)
-        .filter_map(|(topic, configs)| Some((topic.clone(), readable_configs(configs)?)))
-        .collect())
-}
-
-/// Treats a deleted topic as having no configs to compare, rather than as unreadable.
-fn readable_configs(configs: Result<Configs, BrokerError>) -> Option<Configs> {
-    match configs {
-        Err(broker_error) if broker_error.is_unknown() => Some(Configs::default()),
-        configs => configs.ok(),
-    }
-}
-
-async fn source_ids(admin: &Admin, sources: &BTreeSet<String>) -> Result<BTreeMap<String, TopicId>, AdminError> {
-    let lookups = try_join_all(sources.iter().map(|topic| admin.topic(topic))).await?;
-    Ok(sources.iter().zip(lookups).filter_map(|(name, lookup)| Some((name.clone(), lookup.found()?.id))).collect())
-}
-
 /// Returns the topics that the group reads, or an empty set and the reason if ACLs hide them.
 async fn sources(
     admin: &Admin,
@@ -348,15 +261,4 @@ async fn read_sources(
     let with_offsets = source_topics.get(admin, &cluster.id, id, &group, force_refresh).await?;
     let assigned = group.members.into_iter().flat_map(|member| member.partitions);
     Ok(assigned.map(|partition| partition.topic).chain(with_offsets).collect())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn deleted_source_is_not_reported_as_unreadable() {
-        let read = |code| readable_configs(Err(BrokerError { code, message: String::new() }));
-        assert_eq!((read(3), read(29)), (Some(Configs::default()), None));
-    }
 }

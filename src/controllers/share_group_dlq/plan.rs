@@ -3,13 +3,11 @@
 //! For safety, a group is pointed at a topic only after the topic was *observed* to accept dead letters. So after a topic is
 //! changed it is observed again, and the group is configured on a later pass.
 
-mod backlog;
-mod checks;
 mod config_validation;
 mod config_values;
 mod cycle;
 pub mod deletion;
-mod expiry;
+mod failures;
 #[cfg(test)]
 pub mod fixtures;
 mod group;
@@ -18,8 +16,6 @@ mod losses;
 mod provisioner;
 mod replicas;
 mod reverts;
-mod schemas;
-mod source_ids;
 mod strimzi_topic;
 #[cfg(test)]
 mod tests;
@@ -29,23 +25,25 @@ mod unlisted_group;
 mod warnings;
 
 pub use crate::api::DlqReason as Reason;
-pub use checks::{Check, Checks, Health, Warning, is_pending};
+pub use crate::controllers::queue_common::plan::StatusUpdate;
+pub use crate::controllers::queue_common::plan::checks::{Check, Checks, Health, Warning, is_pending};
 pub use config_values::format_changes;
 pub use group::{changes_to_validate, group_keys};
 pub use reverts::Restores;
 pub use topic::topic_keys;
 
 use super::observe::related_objects::Relation;
-use super::observe::snapshot::{KafkaObservation, KafkaState, Observed, OpenCount};
+use super::observe::snapshot::{KafkaObservation, KafkaState, Observed};
 use super::strimzi::kafka_topic::DesiredKafkaTopic;
 use crate::api::{
-    ACCEPT_CLUSTER, ACCEPT_LEDGER, AutoReplayStatus, Backlog, BrokerStatus, FIELD_MANAGER_FLAG, Provisioner,
-    ShareGroupDLQ, ShareGroupDLQStatus, SourceStatus, Time, TopicStatus,
+    AutoReplayStatus, Backlog, BrokerStatus, Provisioner, QueueKind, ShareGroupDLQ, SourceStatus, TopicStatus,
 };
+use crate::controllers::queue_common::observe::snapshot::OpenCount;
+use crate::controllers::queue_common::plan::identity::{accepted_ledger, check_cluster_id, previous_status};
+use crate::controllers::queue_common::plan::{backlog, schemas, source_ids};
 use crate::kafka::admin::{ConfigChange, NewTopic, TopicLookup};
 use crate::kafka::{TopicId, parse_topic_id, topic_id_text};
-use crate::queue::loss::LossCause;
-use kube::ResourceExt;
+use crate::queue::loss::{LossCause, MIN_SHARE_VERSION};
 
 /// One idempotent change to Kafka or to a KafkaTopic.
 #[derive(Clone, Debug, PartialEq)]
@@ -150,14 +148,6 @@ pub struct TopicLoss {
     pub message: String,
 }
 
-/// An update to an optional status field.
-#[derive(Clone, Debug, PartialEq)]
-pub enum StatusUpdate<T> {
-    Keep,
-    Clear,
-    Set(T),
-}
-
 /// The reason that nothing may be changed for the object right now.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Hold {
@@ -171,9 +161,10 @@ pub fn plan(object: &ShareGroupDLQ, observed: &Observed) -> Plan {
     let mut plan = match &observed.kafka {
         KafkaObservation::NotConnected(error) => no_changes(object, Check::connect_error(error), Requeue::BackOff),
         KafkaObservation::Failed(error) => no_changes(object, Check::kafka_error(error), Requeue::BackOff),
+        KafkaObservation::NoShareGroups => no_changes(object, kafka_too_old(), Requeue::Resync),
         KafkaObservation::Reached(kafka) => plan_with_state(object, observed, kafka),
     };
-    plan.checks.schemas = schemas::check(object, observed);
+    plan.checks.schemas = schemas::check(object, &observed.schemas);
     plan
 }
 
@@ -189,7 +180,7 @@ pub fn assumes_no_kafka_topic(object: &ShareGroupDLQ, observed: &Observed) -> bo
 /// Returns a plan without actions, for a cluster that could not be observed or must not be changed.
 fn no_changes(object: &ShareGroupDLQ, check: Check, requeue: Requeue) -> Plan {
     let suspended = object.spec.suspend;
-    let checks = Checks::without_kafka(check, suspended);
+    let checks = Checks::without_kafka(check, QueueKind::ShareGroupDLQ, suspended);
     Plan {
         actions: vec![],
         checks,
@@ -208,7 +199,7 @@ fn no_changes(object: &ShareGroupDLQ, check: Check, requeue: Requeue) -> Plan {
 }
 
 fn plan_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Plan {
-    if let Some(changed) = check_cluster_id(object, kafka) {
+    if let Some(changed) = check_cluster_id(object, &kafka.state()) {
         return no_changes(object, changed, Requeue::Resync);
     }
     let broker = Some(broker_status(object, observed, kafka));
@@ -233,9 +224,10 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSta
     let backlog = if topic::has_no_backlog(object, observed, kafka, &topic_check) {
         StatusUpdate::Clear
     } else {
-        backlog::status(object, kafka, observed.now)
+        backlog::status(object, &kafka.state(), observed.now)
     };
     let checks = Checks {
+        kind: QueueKind::ShareGroupDLQ,
         supported,
         topic: topic_check,
         group,
@@ -251,11 +243,12 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSta
         actions.extend(topic::record_ownership(object, observed, kafka));
     }
     let topic = topic::status(object, observed, kafka, changes_topic);
-    let sources = Some(source_ids::status(object, observed, kafka));
+    let sources = Some(source_ids::status(object, &kafka.state(), observed.recent.last_observed_at, observed.now));
     let loss = topic_loss(object, kafka);
-    let has_ledger = kafka.cluster.hidden_ledger.is_none() && accepted_ledger(object, kafka) == kafka.cluster.ledger;
+    let has_ledger =
+        kafka.cluster.hidden_ledger.is_none() && accepted_ledger(object, &kafka.state()) == kafka.cluster.ledger;
     let checks = reverts::report(checks, object, observed, kafka);
-    let count = backlog::count_for_auto_replay(object, kafka);
+    let count = backlog::count_for_auto_replay(object, &kafka.state());
     let auto_replay = StatusUpdate::Keep;
     Plan {
         actions,
@@ -297,7 +290,7 @@ fn requeue(hold: Option<&Hold>, awaits_external: bool, pending: bool) -> Requeue
 
 /// Detects a topic that was deleted or recreated since the last reconcile.
 fn topic_loss(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<TopicLoss> {
-    let before = previous_status(object, kafka)?;
+    let before = previous_status(object, &kafka.state())?;
     let count = before.backlog.as_ref()?.messages;
     let id = before.topic.as_ref()?.id.as_deref().and_then(parse_topic_id)?;
     let is_lost = match &kafka.topic {
@@ -359,27 +352,16 @@ fn awaits_external(object: &ShareGroupDLQ, topic: &Check, actions: &[Action]) ->
 fn supported(object: &ShareGroupDLQ, kafka: &KafkaState) -> Check {
     let level = kafka.cluster.share_version;
     match losses::with_cause(LossCause::ShareVersionTooLow, object, kafka) {
+        Some(_) if kafka.cluster.max_share_version < MIN_SHARE_VERSION => kafka_too_old(),
         Some(loss) => Check::stalled(Reason::ShareVersionTooLow, loss.to_string()),
         None => Check::passed(Reason::Supported, format!("share.version is {level} and all brokers are reachable")),
     }
 }
 
-/// Blocks all changes if the address now leads to a different cluster, until a user accepts that cluster.
-fn check_cluster_id(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Check> {
-    let previous = object.status.as_ref()?.broker.as_ref()?.cluster_id.as_ref()?;
-    let id = &kafka.cluster.id;
-    if previous == id || object.annotations().get(ACCEPT_CLUSTER) == Some(id) {
-        return None;
-    }
-    let name = object.name_any();
-    let namespace = object.namespace().unwrap_or_default();
-    Some(Check::stalled(
-        Reason::ClusterChanged,
-        format!(
-            "the Kafka cluster ID changed from {previous} to {id}, so Redrive is making no changes. If this is intended: \
-             kubectl annotate sharegroupdlq {name} -n {namespace} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_CLUSTER}={id}"
-        ),
-    ))
+fn kafka_too_old() -> Check {
+    let message = "a ShareGroupDLQ needs Kafka 4.4 or newer on every broker. Upgrade Kafka, or use a ConsumerGroupDLQ if the \
+                   application writes its own dead letters";
+    Check::stalled(Reason::ShareVersionTooLow, message)
 }
 
 fn hold(object: &ShareGroupDLQ, observed: &Observed) -> Option<Hold> {
@@ -406,38 +388,7 @@ fn broker_status(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState
         share_version: Some(cluster.share_version.into()),
         topic_name_prefix: Some(topic_name::prefix(&cluster.brokers, &observed.required_prefix).to_owned()),
         auto_create_topics: Some(cluster.brokers.values().all(|broker| broker.auto_create)),
-        ledger_topic_id: accepted_ledger(object, kafka).map(topic_id_text),
+        ledger_topic_id: accepted_ledger(object, &kafka.state()).map(topic_id_text),
         groups_without_dlq: unlisted_group::without_dlq(object, kafka),
     }
-}
-
-/// Returns the annotation value that accepts a missing ledger. It names the lost ledger, so it does not cover a later loss.
-pub(super) fn no_ledger_annotation_value(lost: TopicId) -> String {
-    format!("none-after-{}", topic_id_text(lost))
-}
-
-/// Returns the previous status, unless it describes a different cluster, whose topics are unrelated.
-fn previous_status<'o>(object: &'o ShareGroupDLQ, kafka: &KafkaState) -> Option<&'o ShareGroupDLQStatus> {
-    let cluster = |status: &&ShareGroupDLQStatus| status.broker.as_ref()?.cluster_id.clone();
-    object.status.as_ref().filter(|status| cluster(status).is_none_or(|id| id == kafka.cluster.id))
-}
-
-/// Returns the ID of the first ledger seen, until a user accepts another. A new ledger has no record of earlier replays.
-pub(super) fn accepted_ledger(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<TopicId> {
-    let current = kafka.cluster.ledger;
-    let broker = previous_status(object, kafka).and_then(|status| status.broker.as_ref());
-    let before = broker.and_then(|broker| parse_topic_id(broker.ledger_topic_id.as_deref()?));
-    if kafka.cluster.hidden_ledger.is_some() {
-        return before;
-    }
-    let accepted = object.annotations().get(ACCEPT_LEDGER).is_some_and(|id| match current {
-        Some(current) => parse_topic_id(id) == Some(current),
-        None => before.is_some_and(|lost| *id == no_ledger_annotation_value(lost)),
-    });
-    if accepted { current } else { before.or(current) }
-}
-
-/// Truncates to whole seconds, as Kubernetes does. A finer time would never equal the stored one.
-pub(super) fn to_time(milliseconds: i64) -> Option<Time> {
-    jiff::Timestamp::from_second(milliseconds.div_euclid(1000)).ok().map(Time)
 }

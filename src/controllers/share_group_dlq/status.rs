@@ -1,13 +1,10 @@
 //! Builds the status from the plan and its result, writes it if it changed, and publishes Events for changed conditions.
 
-mod events;
-
 use super::apply::Applied;
-use super::plan::{Action, Checks, Plan, Reason, Requeue, StatusUpdate, is_pending};
-use super::{CONTROLLER, auto_replay};
-use crate::api::conditions::{self, ConditionStatus};
+use super::plan::{Action, Checks, Plan, Requeue};
 use crate::api::{BrokerStatus, ShareGroupDLQ, ShareGroupDLQStatus, Time, TopicOrigin, TopicStatus};
 use crate::controllers::context::Context;
+use crate::controllers::queue_common::status::{count_failure, publish_events, set_conditions};
 use crate::kafka::topic_id_text;
 use crate::runtime::apply_status;
 use std::collections::BTreeSet;
@@ -25,21 +22,7 @@ pub async fn report(
     let status = build(object, plan, applied);
     let written =
         if current == Some(&status) { None } else { Some(apply_status(&context.client, object, None, &status).await?) };
-    let condition = |type_| conditions::find(&status.conditions, type_);
-    // A severe warning also appears in Ready, but its Event is published for Degraded.
-    let reason = checks.ready().reason;
-    let has_event = !is_pending(reason) && !Reason::SEVERE_WARNINGS.contains(&reason);
-    if has_event && let Some(ready) = condition(conditions::READY) {
-        events::publish_ready(context, object, current, ready, plan.requeue == Requeue::BackOff);
-    }
-    if let Some(degraded) = condition(conditions::DEGRADED) {
-        events::publish_degraded(context, object, current, degraded);
-    }
-    if written.is_some()
-        && let Some(after) = &status.auto_replay
-    {
-        auto_replay::events::publish(context, object, current.and_then(|status| status.auto_replay.as_deref()), after);
-    }
+    publish_events(context, object, &checks, current, &status, plan.requeue == Requeue::BackOff);
     Ok(written)
 }
 
@@ -55,41 +38,19 @@ fn final_checks(plan: &Plan, applied: &Applied) -> Checks {
     }
 }
 
-/// `now` alone never changes the result, because a condition's transition time moves only with its status.
 fn build_at(object: &ShareGroupDLQ, plan: &Plan, applied: &Applied, now: &Time) -> ShareGroupDLQStatus {
     let checks = final_checks(plan, applied);
     let mut status = object.status.clone().unwrap_or_default();
-    let generation = object.metadata.generation;
-    status.observed_generation = generation;
-    let degraded = conditions::find(&status.conditions, conditions::DEGRADED);
-    let has_known_degraded = degraded.is_some_and(|before| before.status != "Unknown");
-    for planned in checks.conditions() {
-        // Keep the last known warnings until Kafka is reachable again.
-        if has_known_degraded && planned.type_ == conditions::DEGRADED && planned.status == ConditionStatus::Unknown {
-            continue;
-        }
-        conditions::set(
-            &mut status.conditions,
-            planned.type_,
-            planned.status,
-            planned.reason,
-            &planned.message,
-            generation,
-            now,
-        );
-    }
-    if checks.schemas.is_none() {
-        status.conditions.retain(|condition| condition.type_ != conditions::SCHEMAS_READY);
-    }
+    set_conditions(&mut status, &checks, object.metadata.generation, now);
     if let Some(broker) = &plan.broker {
         // Include a ledger that this pass created, so that recording it does not take another status write.
         let ledger_topic_id = broker.ledger_topic_id.clone().or(applied.ledger.map(topic_id_text));
         status.broker = Some(BrokerStatus { ledger_topic_id, ..broker.clone() });
     }
     status.topic = topic(status.topic, plan, applied);
-    status.backlog = updated(status.backlog, &plan.backlog);
-    status.auto_replay = updated(status.auto_replay, &plan.auto_replay);
-    status.retained_by = updated(status.retained_by, &plan.retained_by);
+    status.backlog = plan.backlog.apply(status.backlog);
+    status.auto_replay = plan.auto_replay.apply(status.auto_replay);
+    status.retained_by = plan.retained_by.apply(status.retained_by);
     status.sources = plan.sources.clone().unwrap_or(status.sources);
     status.group_configs = group_configs(status.group_configs, plan, applied);
     status
@@ -109,7 +70,7 @@ fn topic(before: Option<TopicStatus>, plan: &Plan, applied: &Applied) -> Option<
     if applied.failure.is_some() && unfinished.any(Action::concerns_topic) {
         return before;
     }
-    updated(before, &plan.topic)
+    plan.topic.apply(before)
 }
 
 /// A failed change may still have taken effect, so after a failure both the old and the new names are tracked.
@@ -123,25 +84,11 @@ fn group_configs(before: Vec<String>, plan: &Plan, applied: &Applied) -> Vec<Str
     }
 }
 
-fn updated<T: Clone>(before: Option<T>, update: &StatusUpdate<T>) -> Option<T> {
-    match update {
-        StatusUpdate::Keep => before,
-        StatusUpdate::Clear => None,
-        StatusUpdate::Set(value) => Some(value.clone()),
-    }
-}
-
-fn count_failure(context: &Context, checks: &Checks) {
-    let ready = checks.ready();
-    if !ready.is_true() && !is_pending(ready.reason) {
-        context.metrics.failed(CONTROLLER, &ready.reason.to_string());
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::api::Condition;
+    use crate::api::conditions::{self, ConditionStatus};
     use crate::controllers::share_group_dlq::observe::snapshot::KafkaObservation;
     use crate::controllers::share_group_dlq::plan::{fixtures, plan};
     use crate::kafka::admin::{AdminError, BrokerError};

@@ -2,6 +2,7 @@ use super::*;
 use proptest::prelude::*;
 
 const POLICY: Policy = Policy {
+    needs_whole_step: false,
     initial_step: 10,
     max_step: 40,
     step_timeout: 60_000,
@@ -510,6 +511,7 @@ fn policy() -> impl Strategy<Value = Policy> {
     let tolerance = prop_oneof![(0u32..2).prop_map(Tolerance::Count), (0u32..300).prop_map(Tolerance::BasisPoints)];
     (any::<bool>(), 1u64..50, 0u64..100, 1i64..200_000, tolerance).prop_map(
         |(all_at_once, initial_step, headroom, redelivery_time, max_returned)| Policy {
+            needs_whole_step: false,
             max_returned,
             all_at_once,
             initial_step,

@@ -11,7 +11,7 @@ const MIN_FAILED_STEP: u64 = 5;
 pub struct Returns {
     pub sent: u64,
     pub returned: u64,
-    /// The size of the latest step if all of its messages returned, and otherwise 0.
+    /// The messages of the latest steps, as far back as every message returned.
     pub failed_step: u64,
 }
 

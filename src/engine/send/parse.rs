@@ -6,8 +6,8 @@ use super::unsendable::UnsendableReason;
 use crate::engine::Job;
 use crate::kafka::record::{Header, HeadersWriter, Record};
 use crate::ledger::{Lineage, Position};
+use crate::queue::format::broker::MAX_CONTEXT_BYTES;
 use crate::scan::classifier::trace::Tracer;
-use crate::scan::format::{self, MAX_CONTEXT_BYTES};
 use crate::scan::prepare::context_headers;
 use crate::scan::resolve::fingerprint;
 use crate::scan::scope::ScanError;
@@ -29,7 +29,12 @@ impl Parser {
             group: job.start.group.clone(),
             route: job.route.clone(),
             lineage: job.lineage.clone(),
-            tracer: Tracer::new(&job.queue.admin, &job.queue.settings, &job.dead_letter_topic),
+            tracer: Tracer::new(
+                &job.queue.admin,
+                &job.queue.settings,
+                &job.dead_letter_topic,
+                &job.route.provenance.format,
+            ),
             error_headers: job.route.keep_error_headers.then(HeadersWriter::default),
         }
     }
@@ -72,7 +77,7 @@ impl Parser {
 
     /// Also returns whether the dead letter embeds a payload.
     fn parse_headers(&mut self, record: &Record) -> Result<(SelectedDeadLetter, bool), UnsendableReason> {
-        let parsed = format::parse(record).map_err(UnsendableReason::InvalidDeadLetter)?;
+        let parsed = self.route.provenance.format.parse(record).map_err(UnsendableReason::InvalidDeadLetter)?;
         let source_id = self.route.topic_ids().source_id(&parsed.source.topic, parsed.partition, parsed.offset);
         let mut dead_letter = SelectedDeadLetter::new(parsed.partition, parsed.offset, parsed.source, source_id);
         if let Some(writer) = &mut self.error_headers {

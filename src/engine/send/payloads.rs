@@ -50,12 +50,17 @@ impl<'r> FetchedPayloads<'r> {
         if parsed.embedded.is_none() && !self.route.is_replaced(dead_letter) {
             return;
         }
+        let is_exact = self.route.provenance.format.is_exact();
         let source = match self.originals.get(&dead_letter.source) {
-            Some(record) => SourceRecord::Present(parsed.embedded.is_some().then(|| fingerprint(record))),
+            Some(record) => SourceRecord::Present((is_exact && parsed.embedded.is_some()).then(|| fingerprint(record))),
             None => SourceRecord::Missing,
         };
         match choose_payload(parsed.embedded, source, self.route.is_replaced(dead_letter)).payload {
             PayloadSource::Original => {}
+            PayloadSource::Embedded if !is_exact && !self.route.allows_inexact_copies => {
+                let reason = UnsendableReason::InexactCopy { original: dead_letter.source.clone() };
+                self.unavailable.insert((dead_letter.partition, dead_letter.offset), reason);
+            }
             PayloadSource::Embedded => {
                 self.needs_embedded.insert(self.coordinates(dead_letter));
             }
@@ -80,6 +85,7 @@ impl<'r> FetchedPayloads<'r> {
             if self.needs_embedded.contains(&position) {
                 // The record must be the same dead letter that was read from this offset before.
                 let embedded = self.embedded.take(&position).filter(|record| fingerprint(record) == expected);
+                let embedded = embedded.and_then(|record| self.route.provenance.format.embedded(&record));
                 return embedded.map(Content::Embedded).ok_or(UnsendableReason::DeadLetterDeleted);
             }
         }

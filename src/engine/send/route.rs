@@ -31,6 +31,8 @@ pub struct Route {
     pub keep_timestamp: bool,
     /// Whether the dead letters' context headers are forwarded.
     pub keep_error_headers: bool,
+    /// Whether a copy that the application serialized again may stand in for a deleted original.
+    pub allows_inexact_copies: bool,
     /// The IDs of all source and target topics, by name.
     pub ids: BTreeMap<String, TopicId>,
     /// The partitions of those topics.
@@ -59,7 +61,7 @@ impl Route {
         let partitions = self.target(dead_letter)?;
         let original = dead_letter.source.partition;
         let count = partitions.len() as i32;
-        let partition = if self.keeps_partition(original, count) {
+        let partition = if self.keeps_partition(&dead_letter.source, count) {
             original
         } else if let Some(key) = key {
             self.key_hash.partition(key, count)
@@ -73,18 +75,20 @@ impl Route {
     pub fn candidates(&self, dead_letter: &SelectedDeadLetter) -> Result<&[Arc<TopicPartition>], UnknownTargetError> {
         let partitions = self.target(dead_letter)?;
         let original = dead_letter.source.partition;
-        let keeps_partition = self.keeps_partition(original, partitions.len() as i32);
+        let keeps_partition = self.keeps_partition(&dead_letter.source, partitions.len() as i32);
         Ok(if keeps_partition { &partitions[original as usize..][..1] } else { partitions })
     }
 
-    fn keeps_partition(&self, original: i32, partition_count: i32) -> bool {
-        self.partitioning == Partitioning::Source && original < partition_count
+    fn keeps_partition(&self, source: &Coordinates, partition_count: i32) -> bool {
+        let is_known = !self.provenance.format.lacks_coordinates(&source.topic);
+        self.partitioning == Partitioning::Source && is_known && source.partition < partition_count
     }
 
     fn target(&self, dead_letter: &SelectedDeadLetter) -> Result<&[Arc<TopicPartition>], UnknownTargetError> {
         let topic = self.target.as_ref().unwrap_or(&dead_letter.source.topic);
         let partitions = self.partitions.get(topic);
-        if partitions.is_empty() { Err(UnknownTargetError { topic: topic.clone() }) } else { Ok(partitions) }
+        let is_unknown = partitions.is_empty() || self.provenance.format.lacks_coordinates(topic);
+        if is_unknown { Err(UnknownTargetError { topic: topic.clone() }) } else { Ok(partitions) }
     }
 
     /// Whether the source partition existed when the replay started. A forged dead letter may name any partition.
@@ -152,12 +156,13 @@ pub mod samples {
     /// A route back to the source topic `orders`, which has 6 partitions. A second topic, `scratch`, has 3.
     pub fn route() -> Route {
         Route {
-            provenance: Provenance { dead_letter_topic: "dlq".into(), replay: "r".into() },
+            provenance: Provenance { dead_letter_topic: "dlq".into(), replay: "r".into(), format: Default::default() },
             target: None,
             partitioning: Partitioning::Source,
             key_hash: KeyHash::Murmur2,
             keep_timestamp: false,
             keep_error_headers: false,
+            allows_inexact_copies: false,
             ids: BTreeMap::from([("orders".into(), TopicId::from_u128(1))]),
             partitions: TargetPartitions::new(BTreeMap::from([("orders".into(), 6), ("scratch".into(), 3)])),
             replaced: PartitionSets::new(),

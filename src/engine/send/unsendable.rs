@@ -3,7 +3,8 @@
 use super::route::UnknownTargetError;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::{Coordinates, TopicPartition};
-use crate::scan::format::{MAX_CONTEXT_BYTES, ParseDeadLetterError};
+use crate::queue::format::ParseDeadLetterError;
+use crate::queue::format::broker::MAX_CONTEXT_BYTES;
 use crate::scan::prepare::LimitViolation;
 use crate::scan::select::exclusion;
 
@@ -32,6 +33,10 @@ pub enum UnsendableReason {
         "the record at {original} is a different message (the topic was recreated, or the dead letter is forged), and the dead letter has no embedded payload"
     )]
     OriginalReplaced { original: Coordinates },
+    #[error(
+        "the record at {original} is gone, and the dead letter's copy may differ from it (spec.allowInexactCopies)"
+    )]
+    InexactCopy { original: Coordinates },
     #[error("it cannot be edited: {0}")]
     EditFailed(String),
     #[error(transparent)]

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 const BROKER_RETRY_WINDOW: Duration = Duration::from_secs(20);
 /// Querying every broker is expensive, so the responses are cached this long while the group makes no progress.
 const CACHE_TTL: Duration = Duration::from_secs(2);
-const REPORTED_BY_DLQ: &str = "the ShareGroupDLQ reports that dead letters are being lost";
+const REPORTED_BY_DLQ: &str = "the queue reports that dead letters are being lost";
 
 pub struct LossDetector {
     /// The result of the last check.
@@ -54,7 +54,7 @@ impl LossDetector {
         }
         let confirmed_loss =
             self.loss.as_ref().filter(|loss| !loss.is_retried() || started - self.last_healthy > BROKER_RETRY_WINDOW);
-        // The ShareGroupDLQ's controller checks at other times and may have seen a loss that this check missed.
+        // The queue's controller checks at other times and may have seen a loss that this check missed.
         let is_reported = settling_group.group == job.group && dlq == DlqState::LosingDeadLetters;
         let description =
             confirmed_loss.map(|loss| loss.description.as_str()).or(is_reported.then_some(REPORTED_BY_DLQ));

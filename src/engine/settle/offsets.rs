@@ -16,12 +16,14 @@
 //!   start offset are never read, so they do not settle.
 //! - A consumer group has only a committed offset, which takes the place of the start offset. It has no lag that would count
 //!   records processed out of order.
+//! - An application can commit a record that it will still fail on. Such messages are held back (see `hold`).
 
 mod cause;
 mod markers;
 mod skipped;
 
 pub use self::cause::Cause;
+use super::hold::Hold;
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
@@ -40,6 +42,8 @@ pub struct Sample {
 pub struct GroupSample {
     /// Whether this is a consumer group. If so, `start` is its committed offset and there is no lag.
     pub is_consumer_group: bool,
+    /// Whether its consumers are known to join it, so that a commit while it is empty is an offset reset.
+    pub is_subscribed: bool,
     /// Whether the group has no members. False if that is unknown.
     pub empty: bool,
     /// The IDs of a share group's members, or `None` if they are unknown.
@@ -220,6 +224,11 @@ impl WatchedMessages {
 
     /// Judges the unsettled messages against the two most recent samples.
     pub fn judge(&mut self, before: &Sample, current: &Sample) -> Settlement {
+        self.judge_with(before, current, &Hold::default())
+    }
+
+    /// Like [`Self::judge`], but the messages that `hold` names stay pending.
+    pub fn judge_with(&mut self, before: &Sample, current: &Sample, hold: &Hold) -> Settlement {
         let nothing_resolved = self.settled == 0 && count(&self.expired) == 0 && count(&self.skipped) == 0;
         let mut settlement = Settlement { none_processed: nothing_resolved, ..Settlement::default() };
         if let Some(subject) = self.baseline.group.find_change(&before.group, &current.group) {
@@ -232,13 +241,16 @@ impl WatchedMessages {
         for (partition, unsettled) in self.unsettled.iter_mut().filter(|(_, unsettled)| !unsettled.is_empty()) {
             let [baseline, previous, latest] =
                 [&self.baseline, before, current].map(|sample| sample.partitions.get(partition));
-            let judgment = match (&invalidation, [baseline, previous, latest]) {
+            let mut judgment = match (&invalidation, [baseline, previous, latest]) {
                 (None, [Some(baseline), Some(previous), Some(latest)]) => {
                     judge_partition(partition, [baseline, previous, latest], unsettled, &current.group)
                 }
                 (Some(cause), _) => Judgment::undecided(cause.clone()),
                 (None, _) => Judgment::undecided(Cause::Waiting),
             };
+            if let Some(cause) = hold.withhold(partition, &mut judgment.settled) {
+                judgment.cause = cause;
+            }
             // The first sample of a partition that was just added is compared with the baseline.
             let earlier = if previous.is_some() { before } else { &self.baseline };
             let skipped = skipped::find(partition, earlier, current, unsettled);
@@ -257,6 +269,12 @@ impl WatchedMessages {
             }
         }
         Settlement { none_processed: settlement.none_processed, cause: settlement.cause, ..self.settlement() }
+    }
+
+    /// Whether the group's members have left before it passed all messages, as when one of those kills the consumer.
+    pub fn has_lost_members(&self, before: &Sample, current: &Sample) -> bool {
+        let had_members = !self.baseline.group.empty || !before.group.empty;
+        had_members && current.group.empty && count(&self.passed(current)) < count(&self.unsettled)
     }
 
     /// Whether the group's offsets were deleted, which is possible only while the group has no members.
@@ -400,6 +418,8 @@ fn pending_cause(
         Cause::LagUnreliable { partition }
     } else if current.last_stable < current.high_watermark && group.awaits_transactions() {
         Cause::OpenTransaction { partition }
+    } else if group.is_subscribed && unsettled.last() >= Some(start) {
+        Cause::CommittedAt { partition, offset: start }
     } else if start < first {
         Cause::BlockedAt { partition, offset: start }
     } else {

@@ -1,5 +1,6 @@
 //! Polls Kafka while a replay is sending, and updates which messages have settled, returned or expired.
 
+use super::offsets::Cause;
 use super::returns::SentIndex;
 use super::sampler;
 use super::targets::{check_sample, sample};
@@ -55,16 +56,22 @@ impl ActiveSteps {
             let sample = sample(job, &partitions).await?;
             check_sample(job, &sample)?;
             self.returns.follow(&job.queue.admin, &sample.group.dead_letter_topic).await?;
-            let returned =
-                self.returns.read(&job.queue.admin, &job.queue.settings, index, job.group_and_topic_id()).await?;
+            self.grace_period.update(&sample, &[&self.watched, &self.earlier], self.clock.now());
+            let returned = self.returns.read(job, index).await?;
             // The group's offsets pass returned messages too, but those must not count as settled.
-            for source in returned.iter().map(|message| &message.dead_letter.source) {
-                self.watched.forget(source);
-                self.earlier.forget(source);
+            for target in returned.iter().map(|message| &message.target) {
+                self.watched.forget(target);
+                self.earlier.forget(target);
             }
             account.add_returned(returned);
-            self.settlement = self.watched.judge(&self.last_sample, &sample);
-            self.earlier_settlement = self.earlier.judge(&self.last_sample, &sample);
+            let hold = self.grace_period.hold(self.returns.retrying());
+            self.settlement = self.watched.judge_with(&self.last_sample, &sample, &hold);
+            self.earlier_settlement = self.earlier.judge_with(&self.last_sample, &sample, &hold);
+            let has_lost_members =
+                job.commit_rule().is_some() && self.watched.has_lost_members(&self.last_sample, &sample);
+            if has_lost_members && !self.settlement.cause.invalidates_offsets() {
+                self.settlement.cause = Cause::MembersLeft;
+            }
             self.last_sample = sample;
             self.note_settled(job, account);
         }
@@ -83,7 +90,8 @@ impl ActiveSteps {
             extends_deadline: std::mem::take(&mut self.missed_polls)
                 || is_first_slow_poll
                 || self.consumer_wait.is_waiting()
-                || self.marker_wait.is_waiting(),
+                || self.marker_wait.is_waiting()
+                || (self.grace_period.is_running() && !self.settlement.cause.invalidates_offsets()),
         };
         self.last_observation = Some((observation.clone(), Instant::now()));
         Ok(observation)

@@ -4,6 +4,7 @@
 //! writes is the replay's list of unconfirmed messages.
 
 use super::checkpoint::{find_unobserved_loss, restore_return_watcher};
+use super::hold::GracePeriod;
 use super::loss_detection::LossDetector;
 use super::offsets::{Cause, Offsets, Sample, WatchedMessages};
 use super::returns::{ReturnWatcher, SentIndex};
@@ -13,6 +14,7 @@ use super::unconfirmed::{UnconfirmedMessages, deleted, idle_epoch, may_have_skip
 use crate::api::Kafka;
 use crate::api::outcome::Reason;
 use crate::engine::accounting::Account;
+use crate::engine::clock::Clock;
 use crate::engine::counts::Outstanding;
 use crate::engine::job::Job;
 use crate::engine::outcome::{self, Criteria};
@@ -71,6 +73,8 @@ pub struct PostRunWatch {
     /// The target offsets of uncertain messages, which never settle but can return.
     uncertain: Offsets,
     returns: ReturnWatcher,
+    grace_period: GracePeriod,
+    clock: Clock,
     has_read_returns: bool,
     loss_detector: LossDetector,
     /// `None` until the first poll has taken a baseline.
@@ -101,6 +105,8 @@ impl PostRunWatch {
             watched: WatchedMessages::new(index.offsets_of(&outstanding.unsettled), Sample::default()),
             uncertain: index.offsets_of(&account.uncertain),
             returns: restore_return_watcher(&job, history),
+            grace_period: job.grace_period(),
+            clock: Clock::start(),
             has_read_returns: false,
             loss_detector: LossDetector::new(),
             last_sample: None,
@@ -134,7 +140,7 @@ impl PostRunWatch {
         Ok(baseline)
     }
 
-    /// Switches to the ShareGroupDLQ's current connection settings and credentials, provided they reach the same cluster.
+    /// Switches to the queue's current connection settings and credentials, provided they reach the same cluster.
     pub fn reconnect(&mut self, connection: Option<(&str, &Kafka)>) {
         if let Some((_, kafka)) = connection.filter(|(cluster, _)| *cluster == self.job.cluster_id) {
             self.job.queue.connector.spec.set(kafka);
@@ -156,6 +162,7 @@ impl PostRunWatch {
             self.watched.invalidate(cause);
         }
         let current = sample(&self.job, [self.watched.unsettled(), &self.uncertain]).await?;
+        self.grace_period.update(&current, &[&self.watched], self.clock.now());
         self.read_returns(&current).await?;
         self.judge(&before, &current);
         let can_return = has_pending(&self.uncertain, &before, &current);
@@ -176,18 +183,16 @@ impl PostRunWatch {
     }
 
     async fn read_returns(&mut self, current: &Sample) -> Result<(), WatchError> {
-        let queue = &self.job.queue;
-        self.returns.follow(&queue.admin, &current.group.dead_letter_topic).await?;
-        let returned =
-            self.returns.read(&queue.admin, &queue.settings, &self.index, self.job.group_and_topic_id()).await?;
-        returned.iter().for_each(|message| self.watched.forget(&message.dead_letter.source));
+        self.returns.follow(&self.job.queue.admin, &current.group.dead_letter_topic).await?;
+        let returned = self.returns.read(&self.job, &self.index).await?;
+        returned.iter().for_each(|message| self.watched.forget(&message.target));
         self.account.add_returned(returned);
         self.has_read_returns = true;
         Ok(())
     }
 
     fn judge(&mut self, before: &Sample, current: &Sample) {
-        let settlement = self.watched.judge(before, current);
+        let settlement = self.watched.judge_with(before, current, &self.grace_period.hold(self.returns.retrying()));
         let is_in_doubt = settlement.cause.invalidates_offsets();
         self.unconfirmed.add(&UnconfirmedMessages::find(&self.watched, is_in_doubt, current, &self.index));
         // The offsets decide nothing while the group has no start offset, but a deleted message can never be received.

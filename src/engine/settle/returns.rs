@@ -1,16 +1,21 @@
 //! Detects replayed messages that return as dead letters. Each dead-letter topic of the settling group is read from its end
-//! offset before the first send, and searched for the coordinates of the sent messages.
+//! offset before the first send, and searched for the coordinates of the sent messages. An application's retry topics are read
+//! along with them.
 
 use super::offsets::Offsets;
+use super::retries::{self, Retries};
 use super::sampler::WatchError;
+use crate::engine::Job;
 use crate::kafka::admin::{Admin, OffsetSpec, Topic, TopicLookup};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use crate::kafka::reader::{Order, Reader};
+use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
-use crate::kafka::{Coordinates, Isolation, Span, TopicId, TopicPartition};
+use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::{Move, WatchStart};
-use crate::scan::format;
+use crate::queue::format::Format;
+use crate::scan::prepare::{DEAD_LETTER, Provenance, REPLAY};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maps between target offsets and dead letters for everything that one replay has sent.
@@ -64,6 +69,18 @@ impl SentIndex {
         offsets
     }
 
+    /// Each of these dead letters with the coordinates that it was sent to.
+    fn targets_of<'s>(&'s self, wanted: &'s PartitionSets) -> impl Iterator<Item = ((i32, i64), Coordinates)> {
+        let moves = self.all_moves().filter(|sent_move| wanted.contains_key(&sent_move.dlq_partition));
+        moves.flat_map(move |sent_move| {
+            let Move { dlq_partition, target, .. } = sent_move;
+            let pairs = sent_move.pairs().filter(|(offset, _)| by_partition::contains(wanted, *dlq_partition, *offset));
+            pairs.map(|(offset, sent_to)| {
+                ((*dlq_partition, offset), Coordinates::new(&target.topic, target.partition, sent_to))
+            })
+        })
+    }
+
     fn all_moves(&self) -> impl Iterator<Item = &Move> {
         self.moves.values().flat_map(|target_moves| &target_moves.moves)
     }
@@ -87,6 +104,8 @@ impl SentIndex {
 pub struct Returned {
     /// The partition and offset of the dead letter that was replayed.
     pub replayed: (i32, i64),
+    /// Where it was sent to.
+    pub target: Coordinates,
     /// The new dead letter.
     pub dead_letter: DeadLetter,
     /// Whether both dead letters belong to the same group and topic.
@@ -98,6 +117,7 @@ pub struct Returned {
 pub struct ReturnWatcher {
     group: String,
     cursors: Vec<TopicCursor>,
+    retries: Retries,
 }
 
 impl ReturnWatcher {
@@ -112,8 +132,11 @@ impl ReturnWatcher {
 
     /// Starts at the offsets where an earlier owner of the replay started.
     pub fn from_starts(group: &str, starts: Vec<WatchStart>) -> Self {
-        let cursor = |start: WatchStart| TopicCursor { positions: start.ends.clone(), start };
-        Self { group: group.into(), cursors: starts.into_iter().map(cursor).collect() }
+        Self {
+            group: group.into(),
+            cursors: starts.into_iter().map(TopicCursor::new).collect(),
+            retries: Retries::default(),
+        }
     }
 
     /// Starts watching `topic` unless it is already watched, and returns whether it was added. The topic is read from its
@@ -168,44 +191,94 @@ impl ReturnWatcher {
         self.cursors.iter().map(|cursor| cursor.start.clone()).collect()
     }
 
-    /// Reads up to the current end offsets and returns the sent messages that became dead letters again. `queue` is the group
-    /// and dead-letter topic that they were replayed from.
-    pub async fn read(
-        &mut self,
-        admin: &Admin,
-        settings: &Settings,
-        sent: &SentIndex,
-        queue: (&str, TopicId),
-    ) -> Result<Vec<Returned>, WatchError> {
+    /// The sent messages that were waiting in a retry topic at the last read.
+    pub fn retrying(&self) -> Offsets {
+        self.retries.waiting()
+    }
+
+    /// Reads up to the current end offsets and returns the sent messages that became dead letters again.
+    pub async fn read(&mut self, job: &Job, sent: &SentIndex) -> Result<Vec<Returned>, WatchError> {
+        let admin = &job.queue.admin;
+        let retry_commits = retries::read_commits(admin, job.retry_topics()).await?;
         let mut returned = Vec::new();
         // Positions advance on a copy. If one topic fails, the returns found in the others must be found again.
         let mut cursors = self.cursors.clone();
         for cursor in &mut cursors {
-            let is_in_same_queue = (self.group.as_str(), cursor.start.id) == queue;
-            cursor
-                .read(admin, settings, |dead_letter| {
-                    if dead_letter.group == self.group
-                        && let Some(replayed) = sent.dead_letter_sent_to(&dead_letter.source)
-                    {
-                        returned.push(Returned { replayed, dead_letter, is_in_same_queue });
-                    }
-                })
-                .await?;
-            // Requests address topics by name, so a topic recreated during the read would look as if nothing had returned.
-            cursor.check_topic_id(admin).await?;
+            let found = self.find_returns(job, sent, cursor).await?;
+            // An application has one dead-letter topic, so any other is a retry topic, even if it is no longer known as one.
+            let topic = &cursor.start.topic;
+            if job.commit_rule().is_none() || *topic == job.dead_letter_topic {
+                returned.extend(found);
+                continue;
+            }
+            for Returned { dead_letter, target, .. } in found {
+                self.retries.add(Coordinates::new(topic, dead_letter.partition, dead_letter.offset), target);
+            }
         }
+        self.retries.remove_committed(&retry_commits);
         self.cursors = cursors;
+        Ok(returned)
+    }
+
+    /// A dead letter is a return if it names the coordinates of a sent record, or if it has kept that record's headers.
+    async fn find_returns(
+        &self,
+        job: &Job,
+        sent: &SentIndex,
+        cursor: &mut TopicCursor,
+    ) -> Result<Vec<Returned>, WatchError> {
+        let provenance = &job.route.provenance;
+        let is_application = job.commit_rule().is_some();
+        let format = if is_application { provenance.format.clone() } else { Format::default() };
+        let is_in_same_queue = (self.group.as_str(), cursor.start.id) == job.group_and_topic_id();
+        let mut returned = Vec::new();
+        let mut by_headers = BTreeMap::new();
+        let visit = |record: Record| {
+            // A record that is not a dead letter cannot be a return.
+            let Some(dead_letter) = format.parse(&record).ok().filter(|parsed| parsed.group == self.group) else {
+                return;
+            };
+            if let Some(replayed) = sent.dead_letter_sent_to(&dead_letter.source) {
+                returned.push(Returned { replayed, target: dead_letter.source.clone(), dead_letter, is_in_same_queue });
+            } else if is_application && let Some(replayed) = replayed_by_headers(&record, provenance) {
+                by_headers.insert(replayed, dead_letter);
+            }
+        };
+        cursor.read(&job.queue.admin, &job.queue.settings, visit).await?;
+        for (replayed, target) in sent.targets_of(&by_partition::from_pairs(by_headers.keys().copied())) {
+            let dead_letter = by_headers.remove(&replayed);
+            returned.extend(dead_letter.map(|dead_letter| Returned {
+                replayed,
+                target,
+                dead_letter,
+                is_in_same_queue,
+            }));
+        }
         Ok(returned)
     }
 }
 
+/// The partition and offset of the dead letter that this replay sent, according to the record's `redrive.*` headers.
+fn replayed_by_headers(record: &Record, provenance: &Provenance) -> Option<(i32, i64)> {
+    if record.header(REPLAY)? != provenance.replay.as_bytes() {
+        return None;
+    }
+    let at = Coordinates::parse(str::from_utf8(record.header(DEAD_LETTER)?).ok()?)?;
+    (at.partition >= 0 && at.offset >= 0).then_some((at.partition, at.offset))
+}
+
+/// The read positions in one topic.
 #[derive(Clone, Debug)]
-struct TopicCursor {
+pub struct TopicCursor {
     start: WatchStart,
     positions: BTreeMap<i32, i64>,
 }
 
 impl TopicCursor {
+    pub fn new(start: WatchStart) -> Self {
+        Self { positions: start.ends.clone(), start }
+    }
+
     async fn at_end(admin: &Admin, topic: &str) -> Result<Option<Self>, WatchError> {
         let start = WatchStart { topic: topic.into(), ..WatchStart::default() };
         let mut cursor = Self { start, positions: BTreeMap::new() };
@@ -224,11 +297,11 @@ impl TopicCursor {
     }
 
     /// A partition that was added since the last read is read from its beginning.
-    async fn read(
+    pub async fn read(
         &mut self,
         admin: &Admin,
         settings: &Settings,
-        mut visit: impl FnMut(DeadLetter),
+        mut visit: impl FnMut(Record),
     ) -> Result<(), WatchError> {
         let topic = &self.start.topic;
         let described = self.check_topic_id(admin).await?;
@@ -238,11 +311,13 @@ impl TopicCursor {
         if spans.is_empty() {
             return Ok(());
         }
+        // A dead letter in an open transaction counts too, because the commit that goes with it may already be visible.
         let mut reader = Reader::open(settings, topic, spans.clone(), Isolation::ReadUncommitted, Order::ByPartition);
         while let Some(batch) = reader.next_batch().await {
-            // A record that is not a dead letter cannot be a return.
-            batch?.into_iter().filter_map(|record| format::parse(&record).ok()).for_each(&mut visit);
+            batch?.into_iter().for_each(&mut visit);
         }
+        // Requests address topics by name, so a topic recreated during the read would look as if nothing had returned.
+        self.check_topic_id(admin).await?;
         self.positions.extend(spans.iter().map(|span| (span.partition, span.until)));
         Ok(())
     }

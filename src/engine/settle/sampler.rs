@@ -1,12 +1,16 @@
 //! Samples the offsets of the settling group and the target partitions from Kafka.
 
 use super::offsets::{GroupSample, PartitionSample, Sample};
+use crate::api::RetryTopic;
 use crate::kafka::admin::{Admin, AdminError, BrokerError, OffsetSpec, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::reader::ReadError;
 use crate::kafka::share_groups::{GroupKind, ShareGroup, ShareOffset, ShareOffsets};
 use crate::kafka::{Isolation, TopicId, TopicPartition};
+use crate::queue::Queue;
+use crate::queue::settlement::CommitRule;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -32,24 +36,33 @@ pub enum WatchError {
 }
 
 /// The group whose progress settles a message.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct SettlingGroup {
     pub group: String,
     pub kind: GroupKind,
+    /// Set if the group belongs to an application that writes the queue's dead letters.
+    pub commit_rule: Option<Arc<CommitRule>>,
+    pub retry_topics: Vec<RetryTopic>,
 }
 
 impl SettlingGroup {
-    /// Looks up the group's type. A group that does not exist yet counts as a share group; nothing settles until it exists.
-    pub async fn find(admin: &Admin, group: &str) -> Result<Self, AdminError> {
-        let described = admin.share_groups(&BTreeSet::from([group.to_string()])).await?;
-        let kind = match described.into_values().flatten().next() {
-            Some(_) => GroupKind::Share,
-            None => {
-                let listed = admin.groups().await?;
-                listed.into_iter().find(|listed| listed.id == group).map_or(GroupKind::Share, |listed| listed.kind)
-            }
+    /// Looks up the group's type. A group that does not exist yet counts as one of the queue's own type; nothing settles until
+    /// it exists.
+    pub async fn find(queue: &Queue, group: &str, targets: &BTreeSet<String>) -> Result<Self, AdminError> {
+        let admin = &queue.admin;
+        let rule = queue.settlement.commits();
+        // Only a share group's queue is known to be on a cluster that can describe share groups.
+        let is_share =
+            rule.is_none() && admin.share_groups(&BTreeSet::from([group.into()])).await?.values().any(Option::is_some);
+        let listed = if is_share { Vec::new() } else { admin.groups().await? };
+        let default = if rule.is_some() { GroupKind::Classic } else { GroupKind::Share };
+        let kind = listed.into_iter().find(|listed| listed.id == group).map_or(default, |listed| listed.kind);
+        let commit_rule = rule.filter(|_| group == queue.group).cloned();
+        let retry_topics = match &commit_rule {
+            Some(rule) => rule.retry_topics(admin, group, targets).await?,
+            None => Vec::new(),
         };
-        Ok(Self { group: group.into(), kind })
+        Ok(Self { group: group.into(), kind, commit_rule, retry_topics })
     }
 
     pub fn is_share(&self) -> bool {
@@ -60,7 +73,8 @@ impl SettlingGroup {
     async fn sample_group(&self, admin: &Admin) -> Result<GroupSample, AdminError> {
         if !self.is_share() {
             let empty = admin.group_size(&self.group, self.kind).await? == Some(0);
-            return Ok(GroupSample { is_consumer_group: true, empty, ..GroupSample::default() });
+            let is_subscribed = self.commit_rule.is_some();
+            return Ok(GroupSample { is_consumer_group: true, is_subscribed, empty, ..GroupSample::default() });
         }
         let groups = BTreeSet::from([self.group.clone()]);
         let (cluster, described, configs) =
@@ -74,6 +88,7 @@ impl SettlingGroup {
         let value = |name| configs.value(name).unwrap_or_default().to_string();
         Ok(GroupSample {
             is_consumer_group: false,
+            is_subscribed: false,
             empty: described.as_ref().is_none_or(|group| group.members.is_empty()),
             members: described.as_ref().map(member_ids),
             epoch: described.as_ref().map_or(0, |group| group.epoch),
@@ -94,6 +109,9 @@ impl SettlingGroup {
         let began = Instant::now();
         let mut group = self.sample_group(admin).await?;
         let offsets = self.offsets(admin, partitions).await?;
+        if group.is_subscribed && group.empty {
+            group.empty = admin.group_size(&self.group, self.kind).await? == Some(0);
+        }
         if self.is_share() && (group.empty || began.elapsed() >= SLOW_SAMPLE) {
             let described = admin.share_groups(&BTreeSet::from([self.group.clone()])).await?;
             if let Some(after) = described.into_values().flatten().next() {

@@ -5,6 +5,7 @@ use crate::api::outcome::Reason;
 use crate::engine::canary::{Action, Request, Verdict};
 use crate::engine::outcome::Criteria;
 use crate::engine::progress::SUSPENDED_MESSAGE;
+use crate::engine::settle::offsets::Cause;
 use crate::engine::settle::poll::PollContext;
 use crate::engine::{DlqState, Run, RunError, StepCounts, outcome};
 use crate::kafka::offset_set::by_partition::{self, count};
@@ -19,7 +20,7 @@ const GROUP_WAS_EMPTY: &str = ". GroupWasEmpty: the group's start offset moved w
 impl Run {
     pub async fn tick(&mut self) -> Result<(), RunError> {
         let requests = *self.requests.borrow_and_update();
-        // While no operator was running, the ShareGroupDLQ may have been recreated for a different group.
+        // While no operator was running, the queue may have been recreated for a different group.
         if requests.dlq == DlqState::Deleted || self.job.start.group != self.job.group {
             self.end_with(Reason::DLQGone, outcome::dlq_deleted_message(&self.account));
             return Ok(());
@@ -133,6 +134,9 @@ impl Run {
         }
         match steps.watched.invalidation() {
             Some(cause) => format!(", or for messages to return as dead letters ({cause})"),
+            None if matches!(steps.settlement.cause, Cause::GracePeriod | Cause::Retrying) => {
+                format!(" ({})", steps.settlement.cause)
+            }
             None => String::new(),
         }
     }
@@ -140,7 +144,7 @@ impl Run {
     fn hold_message(&self) -> String {
         match self.phase.steps().and_then(|steps| steps.loss_detector.loss()) {
             Some(loss) => format!("{}, {HOLD_SUFFIX}. {}", loss.description, loss.remedy),
-            None => format!("the ShareGroupDLQ is not Ready, {HOLD_SUFFIX}"),
+            None => format!("the queue is not Ready, {HOLD_SUFFIX}"),
         }
     }
 

@@ -1,6 +1,9 @@
 //! Per-object metrics. They are read from the statuses on each scrape, so that no series outlives its object.
 
-use crate::api::{AutoReplayStatus, Backlog, DLQReplay, ShareGroupDLQ, Time, conditions, outcome};
+use crate::api::{
+    AutoReplayStatus, Backlog, ConsumerGroupDLQ, DLQReplay, DlqRef, QueueResource, ShareGroupDLQ, Time, conditions,
+    outcome,
+};
 use kube::ResourceExt;
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::Store;
@@ -18,7 +21,7 @@ type BacklogValue = fn(&Backlog) -> Option<i64>;
 type AutoReplayValue = fn(&AutoReplayStatus) -> Option<i64>;
 
 const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 7] = [
-    ("backlog_messages", "Dead letters in the topic of a ShareGroupDLQ.", |backlog| Some(backlog.messages)),
+    ("backlog_messages", "Dead letters in the topic of a queue.", |backlog| Some(backlog.messages)),
     ("open_messages", "Messages that are neither replayed nor dismissed.", |backlog| backlog.not_replayed),
     ("unconfirmed_messages", "Open messages that were sent but may never have been processed.", |backlog| {
         backlog.not_replayed.map(|_| backlog.unconfirmed.unwrap_or(0))
@@ -59,15 +62,16 @@ const AUTO_REPLAY_GAUGES: [(&str, &str, AutoReplayValue); 6] = [
 ];
 
 const CONDITION_GAUGES: [(&str, &str, &str); 3] = [
-    ("queue_ready", "1 while a ShareGroupDLQ is Ready, with the reason.", conditions::READY),
-    ("queue_degraded", "1 while a ShareGroupDLQ has warnings, with the most severe reason.", conditions::DEGRADED),
-    ("queue_suspended", "1 while a ShareGroupDLQ is suspended.", conditions::SUSPENDED),
+    ("queue_ready", "1 while a queue is Ready, with the reason.", conditions::READY),
+    ("queue_degraded", "1 while a queue has warnings, with the most severe reason.", conditions::DEGRADED),
+    ("queue_suspended", "1 while a queue is suspended.", conditions::SUSPENDED),
 ];
 
 /// The controllers' stores.
 #[derive(Debug, Default)]
 pub struct Watched {
     pub queues: Stores<ShareGroupDLQ>,
+    pub consumer_queues: Stores<ConsumerGroupDLQ>,
     pub replays: Stores<DLQReplay>,
 }
 
@@ -84,7 +88,11 @@ impl Collector for Objects {
     fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
         let queues: Vec<_> = self.watched().queues.iter().flat_map(Store::state).collect();
         let replays: Vec<_> = self.watched().replays.iter().flat_map(Store::state).collect();
-        encode_queues(&mut encoder, &valid_objects(&queues))?;
+        let consumer_queues: Vec<_> = self.watched().consumer_queues.iter().flat_map(Store::state).collect();
+        let mut all_queues: Vec<&dyn QueueResource> = Vec::new();
+        all_queues.extend(valid_objects(&queues).into_iter().map(|queue| queue as &dyn QueueResource));
+        all_queues.extend(valid_objects(&consumer_queues).into_iter().map(|queue| queue as &dyn QueueResource));
+        encode_queues(&mut encoder, &all_queues)?;
         encode_replays(&mut encoder, &valid_objects(&replays))
     }
 }
@@ -93,42 +101,42 @@ fn valid_objects<K>(objects: &[Arc<DeserializeGuard<K>>]) -> Vec<&K> {
     objects.iter().filter_map(|object| object.0.as_ref().ok()).collect()
 }
 
-fn encode_queues(encoder: &mut DescriptorEncoder, queues: &[&ShareGroupDLQ]) -> fmt::Result {
+fn encode_queues(encoder: &mut DescriptorEncoder, queues: &[&dyn QueueResource]) -> fmt::Result {
     for (name, help, value) in BACKLOG_GAUGES {
         gauge(
             encoder,
             name,
             help,
-            queues.iter().filter_map(|queue| Some((queue_labels(queue), value(backlog(queue)?)?))),
+            queues.iter().filter_map(|&queue| Some((queue_labels(queue), value(backlog(queue)?)?))),
         )?;
     }
     for (name, help, value) in AUTO_REPLAY_GAUGES {
-        let sample = |queue: &&ShareGroupDLQ| value(auto_replay(queue)?).map(|value| (queue_labels(queue), value));
+        let sample = |&queue: &&dyn QueueResource| value(auto_replay(queue)?).map(|value| (queue_labels(queue), value));
         gauge(encoder, name, help, queues.iter().filter_map(sample))?;
     }
     let help = "Always 1. The topic is the one whose retention sets the expiry time.";
-    gauge(encoder, "open_expiry_info", help, queues.iter().filter_map(|queue| expiry_topic(queue)))?;
+    gauge(encoder, "open_expiry_info", help, queues.iter().filter_map(|&queue| expiry_topic(queue)))?;
     for (name, help, type_) in CONDITION_GAUGES {
-        gauge(encoder, name, help, queues.iter().filter_map(|queue| condition(queue, type_)))?;
+        gauge(encoder, name, help, queues.iter().filter_map(|&queue| condition(queue, type_)))?;
     }
     Ok(())
 }
 
 /// While Kafka is unreachable, the status keeps stale counts, which must not be exported as current.
-fn backlog(queue: &ShareGroupDLQ) -> Option<&Backlog> {
+fn backlog(queue: &dyn QueueResource) -> Option<&Backlog> {
     if !conditions::is_true(queue.conditions(), conditions::SUPPORTED) {
         return None;
     }
-    queue.status.as_ref()?.backlog.as_ref()
+    queue.queue_status()?.backlog.as_ref()
 }
 
 /// Its numbers are parts of the open count, and unknown whenever that is.
-fn auto_replay(queue: &ShareGroupDLQ) -> Option<&AutoReplayStatus> {
-    let status = queue.status.as_ref()?.auto_replay.as_deref()?;
+fn auto_replay(queue: &dyn QueueResource) -> Option<&AutoReplayStatus> {
+    let status = queue.queue_status()?.auto_replay.as_deref()?;
     backlog(queue)?.not_replayed.map(|_| status)
 }
 
-fn expiry_topic(queue: &ShareGroupDLQ) -> Option<(Labels, i64)> {
+fn expiry_topic(queue: &dyn QueueResource) -> Option<(Labels, i64)> {
     let topic = backlog(queue)?.expiry_topic.as_ref()?;
     let mut labels = queue_labels(queue);
     // The encoder does not escape label values.
@@ -137,7 +145,7 @@ fn expiry_topic(queue: &ShareGroupDLQ) -> Option<(Labels, i64)> {
     Some((labels, 1))
 }
 
-fn condition(queue: &ShareGroupDLQ, type_: &str) -> Option<(Labels, i64)> {
+fn condition(queue: &dyn QueueResource, type_: &str) -> Option<(Labels, i64)> {
     let condition = conditions::find(queue.conditions(), type_)?;
     let mut labels = queue_labels(queue);
     // The encoder does not escape label values, and another client could have written the status.
@@ -145,8 +153,17 @@ fn condition(queue: &ShareGroupDLQ, type_: &str) -> Option<(Labels, i64)> {
     Some((labels, (condition.status == "True").into()))
 }
 
-fn queue_labels(queue: &ShareGroupDLQ) -> Labels {
-    vec![("namespace", queue.namespace().unwrap_or_default()), ("name", queue.name_any())]
+fn queue_labels(queue: &dyn QueueResource) -> Labels {
+    reference_labels(queue.queue_namespace().into(), queue.dlq_ref())
+}
+
+/// A ShareGroupDLQ has no `kind` label, because another label would start new series and restart its alerts.
+fn reference_labels(namespace: String, queue: DlqRef) -> Labels {
+    let mut labels = vec![("namespace", namespace), ("name", queue.name)];
+    if !queue.kind.is_default() {
+        labels.push(("kind", queue.kind.to_string()));
+    }
+    labels
 }
 
 fn encode_replays(encoder: &mut DescriptorEncoder, replays: &[&DLQReplay]) -> fmt::Result {
@@ -155,7 +172,7 @@ fn encode_replays(encoder: &mut DescriptorEncoder, replays: &[&DLQReplay]) -> fm
         completions.entry(labels).or_default().push(completion);
     }
     let counts = completions.iter().map(|(labels, times)| (labels.clone(), times.len() as i64));
-    gauge(encoder, "replays", "DLQReplays of a ShareGroupDLQ, by state and reason.", counts)?;
+    gauge(encoder, "replays", "DLQReplays of a queue, by state and reason.", counts)?;
     let last = completions.into_iter().filter_map(|(labels, times)| Some((labels, times.into_iter().flatten().max()?)));
     gauge(encoder, "replay_end_timestamp_seconds", "When the latest DLQReplay with these labels finished.", last)
 }
@@ -164,12 +181,8 @@ fn encode_replays(encoder: &mut DescriptorEncoder, replays: &[&DLQReplay]) -> fm
 fn state(replay: &DLQReplay) -> Option<(Labels, Option<i64>)> {
     let status = replay.status.as_ref()?;
     let reason = outcome::reason_of(&status.conditions)?;
-    let labels = vec![
-        ("namespace", replay.namespace().unwrap_or_default()),
-        ("name", replay.spec.dlq_ref.name.clone()),
-        ("state", format!("{:?}", reason.stage())),
-        ("reason", reason.to_string()),
-    ];
+    let mut labels = reference_labels(replay.namespace().unwrap_or_default(), replay.spec.dlq_ref.clone());
+    labels.extend([("state", format!("{:?}", reason.stage())), ("reason", reason.to_string())]);
     // Automatic replay expects returns during an outage, so they must not raise the alert for a failed replay.
     let is_expected = replay.auto_replay_run().is_some() && reason == outcome::Reason::MessagesReturned;
     let completion = if is_expected { None } else { status.completion_time.as_ref().map(seconds) };

@@ -33,7 +33,7 @@ impl<'a> Rules<'a> {
             return false;
         }
         let may_be_missing = || {
-            !dead_letter.has_payload
+            !dead_letter.has_exact_payload()
                 && (dead_letter.cause == Cause::DeliveryLimit || self.is_compacted(&dead_letter.source))
         };
         fetch == Fetch::All || may_be_missing() || matches!(self.age(dead_letter), Age::Unknown | Age::DuringRecreation)
@@ -56,7 +56,7 @@ impl<'a> Rules<'a> {
         let resolution = if fetch == Fetch::Needed && age == Age::Current && !self.fetches(&dead_letter, fetch) {
             self.assume_resolution(&dead_letter)
         } else {
-            let evidence = Evidence { timestamp: dead_letter.timestamp, embedded, age };
+            let evidence = Evidence { timestamp: dead_letter.timestamp, embedded, is_exact: dead_letter.is_exact, age };
             resolve::resolve(evidence, record.map(|record| &record.info), self.now)
         };
         let current_id = self.current_id(source);

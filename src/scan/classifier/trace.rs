@@ -4,10 +4,11 @@
 use crate::kafka::Coordinates;
 use crate::kafka::admin::Admin;
 use crate::kafka::reader::Fetcher;
+use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
 use crate::ledger::{Lineage, Link, Origin, Position};
+use crate::queue::format::{Format, broker};
 use crate::runtime::Millis;
-use crate::scan::format;
 use crate::scan::scope::ScanError;
 use crate::scan::topics::{TopicInfo, look_up};
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,16 +31,18 @@ pub struct Tracer {
     fetcher: Fetcher,
     /// The queue's own dead-letter topic, which the oldest ledger entries don't name.
     own_topic: String,
+    own_format: Format,
     /// The dead-letter topics that were looked up so far.
     topics: BTreeMap<String, TopicInfo>,
 }
 
 impl Tracer {
-    pub fn new(admin: &Admin, settings: &Settings, own_topic: &str) -> Self {
+    pub fn new(admin: &Admin, settings: &Settings, own_topic: &str, own_format: &Format) -> Self {
         Self {
             admin: admin.clone(),
             fetcher: Fetcher::new(settings),
             own_topic: own_topic.into(),
+            own_format: own_format.clone(),
             topics: BTreeMap::new(),
         }
     }
@@ -62,7 +65,9 @@ impl Tracer {
             self.look_up_topics(&pending).await?;
             let wanted: Vec<_> = pending.iter().map(|(_, link)| self.readable_dead_letter(*link)).collect();
             let readable: Vec<_> = wanted.iter().flatten().collect();
-            let fetched = self.fetcher.fetch_as(readable, |record, _| format::parse(&record).ok()).await?;
+            // Another queue's dead letters matter only if an older version replayed them, and that knew only share groups.
+            let parse = |record: Record| broker::parse(&record).or_else(|_| self.own_format.parse(&record)).ok();
+            let fetched = self.fetcher.fetch_as(readable, |record, _| parse(record)).await?;
             let mut next = Vec::new();
             for ((index, link), at) in pending.into_iter().zip(&wanted) {
                 let previous = at.as_ref().and_then(|at| fetched.get(at)?.as_ref());

@@ -6,7 +6,6 @@ use crate::kafka::reader::{Fetched, Fetcher, Order, Reader};
 use crate::kafka::record::{Header, Record};
 use crate::kafka::{Coordinates, Isolation};
 use crate::ledger::{Lineage, Position};
-use crate::scan::format;
 use crate::scan::prepare::{self, EDITED, TargetLimits};
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
 use crate::scan::resolve::{PayloadSource, SourceRecord, choose_payload, fingerprint};
@@ -92,7 +91,7 @@ impl EditPass<'_> {
         if !by_partition::contains(&self.scan.selected, record.partition, record.offset) {
             return None;
         }
-        let source = format::parse(&record).ok()?.source;
+        let source = self.scope.format.parse(&record).ok()?.source;
         Some((record, source))
     }
 
@@ -116,11 +115,12 @@ impl EditPass<'_> {
         let has_payload = dead_letter.key.is_some() || dead_letter.value.is_some();
         let embedded = has_payload.then(|| fingerprint(&dead_letter));
         let original = originals.get(&source);
-        let found = |record| SourceRecord::Present(has_payload.then(|| fingerprint(record)));
+        let format = self.scope.format;
+        let found = |record| SourceRecord::Present((has_payload && format.is_exact()).then(|| fingerprint(record)));
         let record = match choose_payload(embedded, original.map_or(SourceRecord::Missing, found), is_replaced).payload
         {
             PayloadSource::Original => original?.clone(),
-            PayloadSource::Embedded => dead_letter,
+            PayloadSource::Embedded => format.embedded(&dead_letter)?,
             PayloadSource::Unavailable => return None,
         };
         let topic = if is_replaced { None } else { self.topics.get(&source.topic).and_then(TopicInfo::found) };

@@ -74,6 +74,7 @@ mod tests {
             message: "".into(),
             deliveries: None,
             has_payload: false,
+            is_exact: true,
         };
         origins.map(|origin| (dead_letter(origin), Default::default())).collect()
     }

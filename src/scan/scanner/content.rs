@@ -19,7 +19,7 @@ const MAX_KEPT_SCHEMAS: usize = 256;
 const NEGATED_ITEMS: &str = "not applies to each item of [] on its own, so a message matches if any one item fails the condition. \
     To select all other messages, replay or dismiss the matching ones first";
 const MALFORMED_BINARY: &str = "$malformed includes binary values that may be valid with the right schema. If the topic holds Avro or \
-    Protobuf, set or check spec.payload in the ShareGroupDLQ first";
+    Protobuf, set or check spec.payload in the queue first";
 
 /// Who may read a [`FilterReport`].
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -120,16 +120,16 @@ impl ContentScan {
         miss
     }
 
-    pub fn verdict(&self, topic: &str, record: &Record, is_embedded: bool) -> Verdict {
+    pub fn verdict(&self, topic: &str, record: &Record, lacks_headers: bool) -> Verdict {
         let headers = record.headers.iter().map(|header| (header.key, header.value));
         let message = self.decoder.message(topic, record.key.as_deref(), record.value.as_deref(), headers);
         if !self.has_schemas(topic, &message) {
             return Verdict::Unknown;
         }
-        if let Some(filter) = self.matcher.exact_miss(&message, is_embedded) {
+        if let Some(filter) = self.matcher.exact_miss(&message, lacks_headers) {
             return Verdict::Miss(filter);
         }
-        let verdict = self.matcher.verdict(&message, is_embedded);
+        let verdict = self.matcher.verdict(&message, lacks_headers);
         let mut observed = self.observed.lock();
         if verdict != Verdict::Unknown {
             observed.coverage.observe(&message);

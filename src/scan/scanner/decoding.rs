@@ -92,6 +92,8 @@ impl Scanner<'_> {
 
     pub(super) fn judge_embedded(&self, message: &Message, content: &mut Content) {
         let topic = &message.dead_letter.source.topic;
-        content.verdict = content.embedded.as_ref().map(|embedded| self.content.verdict(topic, embedded, true));
+        let lacks_headers = !self.classifier.scope.format.keeps_headers();
+        content.verdict =
+            content.embedded.as_ref().map(|embedded| self.content.verdict(topic, embedded, lacks_headers));
     }
 }

@@ -1,11 +1,13 @@
 //! Inspects the record that a replay would send for a selected message. Pure.
 
 use super::{Content, Scanner};
+use crate::kafka::Coordinates;
 use crate::kafka::record::{Header, Record};
+use crate::queue::format::MAX_TOPIC_NAME_BYTES;
+use crate::queue::format::broker::MAX_CONTEXT_BYTES;
 use crate::runtime::Millis;
 use crate::scan::added_partitions::HashedKey;
 use crate::scan::classifier::Originals;
-use crate::scan::format::{MAX_CONTEXT_BYTES, MAX_TOPIC_NAME_BYTES};
 use crate::scan::message::Message;
 use crate::scan::prepare::{self, TargetLimits};
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
@@ -38,7 +40,8 @@ impl SourceLimits {
 impl Scanner<'_> {
     pub(super) fn source_limits(&self, topic: &str) -> SourceLimits {
         let topics = &self.classifier.topics;
-        let source = topics.get(topic);
+        // A dead-letter topic that stands in for the source says nothing about how its producers partition.
+        let source = topics.get(topic).filter(|_| !self.classifier.scope.format.lacks_coordinates(topic));
         let target = self.classifier.scope.send.and_then(|send| topics.get(send.target.unwrap_or(topic)));
         SourceLimits {
             topic: topic.to_owned(),
@@ -60,9 +63,12 @@ impl Scanner<'_> {
         let Message { dead_letter, resolution, .. } = message;
         let source = &dead_letter.source;
         let rules = self.classifier.rules();
+        let lacks_coordinates = self.classifier.scope.format.lacks_coordinates(&source.topic);
         let mut findings = Findings {
             context_too_large: content.context_bytes > MAX_CONTEXT_BYTES,
             implausible: is_implausible(dead_letter.timestamp, rules.now) || is_too_early(dead_letter.timestamp),
+            not_committed: message.is_source_current && !lacks_coordinates && self.is_uncommitted(source),
+            inexact: message.has_only_inexact_copy() || (lacks_coordinates && !dead_letter.is_exact),
             ..Findings::default()
         };
         let Some(record) = record else {
@@ -94,6 +100,13 @@ impl Scanner<'_> {
         findings
     }
 
+    /// Whether the group may still receive the record by itself. One that retention has deleted is out of its reach.
+    fn is_uncommitted(&self, source: &Coordinates) -> bool {
+        let Some(committed) = self.classifier.scope.committed else { return false };
+        let position = committed.get(&source.topic_partition()).and_then(|offset| offset.start);
+        position.is_none_or(|position| position <= source.offset) && self.classifier.rules().can_be_read(source)
+    }
+
     pub(super) fn forwarded_context_bytes(&self, record: &Record) -> usize {
         if !self.classifier.scope.send.is_some_and(|send| send.forwards_error_headers) {
             return 0;
@@ -102,7 +115,8 @@ impl Scanner<'_> {
     }
 
     pub(super) fn summary_options(&self, contents: &[Content]) -> SummaryOptions {
-        let fingerprint = contents.iter().any(|content| content.embedded.is_some());
+        let fingerprint =
+            self.classifier.scope.format.is_exact() && contents.iter().any(|content| content.embedded.is_some());
         if self.classifier.scope.send.is_none() {
             return SummaryOptions { fingerprint, hashes: false, max_bytes: usize::MAX };
         }

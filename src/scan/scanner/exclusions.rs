@@ -6,7 +6,6 @@ use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::Order;
 use crate::kafka::record::Record;
 use crate::scan::classifier::Fetch;
-use crate::scan::format;
 use crate::scan::scope::ScanError;
 
 impl Scanner<'_> {
@@ -16,8 +15,9 @@ impl Scanner<'_> {
         while let Some(records) = reader.next_batch().await {
             let mut records = records?;
             records.retain(|record| by_partition::contains(offsets, record.partition, record.offset));
-            let excluded =
-                records.iter().filter_map(|record| Some((format::parse(record).ok()?, self.content(record))));
+            let excluded = records
+                .iter()
+                .filter_map(|record| Some((self.classifier.scope.format.parse(record).ok()?, self.content(record))));
             self.add_excluded(excluded.collect()).await?;
         }
         Ok(())
@@ -44,7 +44,7 @@ impl Scanner<'_> {
     }
 
     pub(super) fn read_excluded(&self, record: &Record) -> Option<Candidate> {
-        let dead_letter = format::parse(record).ok()?;
+        let dead_letter = self.classifier.scope.format.parse(record).ok()?;
         let is_excluded = dead_letter.group == self.classifier.scope.group
             && self.matcher.is_excluded(&dead_letter)
             && self.matcher.matches_source(&dead_letter.source);

@@ -3,14 +3,16 @@
 
 use super::{Audience, Batch, Candidate, Scanner};
 use crate::api::FilterReport;
+use crate::api::dlq_query::Content;
+use crate::kafka::Isolation;
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
 use crate::ledger::PositionSet;
 use crate::ledger::dead_letter::DeadLetter;
+use crate::queue::format::Exception;
 use crate::scan::classifier::{Fetch, Originals, Rules};
-use crate::scan::format;
 use crate::scan::identity::MessageSet;
 use crate::scan::message::Message;
 use crate::scan::past::Past;
@@ -24,9 +26,13 @@ use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::sync::Notify;
 
+const MAX_ERROR_MESSAGE_BYTES: usize = 1000;
+
 pub struct IncrementalScanner<'a> {
     scanner: Scanner<'a>,
     fetcher: Fetcher,
+    dead_letter_fetcher: Fetcher,
+    keeps_traces: bool,
     /// The only topics whose records may be shown or searched.
     sources: &'a BTreeSet<String>,
     /// The records of the closed dead letters that were returned. A list shows each attempt of a message, but none twice.
@@ -50,6 +56,22 @@ pub struct ResolvedMessage<T> {
     pub record: Option<T>,
     /// Whether reading the source topic is denied.
     pub is_read_denied: bool,
+    pub error: ErrorDetails,
+}
+
+/// The parts of an application's exception that may hold payload data.
+pub struct ErrorDetails {
+    pub message: Option<Content>,
+    pub trace: Option<Content>,
+}
+
+impl ErrorDetails {
+    fn new(exception: Exception<'_>, keeps_trace: bool) -> Self {
+        Self {
+            message: exception.message.map(|message| Content::excerpt(message, MAX_ERROR_MESSAGE_BYTES)),
+            trace: exception.trace.filter(|_| keeps_trace).map(|trace| Content::excerpt(trace, usize::MAX)),
+        }
+    }
 }
 
 impl Slot {
@@ -71,7 +93,12 @@ impl<'a> IncrementalScanner<'a> {
         sources: &'a BTreeSet<String>,
     ) -> Result<Self, ScanError> {
         let scanner = Scanner::new(scope, matcher, past)?;
-        Ok(Self { scanner, fetcher: Fetcher::new(scope.settings), sources, closed: PositionSet::default() })
+        let fetcher = Fetcher::new(scope.settings);
+        let dead_letter_fetcher = match scope.format.isolation() {
+            Isolation::ReadCommitted => Fetcher::read_committed(scope.settings),
+            Isolation::ReadUncommitted => Fetcher::new(scope.settings),
+        };
+        Ok(Self { scanner, fetcher, dead_letter_fetcher, keeps_traces: false, sources, closed: PositionSet::default() })
     }
 
     pub fn rules(&self) -> Rules<'_> {
@@ -86,6 +113,11 @@ impl<'a> IncrementalScanner<'a> {
     /// From now on, looks up when each returned message first failed.
     pub fn trace_first_failures(&mut self) {
         self.scanner.classifier.traces_first_failure = true;
+    }
+
+    /// From now on, resolved messages include their stack traces.
+    pub fn keep_traces(&mut self) {
+        self.keeps_traces = true;
     }
 
     pub fn exclude(&mut self, messages: &MessageSet) {
@@ -112,7 +144,7 @@ impl<'a> IncrementalScanner<'a> {
         let mut slots = tokio::select! {
             biased;
             () = over_budget.notified() => return Ok(None),
-            slots = self.fetcher.fetch_as(offsets, to_slot) => slots?,
+            slots = self.dead_letter_fetcher.fetch_as(offsets, to_slot) => slots?,
         };
         Ok(Some(offsets.iter().map(|at| slots.take(at).unwrap_or_default()).collect()))
     }
@@ -156,13 +188,15 @@ impl<'a> IncrementalScanner<'a> {
         offsets: &[Coordinates],
         extract: impl Fn(&Record) -> T + Sync,
     ) -> Result<Vec<Option<ResolvedMessage<T>>>, ScanError> {
-        let group = self.scanner.classifier.scope.group;
+        let Scope { group, format, .. } = *self.scanner.classifier.scope;
+        let keeps_traces = self.keeps_traces;
         let read = |record: Record, _: &mut BytesMut| {
-            let dead_letter = format::parse(&record).ok().filter(|dead_letter| dead_letter.group == group)?;
+            let dead_letter = format.parse(&record).ok().filter(|dead_letter| dead_letter.group == group)?;
             let embedded = dead_letter.has_payload.then(|| fingerprint(&record));
-            Some((dead_letter, (embedded, extract(&record))))
+            let error = ErrorDetails::new(format.exception(&record), keeps_traces);
+            Some((dead_letter, (embedded, format.embedded(&record).as_ref().map(&extract), error)))
         };
-        let mut fetched = self.fetcher.fetch_as(offsets, read).await?;
+        let mut fetched = self.dead_letter_fetcher.fetch_as(offsets, read).await?;
         let present: Vec<_> = offsets.iter().map(|at| fetched.get(at).is_some_and(Option::is_some)).collect();
         let (dead_letters, embedded): (Vec<_>, Vec<_>) = offsets.iter().filter_map(|at| fetched.take(at)?).unzip();
         dead_letters.iter().for_each(|dead_letter| self.deny_unless_source(dead_letter));
@@ -183,24 +217,25 @@ impl<'a> IncrementalScanner<'a> {
         let classifier = &mut self.scanner.classifier;
         let messages = classifier.classify(dead_letters, |index| embedded[index].0, &originals, Fetch::All).await?;
 
-        let mut resolved = messages.into_iter().zip(embedded).map(|(message, (_, embedded))| {
+        let mut resolved = messages.into_iter().zip(embedded).map(|(message, (_, embedded, error))| {
             let source = &message.dead_letter.source;
             let record = match message.resolution.payload {
                 PayloadSource::Original => records.get(source).map(|(_, original)| original.clone()),
-                PayloadSource::Embedded => Some(embedded),
+                PayloadSource::Embedded => embedded,
                 PayloadSource::Unavailable => None,
             };
             let is_read_denied = classifier.topics.get(&source.topic).is_some_and(TopicInfo::is_read_denied);
-            ResolvedMessage { message, record, is_read_denied }
+            ResolvedMessage { message, record, is_read_denied, error }
         });
         Ok(present.into_iter().map(|is_present| if is_present { resolved.next() } else { None }).collect())
     }
 
     /// A forged dead letter can name any topic that the operator may read, so topics the group does not read count as denied.
     fn deny_unless_source(&mut self, dead_letter: &DeadLetter) {
-        if !self.sources.contains(&dead_letter.source.topic) {
+        let topic = &dead_letter.source.topic;
+        if !self.sources.contains(topic) && !self.scanner.classifier.scope.format.lacks_coordinates(topic) {
             let denied = TopicInfo { lookup: TopicLookup::NotAuthorized, configs: None, log_ranges: BTreeMap::new() };
-            self.scanner.classifier.topics.insert(dead_letter.source.topic.clone(), denied);
+            self.scanner.classifier.topics.insert(topic.clone(), denied);
         }
     }
 }

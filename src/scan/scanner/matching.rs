@@ -6,7 +6,6 @@ use crate::kafka::offset_set::by_partition;
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::Position;
-use crate::scan::format;
 use crate::scan::message::{Message, State, state_after};
 use crate::scan::record_summary::RecordSummary;
 use crate::scan::resolve::PayloadSource;
@@ -14,7 +13,7 @@ use crate::scan::select::{Filter, Verdict};
 
 impl Scanner<'_> {
     pub(super) fn prefilter(&mut self, record: &Record) -> Option<Candidate> {
-        self.prefilter_parsed(record, format::parse(record))
+        self.prefilter_parsed(record, self.classifier.scope.format.parse(record))
     }
 
     /// Applies the filters that need only the context headers and the ledger, and counts what they reject.
@@ -35,7 +34,8 @@ impl Scanner<'_> {
         self.deliveries.note_failure(&past.lineage, &dead_letter);
         self.note_if_named(&dead_letter.source);
         let may_be_replayed = past.lineage.links_of_any_id(&dead_letter.source).next().is_some();
-        if let Some(filter) = self.matcher.miss(&dead_letter, may_be_replayed) {
+        let error_miss = || self.matcher.error_miss(&dead_letter, self.classifier.scope.format.error_texts(record));
+        if let Some(filter) = self.matcher.miss(&dead_letter, may_be_replayed).or_else(error_miss) {
             self.result.misses.add(filter, &dead_letter);
             return None;
         }

@@ -3,7 +3,7 @@
 use crate::kafka::reader::{ReadError, Reader};
 use crate::kafka::record::Record;
 use crate::ledger::dead_letter::DeadLetter;
-use crate::scan::format::{self, ParseDeadLetterError};
+use crate::queue::format::{Format, ParseDeadLetterError};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
@@ -17,14 +17,14 @@ pub struct ParsedReader {
 }
 
 impl ParsedReader {
-    pub fn start(mut reader: Reader) -> Self {
+    pub fn start(mut reader: Reader, format: Format) -> Self {
         let (sender, batches) = mpsc::channel(1);
         let task = tokio::spawn(async move {
             while let Ok(slot) = sender.reserve().await
                 && let Some(records) = reader.next_batch().await
             {
                 slot.send(records.map(|records| {
-                    let parsed = records.iter().map(format::parse).collect();
+                    let parsed = records.iter().map(|record| format.parse(record)).collect();
                     (records, parsed)
                 }));
             }

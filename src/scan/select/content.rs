@@ -3,7 +3,8 @@
 use super::{Filter, ParseSelectionError, search};
 use crate::api::{self, KeyEncoding};
 use crate::kafka::record::Record;
-use crate::scan::prepare::{CONTEXT_PREFIX, REDRIVE_PREFIX};
+use crate::queue::format::broker::CONTEXT_PREFIX;
+use crate::scan::prepare::REDRIVE_PREFIX;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
 use redrive_payload::{DecodeError, DecodedMessage, Exact, Outcome, Part, RawSearch, Search};
@@ -85,7 +86,7 @@ impl ContentMatcher {
     }
 
     /// The first filter that rejects the message, among all but `where` and `contains`.
-    pub fn exact_miss(&self, message: &DecodedMessage<'_>, is_embedded: bool) -> Option<Filter> {
+    pub fn exact_miss(&self, message: &DecodedMessage<'_>, lacks_headers: bool) -> Option<Filter> {
         let values = |name: &'_ str| {
             let named = message.raw_headers().iter().filter(|(key, _)| *key == name.as_bytes());
             named.map(|(_, value)| *value).collect::<Vec<_>>()
@@ -95,9 +96,9 @@ impl ContentMatcher {
         };
         if !self.matches_key(message) {
             Some(Filter::Keys)
-        } else if !is_embedded && self.headers.iter().any(|(name, _)| values(name).is_empty()) {
+        } else if !lacks_headers && self.headers.iter().any(|(name, _)| values(name).is_empty()) {
             Some(Filter::HeaderNames)
-        } else if !is_embedded && !self.headers.iter().all(has_value) {
+        } else if !lacks_headers && !self.headers.iter().all(has_value) {
             Some(Filter::HeaderValues)
         } else if !self.matches_raw_text(message) {
             Some(Filter::PayloadContains)
@@ -108,13 +109,13 @@ impl ContentMatcher {
 
     /// Applies `where` and `contains` to a message without an [exact miss](Self::exact_miss). A filter that rejects it outweighs one
     /// that has no answer, so that only messages that might have matched are reported.
-    pub fn verdict(&self, message: &DecodedMessage<'_>, is_embedded: bool) -> Verdict {
-        let mut is_unknown = is_embedded && !self.headers.is_empty();
+    pub fn verdict(&self, message: &DecodedMessage<'_>, lacks_headers: bool) -> Verdict {
+        let mut is_unknown = lacks_headers && !self.headers.is_empty();
         let mut failure = None;
         let decode_error = || message.value().value.as_ref().err();
         let undecodable = || decode_error().map(|error| Verdict::Failed(Filter::Undecodable, error.to_string()));
         for filter in &self.filters {
-            if is_embedded && needs_headers(filter, message) {
+            if lacks_headers && needs_headers(filter, message) {
                 is_unknown = true;
                 continue;
             }
@@ -196,13 +197,15 @@ mod tests {
     use super::*;
     use serde_json::{Value, json};
 
-    fn verdict(selection: &Value, value: Option<&[u8]>, is_embedded: bool) -> Verdict {
+    fn verdict(selection: &Value, value: Option<&[u8]>, lacks_headers: bool) -> Verdict {
         let matcher = ContentMatcher::new(&serde_json::from_value(selection.clone()).expect("a selection"));
         let matcher = matcher.expect("a valid selection");
         let headers: [redrive_payload::Header<'_>; 4] =
             [(b"tenant", Some(b"acme")), (b"tenant", Some(b"other")), (b"trace", None), (b"id", Some(b"\0\x07"))];
-        let message = DecodedMessage::new(Some(b"k1"), value, headers.into_iter().filter(|_| !is_embedded));
-        matcher.exact_miss(&message, is_embedded).map_or_else(|| matcher.verdict(&message, is_embedded), Verdict::Miss)
+        let message = DecodedMessage::new(Some(b"k1"), value, headers.into_iter().filter(|_| !lacks_headers));
+        matcher
+            .exact_miss(&message, lacks_headers)
+            .map_or_else(|| matcher.verdict(&message, lacks_headers), Verdict::Miss)
     }
 
     #[test]
@@ -255,7 +258,7 @@ mod tests {
     #[test]
     fn embedded_binary_is_not_malformed() {
         let selection = json!({"where": ["$malformed"]});
-        let verdicts = [false, true].map(|is_embedded| verdict(&selection, Some(b"\x02\x00\xff\x01"), is_embedded));
+        let verdicts = [false, true].map(|lacks_headers| verdict(&selection, Some(b"\x02\x00\xff\x01"), lacks_headers));
         assert_eq!(verdicts, [Verdict::Match, Verdict::Unknown]);
     }
 }

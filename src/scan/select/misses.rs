@@ -55,7 +55,7 @@ impl Misses {
         let (first, last) = missed.period.unwrap_or_default();
         let error = |case| {
             format!(
-                ": it searches the broker's error text{case}, which is {examples}. To search the message, use payloadContains"
+                ": it searches the error text{case}, such as {examples}. To search the message, use payloadContains"
             )
         };
         let similar = self.similar_header.as_ref().map(|name| format!("; some have {name:?}")).unwrap_or_default();

@@ -101,7 +101,7 @@ spec:
                         type: integer
                       maxReturned:
                         default: 100%
-                        description: "How many messages may be dead-lettered again before a replay stops: a count such as 20, or a percentage such as 5%. With a percentage, a step of five or more in which every message returns stops the replay regardless. Default: 100%."
+                        description: "How many messages may be dead-lettered again before a replay stops: a count such as 20, or a percentage such as 5%. With a percentage, the replay also stops once five or more messages in a row have returned as whole steps. Default: 100%."
                         maxLength: 16
                         maximum: 1000000000
                         minimum: 0

@@ -163,6 +163,20 @@ pub enum SettlementStrength {
     NoFailureSeen,
 }
 
+impl SettlementStrength {
+    /// Says what settlement shows, as a clause.
+    pub fn explanation(self) -> &'static str {
+        match self {
+            Self::Confirmed => {
+                "settlement is confirmed, because the application writes a dead letter before it commits"
+            }
+            Self::NoFailureSeen => {
+                "settled means only that no failure was seen, because the application can commit without a dead letter"
+            }
+        }
+    }
+}
+
 /// Messages that another group's replay delivered to this group too, and that did not fail again.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]

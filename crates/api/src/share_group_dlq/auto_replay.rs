@@ -123,7 +123,7 @@ fn tolerate_returns_by_default(schema: &mut Schema) {
         field["default"] = json!(default_canary().max_returned);
         field["description"] = json!(
             "How many messages may be dead-lettered again before a replay stops: a count such as 20, or a percentage such as 5%. \
-             With a percentage, a step of five or more in which every message returns stops the replay regardless."
+             With a percentage, the replay also stops once five or more messages in a row have returned as whole steps."
         );
     }
 }

@@ -33,6 +33,7 @@ pub(super) struct Batchers {
     topic_configs: Batcher<(String, ConfigNames), Result<ConfigsResult, AdminError>>,
     group_configs: Batcher<(String, ConfigNames), Result<ConfigsResult, AdminError>>,
     groups: Batcher<String, Result<Option<ShareGroup>, AdminError>>,
+    committed: Batcher<String, Result<BTreeMap<TopicPartition, i64>, AdminError>>,
     log_bounds: PositionsBatcher,
     offset_searches: PositionsBatcher,
     creations: MutationBatcher<NewTopic, Result<TopicId, AdminError>>,
@@ -107,6 +108,15 @@ impl Admin {
             split_results(ids, results, |results, id| results.get(id).cloned().unwrap_or_else(|| Err(omitted(id))))
         };
         self.batched(&self.batchers.groups, id.into(), call).await
+    }
+
+    /// The batched form of [`Admin::consumer_group_offsets`].
+    pub async fn batched_committed_offsets(&self, id: &str) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
+        let call = async |admin: Admin, ids: Vec<String>| {
+            let results = admin.consumer_groups_offsets(&to_set(&ids)).await;
+            split_results(ids, results, |results, id| results.get(id).cloned().unwrap_or_else(|| Ok(BTreeMap::new())))
+        };
+        self.batched(&self.batchers.committed, id.into(), call).await
     }
 
     /// The batched form of [`Admin::positions`], including uncommitted records. Log start and end lookups fail quickly

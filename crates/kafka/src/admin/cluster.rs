@@ -20,6 +20,8 @@ pub struct Cluster {
     pub brokers: Vec<i32>,
     /// The finalized level of the `share.version` feature, or 0 if the cluster lacks it (KIP-584, KIP-932).
     pub share_version: i16,
+    /// The highest level of that feature that every broker supports.
+    pub max_share_version: i16,
 }
 
 impl Admin {
@@ -30,9 +32,11 @@ impl Admin {
         let brokers = read_brokers(&metadata);
         let requests = brokers.iter().map(|broker| self.features(*broker, deadline));
         let responses: BTreeMap<_, _> = try_join_all(requests).await?.into_iter().flatten().collect();
+        let share_version = finalized_level(responses.values(), SHARE_VERSION);
         Ok(Cluster {
             id: metadata.cluster_id.map(|id| id.to_string()).unwrap_or_default(),
-            share_version: finalized_level(responses.values(), SHARE_VERSION),
+            share_version,
+            max_share_version: supported_level(responses.values(), SHARE_VERSION).max(share_version),
             brokers: responses.into_keys().collect(),
         })
     }
@@ -99,6 +103,14 @@ fn read_brokers(metadata: &MetadataResponse) -> Vec<i32> {
     let mut brokers: Vec<i32> = metadata.brokers.iter().map(|broker| broker.node_id.0).collect();
     brokers.sort_unstable();
     brokers
+}
+
+fn supported_level<'a>(responses: impl Iterator<Item = &'a ApiVersionsResponse>, feature: &str) -> i16 {
+    let level = |response: &ApiVersionsResponse| {
+        let supported = response.supported_features.iter().find(|supported| supported.name.as_str() == feature);
+        supported.map_or(0, |supported| supported.max_version)
+    };
+    responses.map(level).min().unwrap_or(0)
 }
 
 /// Takes the level from the broker with the newest feature epoch, because changes reach brokers at different times.

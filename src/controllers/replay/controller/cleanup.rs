@@ -2,7 +2,7 @@
 
 use super::{Controller, RUNNING_REQUEUE, ReconcileError};
 use crate::api::outcome::Reason;
-use crate::api::{self, DLQReplay, ShareGroupDLQ};
+use crate::api::{self, DLQReplay, QueueResource};
 use crate::controllers::replay::preview::reference;
 use crate::controllers::replay::start;
 use crate::engine::requests;
@@ -29,7 +29,7 @@ impl Controller {
     pub(super) async fn resolve_in_doubt(
         &self,
         object: &DLQReplay,
-        dlq: &ShareGroupDLQ,
+        dlq: &dyn QueueResource,
     ) -> Result<Action, ReconcileError> {
         let _permit = self.limits.acquire(dlq).await;
         let retry = || Ok(Action::requeue(self.backoff.next_delay(&object.uid().unwrap_or_default())));

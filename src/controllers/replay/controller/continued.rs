@@ -24,7 +24,7 @@ impl Controller {
         if is_recorded || left_over(object) == 0 {
             return Continuation::None;
         }
-        let of_queue = |store| referring_to((object.namespace(), &object.spec.dlq_ref.name), store, |_| true);
+        let of_queue = |store| referring_to((object.namespace(), &object.spec.dlq_ref), store, |_| true);
         let replays: Vec<_> = self.stores.iter().flat_map(of_queue).collect();
         match successor(object, replays.iter().flat_map(|replay| &replay.0)).filter(|later| later.left == 0) {
             Some(later) if handled(later.replay) > 0 => Continuation::By(later.replay.name_any()),

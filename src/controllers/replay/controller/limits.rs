@@ -1,6 +1,6 @@
 //! Limits concurrent previews and starts per Kafka cluster, so that an unresponsive cluster does not delay the others.
 
-use crate::api::ShareGroupDLQ;
+use crate::api::QueueResource;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,9 +13,9 @@ const MAX_CONCURRENT_PER_CLUSTER: usize = 16;
 pub struct ClusterLimits(Mutex<HashMap<String, Arc<Semaphore>>>);
 
 impl ClusterLimits {
-    /// Waits for a permit for the ShareGroupDLQ's cluster.
-    pub async fn acquire(&self, dlq: &ShareGroupDLQ) -> Option<OwnedSemaphorePermit> {
-        let broker = dlq.status.as_ref().and_then(|status| status.broker.as_ref());
+    /// Waits for a permit for the queue's cluster.
+    pub async fn acquire(&self, dlq: &dyn QueueResource) -> Option<OwnedSemaphorePermit> {
+        let broker = dlq.queue_status().and_then(|status| status.broker.as_ref());
         let cluster = broker.and_then(|broker| broker.cluster_id.clone()).unwrap_or_default();
         let semaphore = self
             .0
@@ -31,6 +31,7 @@ impl ClusterLimits {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::ShareGroupDLQ;
     use futures::FutureExt;
     use serde_json::json;
 

@@ -3,7 +3,7 @@
 use super::cleanup::ttl_remaining;
 use super::{Controller, ReconcileError};
 use crate::api::outcome::Reason;
-use crate::api::{DLQReplay, DLQReplayStatus, ShareGroupDLQ};
+use crate::api::{DLQReplay, DLQReplayStatus, QueueResource};
 use crate::controllers::replay::preview::reference;
 use crate::controllers::replay::start::{self, StartError};
 use crate::controllers::replay::status::state::reason_of;
@@ -30,7 +30,7 @@ const MAX_POLL_INTERVAL: Duration = Duration::from_secs(15);
 
 #[derive(Debug, thiserror::Error)]
 enum PollError {
-    #[error("the ShareGroupDLQ is missing or has no connection to Kafka")]
+    #[error("the queue is missing or has no connection to Kafka")]
     NoConnection,
     #[error("the replay has no group whose progress could be checked")]
     NoSettlingGroup,
@@ -80,7 +80,7 @@ impl Controller {
     pub(super) async fn continue_watch(
         &self,
         object: &DLQReplay,
-        dlq: Option<&ShareGroupDLQ>,
+        dlq: Option<&dyn QueueResource>,
     ) -> Result<Action, ReconcileError> {
         let uid = object.uid().unwrap_or_default();
         let started = Instant::now();
@@ -106,7 +106,7 @@ impl Controller {
     async fn poll_watch(
         &self,
         object: &DLQReplay,
-        dlq: Option<&ShareGroupDLQ>,
+        dlq: Option<&dyn QueueResource>,
         watcher: &mut Option<PostRunWatch>,
         status: &mut DLQReplayStatus,
     ) -> Result<(Reason, String), PollError> {
@@ -130,7 +130,7 @@ impl Controller {
     async fn begin_watch(
         &self,
         object: &DLQReplay,
-        dlq: &ShareGroupDLQ,
+        dlq: &dyn QueueResource,
         status: &DLQReplayStatus,
     ) -> Result<PostRunWatch, PollError> {
         let _permit = self.limits.acquire(dlq).await;

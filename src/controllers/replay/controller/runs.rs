@@ -92,7 +92,7 @@ pub struct Runs {
 }
 
 impl Runs {
-    /// Passes the state of the ShareGroupDLQ to the replay. Returns false if the replay is not running in this process.
+    /// Passes the state of the queue to the replay. Returns false if the replay is not running in this process.
     pub fn set_dlq_state(&self, object: &DLQReplay, dlq: DlqState) -> bool {
         let entries = self.entries.lock();
         let entry = object.uid().and_then(|uid| entries.get(&uid));

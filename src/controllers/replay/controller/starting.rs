@@ -3,7 +3,7 @@
 use super::runs::Slot;
 use super::{Controller, RUNNING_REQUEUE, ReconcileError, referring_to};
 use crate::api::outcome::Reason;
-use crate::api::{DLQReplay, Preview, ShareGroupDLQ};
+use crate::api::{DLQReplay, Preview, QueueResource};
 use crate::controllers::replay::CONTROLLER;
 use crate::controllers::replay::preview::reference::{self, ReferencedPreview};
 use crate::controllers::replay::start::{self, Decision, StartError};
@@ -22,7 +22,7 @@ impl Controller {
     pub(super) async fn start(
         &self,
         object: &DLQReplay,
-        dlq: &ShareGroupDLQ,
+        dlq: &dyn QueueResource,
         queue: &Queue,
     ) -> Result<Action, ReconcileError> {
         if self.runs.is_stopping() {
@@ -72,7 +72,7 @@ impl Controller {
     async fn launch(
         &self,
         object: &DLQReplay,
-        dlq: &ShareGroupDLQ,
+        dlq: &dyn QueueResource,
         queue: &Queue,
         slot: Slot,
         job: engine::Job,
@@ -110,10 +110,10 @@ impl Controller {
         self.context.events.normal(&object.object_ref(&()), "Editing", "Replay", note);
     }
 
-    /// Finds another DLQReplay of the same ShareGroupDLQ that has started and not finished.
+    /// Finds another DLQReplay of the same queue that has started and not finished.
     fn find_unfinished(&self, object: &DLQReplay) -> Option<String> {
         let unfinished = |other: &DLQReplay| other.uid() != object.uid() && other.is_running();
-        let dlq_key = || (object.namespace(), object.spec.dlq_ref.name.as_str());
+        let dlq_key = || (object.namespace(), &object.spec.dlq_ref);
         let other = self.stores.iter().find_map(|store| referring_to(dlq_key(), store, unfinished).pop())?;
         Some(format!("{}/{}", other.namespace().unwrap_or_default(), other.name_any()))
     }

@@ -1,10 +1,12 @@
 //! Reads everything from Kafka that a preview is based on. It evaluates nothing, and changes and creates nothing.
 
+mod application;
 mod dormant;
 mod required_headers;
 #[cfg(test)]
 pub mod samples;
 
+pub use self::application::Application;
 pub use self::required_headers::RequiredHeaders;
 use crate::backlog::OpenMessages;
 use crate::controllers::context::Context;
@@ -15,7 +17,8 @@ use crate::kafka::share_groups::{GroupKind, Reader as GroupReader, ShareGroup};
 use crate::kafka::{Span, TopicPartition};
 use crate::ledger::{History, Ledger, Lineage};
 use crate::queue::Queue;
-use crate::queue::internal_topics::{UncreatableTopic, uncreatable_topics};
+use crate::queue::format::Format;
+use crate::queue::internal_topics::{RequiredTopic, UncreatableTopic, uncreatable_topics};
 use crate::queue::loss::{BrokerState, Loss, losses_with_broker_state, read_broker_state};
 use crate::runtime::Millis;
 use crate::scan::newer_records::{Search, Superseded};
@@ -25,7 +28,9 @@ use crate::scan::result::ScanResult;
 use crate::scan::scanner::Scanner;
 use crate::scan::scope::{ScanError, Scope};
 use crate::scan::select::Matcher;
-use crate::scan::topics::{LogRange, TopicInfo, find_dead_letter_topic, full_spans, log_ranges, look_up};
+use crate::scan::topics::{
+    LogRange, TopicInfo, dead_letter_log, find_dead_letter_topic, full_spans, has_original_timestamps, look_up,
+};
 use jiff::{SignedDuration, SpanRelativeTo};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -49,6 +54,11 @@ pub struct Request<'a> {
 pub struct Observed {
     pub cluster_id: String,
     pub dead_letter_topic: Topic,
+    pub format: Format,
+    /// Whether the dead letters' timestamps are those of their original records.
+    pub has_original_timestamps: bool,
+    /// Set if an application writes the dead letters.
+    pub application: Option<Application>,
     /// The requested bounds, even if retention has since deleted part of them.
     pub bounds: Vec<Span>,
     pub ledger: Option<Ledger>,
@@ -78,6 +88,15 @@ pub struct Observed {
     pub uncreatable_topics: Vec<UncreatableTopic>,
 }
 
+impl Observed {
+    /// Whether selected messages came from the topic. One without coordinates may have come from any that the group reads.
+    pub fn is_source(&self, topic: &str) -> bool {
+        let is_read = self.application.as_ref().is_some_and(|application| application.sources.contains(topic));
+        let mut sources = self.scan.selected_by_source.keys();
+        sources.any(|source| if self.format.lacks_coordinates(&source.topic) { is_read } else { source.topic == topic })
+    }
+}
+
 /// The open messages that are not selected.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OtherMessages {
@@ -105,7 +124,7 @@ pub struct GroupInfo {
 impl GroupInfo {
     /// Whether the group tracks progress with committed offsets, as a consumer group does.
     pub fn commits_offsets(&self) -> bool {
-        matches!(self.kind, Some(GroupKind::Consumer | GroupKind::Classic))
+        matches!(self.kind, Some(GroupKind::Consumer | GroupKind::Classic | GroupKind::Streams))
     }
 
     /// Whether a share group would read a record of this age in a partition where it has no start offset yet.
@@ -124,12 +143,15 @@ pub async fn observe(request: Request<'_>, context: &Context, queue: &Queue) -> 
     let dead_letter_topic = find_dead_letter_topic(&scope).await?;
     let ledger = Ledger::find(admin, &context.config.ledger_topic).await?;
     // The log comes first, so that the ledger explains every returned message in it.
-    let log = log_ranges(admin, &dead_letter_topic).await?;
+    let log = dead_letter_log(&scope, &dead_letter_topic).await?;
     let past = Past::read(&scope, dead_letter_topic.id, ledger.as_ref(), &context.histories).await?;
     keep_unsent_skips(&mut scope, &past.history);
     let bounds = bounds.unwrap_or_else(|| full_spans(&log));
     let spans = clip(&bounds, &log);
     let scans_all = matcher.selects_all() && scope.target().is_none() && spans == clip(&full_spans(&log), &log);
+    let commits = scope.settlement.commits().is_some();
+    let committed = if commits { scope.group_offsets().await? } else { Default::default() };
+    let scope = Scope { committed: commits.then_some(&committed), ..scope };
     let (scanner, skipped) = scan(&scope, matcher, &past, spans, target).await?;
     let topics = scanner.classifier.topics;
     let scan = scanner.result;
@@ -148,13 +170,18 @@ pub async fn observe(request: Request<'_>, context: &Context, queue: &Queue) -> 
     let partitions = partitions(&topics, &targets);
     let groups = groups(&scope, settling_group, &readers, &partitions).await?;
     let dead_letter_topic_names = groups.values().filter_map(dead_letter_topic_of).map(str::to_string).collect();
+    let mut uncreatable_topics = uncreatable_topics(admin, &context.config.ledger()).await?;
+    uncreatable_topics.retain(|topic| !commits || topic.kind != RequiredTopic::ShareState);
     Ok(Observed {
+        format: scope.format.clone(),
+        has_original_timestamps: has_original_timestamps(&scope).await?,
+        application: application::observe(queue, &committed, &readers, &targets).await?,
         cluster_id: cluster.id,
         required_headers: required_headers::find(scope.settings, &scan.embedded_by_topic, &topics).await?,
         dormant: dormant::find(admin, &readers, &partitions).await?,
         brokers_without_verification: brokers_without_verification(admin).await?,
         dead_letter_topics: look_up(admin, &dead_letter_topic_names).await?,
-        uncreatable_topics: uncreatable_topics(admin, &context.config.ledger()).await?,
+        uncreatable_topics,
         groups,
         dead_letter_topic,
         bounds,
@@ -239,7 +266,10 @@ fn require_configs(
 fn targets(scope: &Scope<'_>, scan: &ScanResult) -> BTreeSet<String> {
     match scope.target() {
         Some(target) => BTreeSet::from([target.to_string()]),
-        None => scan.selected_by_source.keys().map(|partition| partition.topic.clone()).collect(),
+        None => {
+            let sources = scan.selected_by_source.keys().map(|partition| &partition.topic);
+            sources.filter(|topic| !scope.format.lacks_coordinates(topic)).cloned().collect()
+        }
     }
 }
 
@@ -267,19 +297,21 @@ async fn groups(
     }
     let kinds: BTreeMap<String, GroupKind> =
         admin.groups().await?.into_iter().map(|group| (group.id, group.kind)).collect();
-    let kind = |name: &String| kinds.get(name).copied();
+    // A group that does not exist yet is taken for one of the queue's own type. The cluster may not have share groups at all.
+    let default_kind = scope.settlement.commits().map(|_| GroupKind::Classic);
+    let kind = |name: &String| kinds.get(name).copied().or(default_kind);
     let share_group_names: BTreeSet<String> =
         names.iter().filter(|name| kind(name).is_none_or(|kind| kind == GroupKind::Share)).cloned().collect();
     let (mut described, configs) =
         tokio::try_join!(admin.share_groups(&share_group_names), admin.group_configs(&share_group_names))?;
     let mut configs = require_configs(configs)?;
-    let brokers = read_broker_state(admin).await?;
+    let brokers = if share_group_names.is_empty() { None } else { Some(read_broker_state(admin).await?) };
     let mut groups = BTreeMap::new();
     for name in names {
         let mut group = GroupInfo { kind: kind(&name), ..GroupInfo::default() };
-        if share_group_names.contains(&name) {
+        if let Some(brokers) = brokers.as_ref().filter(|_| share_group_names.contains(&name)) {
             group.configs = configs.remove(&name).unwrap_or_default();
-            group.losses = losses(admin, &brokers, &name).await?;
+            group.losses = losses(admin, brokers, &name).await?;
             group.share = described.remove(&name).flatten();
             let partition_filter = if name == scope.group { None } else { Some(partitions) };
             let offsets = admin.share_group_offsets(&name, partition_filter).await?;

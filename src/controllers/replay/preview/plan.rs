@@ -50,9 +50,10 @@ pub struct TokenError(#[from] serde_json::Error);
 pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<PreviewPlan, TokenError> {
     let settling_group = targets::settling_group(request, observed);
     let settling = settling_group.as_ref().and_then(|group| observed.groups.get(group));
-    let mut policy = policy(request.spec, settling.map(|group| &group.configs));
+    let application = observed.application.as_ref().filter(|_| settling_group.as_deref() == Some(request.group));
+    let mut policy = policy(request.spec, settling.map(|group| &group.configs), application.is_some());
     let targets = targets::targets(request, observed, settling_group.as_deref());
-    if settling_group.is_none() && !targets::has_share_group(&targets) {
+    if (settling_group.is_none() || application.is_some()) && !targets::has_share_group(&targets) {
         policy.max_per_partition = None;
     }
     let problems::Evaluation { problems, skipped, sendable } = problems::find(&problems::RuleInput {
@@ -76,19 +77,15 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
         summary: String::new(),
         selection: Some(selection),
         selection_version: Some(api::SELECTION_VERSION),
-        format: None,
-        settlement: None,
-        without_coordinates: None,
+        format: observed.format.name(),
+        settlement: application.map(|application| application.rule.strength()),
+        without_coordinates: without_coordinates(observed),
         destination: describe::destination(&targets),
         messages: signed(observed.scan.messages),
         entries: signed(observed.scan.dead_letters),
         other_open: observed.others.map(|others| signed(others.open)),
         other_unconfirmed: observed.others.map(|others| signed(others.unconfirmed)).filter(|count| *count > 0),
-        last_failure_time: observed
-            .others
-            .and_then(|others| others.newest_failure)
-            .or(observed.scan.newest_failure)
-            .map(time),
+        last_failure_time: last_failure_time(observed),
         received: observed.received.as_ref().map(received),
         filters: observed.scan.filters.clone().map(without_unchecked_paths),
         edit: observed.scan.edit.as_ref().map(edit::preview),
@@ -109,8 +106,9 @@ pub fn new_blocking<'a>(before: &[Problem], after: &'a [Problem]) -> Vec<&'a Pro
     after.iter().filter(|problem| problem.blocking && !was_blocking(problem)).collect()
 }
 
-/// Builds the canary policy from the spec and the settling group's configs.
-pub fn policy(spec: &api::DLQReplaySpec, configs: Option<&Configs>) -> Policy {
+/// Builds the canary policy from the spec and the settling group's configs. `is_application` says that the group writes its own
+/// dead letters.
+pub fn policy(spec: &api::DLQReplaySpec, configs: Option<&Configs>, is_application: bool) -> Policy {
     let number = |name, default| configs.and_then(|configs| configs.number(name)).unwrap_or(default);
     // The fallbacks are the defaults of Kafka 4.4, for a group whose configs cannot be read.
     let redelivery = number("share.delivery.count.limit", 5) * number("share.record.lock.duration.ms", 30_000);
@@ -119,7 +117,8 @@ pub fn policy(spec: &api::DLQReplaySpec, configs: Option<&Configs>) -> Policy {
         initial_step: size(spec.canary.initial_step_size),
         max_step: size(spec.canary.max_step_size),
         step_timeout: i64::from(spec.canary.step_timeout_seconds) * 1000,
-        redelivery_time: redelivery,
+        redelivery_time: if is_application { 0 } else { redelivery },
+        needs_whole_step: is_application,
         max_returned: spec.canary.max_returned,
         all_at_once: spec.strategy == api::Strategy::AllAtOnce,
         max_per_partition: Some(max_batch_per_partition(number(
@@ -161,6 +160,19 @@ fn token(request: &PreviewRequest<'_>, observed: &Observed) -> Result<String, se
         replayed: includes_replayed.then_some(&observed.scan.replayed_by),
         edit: request.spec.edit.as_ref(),
     })
+}
+
+fn last_failure_time(observed: &Observed) -> Option<Time> {
+    if observed.has_original_timestamps {
+        return None;
+    }
+    observed.others.and_then(|others| others.newest_failure).or(observed.scan.newest_failure).map(time)
+}
+
+fn without_coordinates(observed: &Observed) -> Option<i64> {
+    let sources = observed.scan.selected_by_source.iter();
+    let unknown = sources.filter(|(source, _)| observed.format.lacks_coordinates(&source.topic));
+    Some(signed(unknown.map(|(_, dead_letters)| count(dead_letters)).sum())).filter(|count| *count > 0)
 }
 
 fn time(millis: i64) -> Time {

@@ -60,8 +60,8 @@ pub fn referenced_from_other(
     };
     if spec.dlq_ref != object.spec.dlq_ref {
         return Err(format!(
-            "the preview with the token {token} belongs to ShareGroupDLQ {}; nothing is sent",
-            spec.dlq_ref.name
+            "the preview with the token {token} belongs to {} {}; nothing is sent",
+            spec.dlq_ref.kind, spec.dlq_ref.name
         ));
     }
     if object.spec.selection.is_some() || object.spec.target.is_some() {

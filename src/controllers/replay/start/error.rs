@@ -25,7 +25,7 @@ pub enum StartError {
     #[error("{0}")]
     ClusterNotReady(String),
     #[error(
-        "spec.kafka of the ShareGroupDLQ now points at Kafka cluster {current}, but this replay started on {original}, whose ledger records what was sent. Point spec.kafka back at that cluster"
+        "spec.kafka of the queue now points at Kafka cluster {current}, but this replay started on {original}, whose ledger records what was sent. Point spec.kafka back at that cluster"
     )]
     ClusterChanged { original: String, current: String },
 }

@@ -60,13 +60,13 @@ pub async fn new_job(
         redundant: if closes_redundant { observed.scan.redundant.clone() } else { PartitionSets::new() },
         topics: ids.clone(),
         destination: Destination {
-            is_elsewhere: target.is_some_and(|target| !is_source(&target)),
+            is_elsewhere: target.is_some_and(|target| !observed.is_source(&target)),
             ..start.destination
         },
-        settling_group: settling_group.clone().unwrap_or_default(),
+        settling_group: settling_group.unwrap_or_default(),
         ..start
     };
-    let settling_group = find_settling_group(queue, settling_group.as_deref()).await?;
+    let settling_group = find_settling_group(queue, &start).await?;
     let inputs = JobInputs {
         lineage: observed.lineage.clone(),
         ids,
@@ -128,8 +128,10 @@ async fn resumed_inputs(
     lineage: Arc<Lineage>,
 ) -> Result<JobInputs, StartError> {
     let names: BTreeSet<String> = start.topics.keys().cloned().collect();
-    let settling_group = find_settling_group(queue, Some(&start.settling_group)).await?;
-    let groups = settling_group.iter().map(|settling| settling.group.clone()).collect();
+    let settling_group = find_settling_group(queue, start).await?;
+    let is_application = settling_group.as_ref().is_some_and(|settling| settling.commit_rule.is_some());
+    let groups =
+        settling_group.iter().filter(|settling| settling.is_share()).map(|settling| settling.group.clone()).collect();
     let (topics, configs) = tokio::try_join!(queue.admin.topics(&names), queue.admin.group_configs(&groups))?;
     let partitions =
         topics.into_iter().filter_map(|(name, lookup)| Some((name, lookup.found()?.partitions.len() as i32)));
@@ -139,7 +141,7 @@ async fn resumed_inputs(
         ids: start.topics.clone(),
         partitions: partitions.collect(),
         settling_group,
-        policy: plan::policy(&object.spec, configs.as_ref()),
+        policy: plan::policy(&object.spec, configs.as_ref(), is_application),
         is_resumed: true,
         is_cancelled: reason_of(object) == Some(Reason::Cancelled),
     })
@@ -170,6 +172,7 @@ fn job(
     let provenance = Provenance {
         dead_letter_topic: dead_letter_topic.clone(),
         replay: format!("{}/{}/{}", start.namespace, start.name, start.uid),
+        format: queue.format.clone(),
     };
     let route = Route {
         provenance,
@@ -178,6 +181,7 @@ fn job(
         key_hash: start.destination.key_hash.unwrap_or_default(),
         keep_timestamp: start.destination.original_time,
         keep_error_headers: start.destination.error_headers && !start.dismisses,
+        allows_inexact_copies: spec.allow_inexact_copies,
         ids: inputs.ids,
         partitions: TargetPartitions::new(inputs.partitions),
         replaced: start.replaced.clone(),
@@ -220,11 +224,15 @@ fn recorded_progress(history: &History, start: &Start) -> (Account, SentIndex) {
     (account, index)
 }
 
-async fn find_settling_group(queue: &Queue, group: Option<&str>) -> Result<Option<SettlingGroup>, AdminError> {
-    match group.filter(|group| !group.is_empty()) {
-        Some(group) => Ok(Some(SettlingGroup::find(&queue.admin, group).await?)),
-        None => Ok(None),
+async fn find_settling_group(queue: &Queue, start: &Start) -> Result<Option<SettlingGroup>, AdminError> {
+    if start.settling_group.is_empty() {
+        return Ok(None);
     }
+    let targets = match &start.destination.topic {
+        Some(target) => BTreeSet::from([target.clone()]),
+        None => start.topics.keys().cloned().collect(),
+    };
+    SettlingGroup::find(queue, &start.settling_group, &targets).await.map(Some)
 }
 
 pub fn destination(spec: &DLQReplaySpec) -> Destination {

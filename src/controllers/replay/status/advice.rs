@@ -5,7 +5,8 @@
 
 use crate::api::outcome::Reason;
 use crate::api::{
-    Action, DLQReplay, DLQReplayStatus, Diagnosis, FIELD_MANAGER_FLAG, Progress, Tolerance, Watch, clip, conditions,
+    Action, DLQReplay, DLQReplayStatus, Diagnosis, FIELD_MANAGER_FLAG, Progress, QueueKind, Tolerance, Watch, clip,
+    conditions,
 };
 use crate::runtime::plural::pluralize;
 use kube::ResourceExt;
@@ -13,6 +14,7 @@ use kube::ResourceExt;
 /// Leaves room for the start of the message, which gives the cause.
 const MAX_ADVICE_CHARS: usize = conditions::MAX_MESSAGE_CHARS - 256;
 const STALLED: &str = "Check that the group's consumers are running. If one is running but receives nothing, restart it, and set share.isolation.level: read_committed in groupConfig so that it does not stall again. A group that already has this setting may be stuck on aborted records: see docs/reference/replay-states.md";
+const NOT_COMMITTING: &str = "Check the application's log. It may be stuck on a replayed message, which blocks the live traffic of that partition. It may also commit less often than commitIntervalSeconds says, or only once more records arrive";
 const GROUP_WAS_EMPTY: &str = "GroupWasEmpty: the group's start offset moved past some messages while it may have had no members, so they may have been skipped; check whether its offsets were reset";
 
 /// Appends advice to the message of `Succeeded`. If the result is too long, `message` is truncated and the advice is not.
@@ -60,7 +62,7 @@ fn after_finish(reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) ->
     }
     sentences.extend(unsettled(&progress, &watch));
     if reason == Reason::NoneSettled && watch.active {
-        sentences.push(STALLED.into());
+        sentences.push(if is_share_group(object) { STALLED } else { NOT_COMMITTING }.into());
     }
     if progress.returned > 0 && !matches!(reason, Reason::MessagesReturned | Reason::WithinTolerance) {
         sentences.push(returned(&progress));
@@ -103,7 +105,12 @@ fn unconfirmed(reason: Reason, progress: &Progress, watch: &Watch, object: &DLQR
     let count = progress.unconfirmed.filter(|count| *count > 0)?;
     let mut sentences = Vec::new();
     if progress.uncertain > 0 {
-        sentences.push("Only consumers with read_uncommitted may receive the uncertain messages".to_owned());
+        let reach = if is_share_group(object) {
+            "Only consumers with read_uncommitted may receive the uncertain messages"
+        } else {
+            "The uncertain messages have probably arrived, because most applications read uncommitted records"
+        };
+        sentences.push(reach.to_owned());
         if watch.active {
             sentences.push("Wait until the group has moved past them".into());
             return Some(sentences.join(". "));
@@ -115,7 +122,7 @@ fn unconfirmed(reason: Reason, progress: &Progress, watch: &Watch, object: &DLQR
             "Check in your application whether the {count} unconfirmed <message was|messages were> processed"
         ));
     } else {
-        let name = &object.spec.dlq_ref.name;
+        let name = queue_argument(object);
         let namespace = object.namespace().unwrap_or_default();
         let send = format!("kubectl redrive replay {name} -n {namespace} --unconfirmed");
         let dismiss = format!("kubectl redrive dismiss {name} -n {namespace} --unconfirmed");
@@ -140,7 +147,7 @@ fn next_steps(reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> V
         // The messages for these reasons already include a remedy.
         Reason::LedgerLost | Reason::TargetChanged | Reason::Failed | Reason::Blocked => return Vec::new(),
         _ if progress.sent + progress.uncertain == 0 && reason != Reason::Interrupted => return Vec::new(),
-        Reason::DLQGone => "Recreate the ShareGroupDLQ, then replay the remaining messages",
+        Reason::DLQGone => "Recreate the queue, then replay the remaining messages",
         Reason::WithinTolerance => return handle_returned(object).into_iter().collect(),
         _ if progress.returned > 0 => return after_returns(Diagnosis::of(&object.spec, status), &progress, object),
         Reason::NoneSettled | Reason::Unsettled | Reason::Unconfirmed => {
@@ -153,7 +160,7 @@ fn next_steps(reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> V
 
 /// A user who dismissed what an automatic replay left would discard messages that have attempts left.
 fn automatic_retry(progress: &Progress, object: &DLQReplay) -> Option<String> {
-    let name = &object.spec.dlq_ref.name;
+    let name = queue_argument(object);
     let namespace = object.namespace().unwrap_or_default();
     (progress.returned + progress.remaining > 0).then(|| {
         format!(
@@ -194,7 +201,7 @@ fn handle_returned(object: &DLQReplay) -> Option<String> {
     if has_target_topic(object) {
         return None;
     }
-    let name = &object.spec.dlq_ref.name;
+    let name = queue_argument(object);
     let namespace = object.namespace().unwrap_or_default();
     let inspect = format!("kubectl redrive messages {name} -n {namespace} --returned");
     let dismiss = format!("kubectl redrive dismiss {name} -n {namespace} --returned");
@@ -236,12 +243,25 @@ fn replay_remainder(intro: &str, progress: &Progress, object: &DLQReplay) -> Opt
 
 fn other_open(progress: &Progress, object: &DLQReplay) -> Option<String> {
     let count = progress.other_open.filter(|count| *count > 0)?;
-    let name = &object.spec.dlq_ref.name;
+    let name = queue_argument(object);
     let namespace = object.namespace().unwrap_or_default();
     let advice = format!(
         "{count} other <message was|messages were> open when this replay finished: kubectl redrive show {name} -n {namespace}"
     );
     Some(pluralize(count.unsigned_abs(), &advice))
+}
+
+/// Names the queue in a plugin command. A bare name is ambiguous if both kinds have it.
+fn queue_argument(object: &DLQReplay) -> String {
+    let queue = &object.spec.dlq_ref;
+    match queue.kind {
+        QueueKind::ShareGroupDLQ => queue.name.clone(),
+        QueueKind::ConsumerGroupDLQ => format!("cgdlq/{}", queue.name),
+    }
+}
+
+fn is_share_group(object: &DLQReplay) -> bool {
+    object.spec.dlq_ref.kind == QueueKind::ShareGroupDLQ
 }
 
 fn has_target_topic(object: &DLQReplay) -> bool {

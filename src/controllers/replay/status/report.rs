@@ -285,14 +285,19 @@ mod tests {
             message: message.to_owned().into(),
             deliveries: Some(5),
             has_payload: false,
+            is_exact: true,
         }
     }
 
     #[test]
     fn returns_of_previous_owner_stay_listed() {
         let account = |offsets: [i64; 2]| {
-            let returned =
-                |i| Returned { replayed: (0, i), dead_letter: dead_letter_at(i, ""), is_in_same_queue: true };
+            let returned = |i| Returned {
+                replayed: (0, i),
+                target: dead_letter_at(i, "").source,
+                dead_letter: dead_letter_at(i, ""),
+                is_in_same_queue: true,
+            };
             let mut account = Account::default();
             account.add_returned(offsets.map(returned).into());
             account
@@ -307,8 +312,12 @@ mod tests {
         let scattered = || PartitionSets::from_iter((0..9).map(|p| (p, (0..200_000).step_by(2).collect())));
         let mut account = Account::new(scattered(), PartitionSets::new());
         (account.sent, account.uncertain, account.in_doubt) = (scattered(), scattered(), scattered());
-        let returned =
-            |i| Returned { replayed: (0, i), dead_letter: dead_letter_at(i, &message), is_in_same_queue: true };
+        let returned = |i| Returned {
+            replayed: (0, i),
+            target: dead_letter_at(i, "").source,
+            dead_letter: dead_letter_at(i, &message),
+            is_in_same_queue: true,
+        };
         account.add_returned((0..9_000).map(returned).collect());
         let last_step = Step {
             number: 10_000,

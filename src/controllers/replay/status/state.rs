@@ -2,7 +2,7 @@
 
 use crate::api::outcome::{self, Reason};
 use crate::api::{
-    Action, DLQReplay, DLQReplayStatus, DlqReason, FIELD_MANAGER_FLAG, Preview, ProblemType, ShareGroupDLQ, clip,
+    Action, DLQReplay, DLQReplayStatus, DlqReason, FIELD_MANAGER_FLAG, Preview, ProblemType, QueueResource, clip,
     conditions,
 };
 use kube::ResourceExt;
@@ -28,7 +28,7 @@ pub fn has_started(object: &DLQReplay) -> bool {
     object.status.as_ref().is_some_and(|status| status.owner.is_some())
 }
 
-pub fn describe_readiness(dlq: &ShareGroupDLQ) -> String {
+pub fn describe_readiness(dlq: &dyn QueueResource) -> String {
     match conditions::find(dlq.conditions(), conditions::READY) {
         Some(ready) => format!("{}: {}", ready.reason, ready.message),
         None => "it has not been reconciled yet".into(),
@@ -36,25 +36,28 @@ pub fn describe_readiness(dlq: &ShareGroupDLQ) -> String {
 }
 
 /// Returns the reason and message if a replay that has not started must wait.
-pub fn wait_reason(object: &DLQReplay, dlq: &ShareGroupDLQ) -> Option<(Reason, String)> {
+pub fn wait_reason(object: &DLQReplay, dlq: &dyn QueueResource) -> Option<(Reason, String)> {
     if object.spec.suspend {
         let message = format!("suspended before anything was sent. {}", super::advice::resume(object));
         return Some((Reason::Suspended, message));
     }
-    if dlq.metadata.deletion_timestamp.is_some() {
-        let message = format!("ShareGroupDLQ {} is being deleted, so no new replay can start", dlq.name_any());
+    if dlq.object_meta().deletion_timestamp.is_some() {
+        let message = format!("{} {} is being deleted, so no new replay can start", dlq.queue_kind(), dlq.queue_name());
         return Some((Reason::WaitingForDLQ, message));
     }
     if conditions::is_true(dlq.conditions(), conditions::READY) {
         return None;
     }
-    // Dismissing does not need a Ready ShareGroupDLQ, unless an older one owns the group and therefore its dead letters.
+    // Dismissing does not need a Ready queue, unless an older one owns the group and therefore its dead letters.
     let ready = conditions::find(dlq.conditions(), conditions::READY);
     let has_conflict = ready.is_some_and(|ready| ready.reason == DlqReason::ResourceConflict.to_string());
     if object.spec.action == Action::Dismiss && !has_conflict {
         return None;
     }
-    Some((Reason::WaitingForDLQ, format!("ShareGroupDLQ {} is not Ready: {}", dlq.name_any(), describe_readiness(dlq))))
+    Some((
+        Reason::WaitingForDLQ,
+        format!("{} {} is not Ready: {}", dlq.queue_kind(), dlq.queue_name(), describe_readiness(dlq)),
+    ))
 }
 
 /// Whether the spec has changed since the status was written.

@@ -2,6 +2,7 @@
 //! configs are removed.
 
 use super::{Controller, ReconcileError};
+use crate::api::QueueResource;
 use crate::api::{DLQReplay, DeletionPolicy, ShareGroupDLQ, Time};
 use crate::controllers::share_group_dlq::CONTROLLER;
 use crate::controllers::share_group_dlq::apply::Applied;
@@ -192,8 +193,8 @@ impl Controller {
             .list(&ListParams::default())
             .await
             .map_err(|error| ReconcileError::ReplayListFailed(Box::new(error)))?;
-        let name = object.name_any();
-        let is_running = |replay: &DLQReplay| replay.spec.dlq_ref.name == name && replay.is_running();
+        let queue = object.dlq_ref();
+        let is_running = |replay: &DLQReplay| replay.spec.dlq_ref == queue && replay.is_running();
         let running = replays.items.into_iter().filter_map(|replay| replay.0.ok()).filter(is_running);
         Ok(running.map(|replay| replay.name_any()).collect())
     }

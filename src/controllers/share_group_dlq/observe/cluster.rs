@@ -27,6 +27,7 @@ pub struct ClusterInfo {
     pub id: String,
     /// The finalized level of the feature `share.version`.
     pub share_version: i16,
+    pub max_share_version: i16,
     pub brokers: BTreeMap<i32, BrokerSettings>,
     /// All groups of any type.
     pub groups: HashMap<String, GroupKind>,
@@ -137,6 +138,7 @@ async fn read(
     Ok(ClusterInfo {
         id: cluster.id,
         share_version: cluster.share_version,
+        max_share_version: cluster.max_share_version,
         brokers,
         groups,
         ledger,

@@ -2,13 +2,13 @@
 
 use super::cluster::ClusterInfo;
 use super::related_objects::Relation;
-use crate::backlog::{Attempts, Deadline, OpenMessages};
 use crate::connect::ConnectError;
+use crate::controllers::queue_common::observe::snapshot::{BacklogStats, Ownership, QueueState};
 use crate::controllers::share_group_dlq::plan::Restores;
 use crate::controllers::share_group_dlq::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
 use crate::controllers::share_group_dlq::strimzi::kafka_topic::KafkaTopic;
+use crate::kafka::TopicId;
 use crate::kafka::admin::{AdminError, BrokerError, Configs, TopicLookup};
-use crate::kafka::{Span, TopicId};
 use crate::payload::SchemaHealth;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -53,6 +53,8 @@ pub enum KafkaObservation {
     /// The connection settings could not be resolved.
     NotConnected(ConnectError),
     Failed(Arc<AdminError>),
+    /// The brokers predate share groups, so they would reject the requests for the rest of the state.
+    NoShareGroups,
     Reached(Box<KafkaState>),
 }
 
@@ -88,6 +90,21 @@ pub struct KafkaState {
 }
 
 impl KafkaState {
+    pub fn state(&self) -> QueueState<'_> {
+        QueueState {
+            cluster_id: &self.cluster.id,
+            ledger: self.cluster.ledger,
+            hidden_ledger: self.cluster.hidden_ledger.as_deref(),
+            topic_name: &self.topic_name,
+            topic: &self.topic,
+            topic_configs: self.readable_topic_configs(),
+            sources: &self.sources,
+            source_configs: &self.source_configs,
+            source_ids: &self.source_ids,
+            backlog: self.backlog.as_ref(),
+        }
+    }
+
     pub fn readable_topic_configs(&self) -> Option<&Configs> {
         self.topic.found()?;
         self.topic_configs.as_ref()?.as_ref().ok()
@@ -99,80 +116,10 @@ impl KafkaState {
     }
 }
 
-/// The ownership of a dead-letter topic according to the ledger.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Ownership {
-    /// The ledger is unreadable or a write to it failed recently, so only the status shows ownership.
-    #[default]
-    Unknown,
-    NotRecorded,
-    Created,
-    Adopted,
-}
-
 /// The groups that are configured to use the dead-letter topic, including those that no consumer has joined.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicUsers {
     pub groups: BTreeSet<String>,
     /// The reason that the list may be incomplete.
     pub hidden: Option<String>,
-}
-
-/// The size and age of the dead-letter topic's backlog.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct BacklogStats {
-    pub messages: i64,
-    /// The offset range of each partition, from log start to log end.
-    pub spans: Vec<Span>,
-    pub open: OpenCount,
-    /// This and the next timestamp are in milliseconds since the epoch.
-    pub oldest: Option<i64>,
-    pub newest: Option<i64>,
-    /// The number of dead letters written in the last hour.
-    pub last_hour: Option<i64>,
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum OpenCount {
-    /// The ledger is unreadable, or the topic is not a dead-letter topic.
-    #[default]
-    Unknown,
-    /// This process has not finished a count yet.
-    Counting,
-    Counted {
-        summary: OpenSummary,
-        is_provisional: bool,
-    },
-}
-
-/// [`OpenMessages`] without its sets of messages, which are too large to keep for every queue.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct OpenSummary {
-    pub count: u64,
-    pub pending: u64,
-    pub unconfirmed: u64,
-    pub lost: u64,
-    pub oldest_failure: Option<i64>,
-    pub newest_failure: Option<i64>,
-    pub attempts: Attempts,
-    pub deadline: Option<Deadline>,
-    pub size_limited_topic: Option<String>,
-    pub needed_sources: BTreeSet<String>,
-}
-
-impl OpenSummary {
-    pub fn new(open: &OpenMessages) -> Self {
-        Self {
-            count: open.count,
-            pending: open.pending,
-            unconfirmed: open.unconfirmed,
-            lost: open.lost,
-            oldest_failure: open.oldest_failure,
-            newest_failure: open.newest_failure,
-            attempts: open.attempts.clone(),
-            deadline: open.deadline.clone(),
-            size_limited_topic: open.size_limited_topic.clone(),
-            needed_sources: open.needed_sources.clone(),
-        }
-    }
 }

@@ -29,6 +29,7 @@ pub fn next_step(object: &ShareGroupDLQ, observed: &Observed) -> DeletionStep {
     }
     match &observed.kafka {
         KafkaObservation::NotConnected(_) | KafkaObservation::Failed(_) if !has_reached_kafka(object) => no_cleanup(),
+        KafkaObservation::NoShareGroups => no_cleanup(),
         KafkaObservation::NotConnected(error) => retry_later(object, error),
         KafkaObservation::Failed(error) => retry_later(object, error.as_ref()),
         KafkaObservation::Reached(kafka) => step_with_state(object, observed, kafka),
@@ -49,7 +50,7 @@ fn reason_to_keep(object: &ShareGroupDLQ, observed: &Observed) -> Option<String>
     let lost_conflict = ready.is_some_and(|ready| ready.reason == Reason::ResourceConflict.to_string());
     let has_dead_letters = match &observed.kafka {
         KafkaObservation::Reached(kafka) => kafka.backlog.as_ref().is_some_and(|backlog| backlog.messages > 0),
-        KafkaObservation::NotConnected(_) | KafkaObservation::Failed(_) => false,
+        KafkaObservation::NotConnected(_) | KafkaObservation::Failed(_) | KafkaObservation::NoShareGroups => false,
     };
     if lost_conflict || (has_dead_letters && !has_reached_kafka(object)) {
         return Some("this ShareGroupDLQ did not manage the group".into());
@@ -143,7 +144,7 @@ pub fn orphan_hint(object: &impl ResourceExt) -> String {
 }
 
 fn step_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> DeletionStep {
-    if let Some(changed) = check_cluster_id(object, kafka) {
+    if let Some(changed) = check_cluster_id(object, &kafka.state()) {
         return blocked(Health::Stalled, format!("{}{}", changed.message, orphan_hint(object)));
     }
     let deferred =

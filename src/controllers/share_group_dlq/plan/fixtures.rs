@@ -1,10 +1,9 @@
 //! Test fixtures for objects and observations.
 
 use crate::api::ShareGroupDLQ;
+use crate::controllers::queue_common::observe::snapshot::{BacklogStats, OpenCount, OpenSummary, Ownership};
 use crate::controllers::share_group_dlq::observe::cluster::{ClusterInfo, ClusterInventory};
-use crate::controllers::share_group_dlq::observe::snapshot::{
-    BacklogStats, KafkaObservation, KafkaState, Observed, OpenCount, OpenSummary, Ownership, RecentActivity,
-};
+use crate::controllers::share_group_dlq::observe::snapshot::{KafkaObservation, KafkaState, Observed, RecentActivity};
 use crate::kafka::TopicId;
 use crate::kafka::admin::{
     Acl, AclOperation, AclPattern, AdminError, ConfigEntry, ConfigSource, Configs, Operations, Partition, Topic,
@@ -60,6 +59,7 @@ pub fn kafka() -> KafkaState {
     let cluster = ClusterInfo {
         id: "c1".into(),
         share_version: 2,
+        max_share_version: 2,
         brokers: [(1, broker()), (2, broker())].into(),
         groups: [("orders".to_owned(), GroupKind::Share)].into(),
         ledger: None,

@@ -2,9 +2,8 @@
 
 use super::{Reason, Warning};
 use crate::api::ShareGroupDLQ;
-use crate::backlog::UNLIMITED_RETENTION;
+use crate::controllers::queue_common::plan::expiry::{dlq_retention, retention};
 use crate::controllers::share_group_dlq::observe::snapshot::KafkaState;
-use crate::kafka::admin::Configs;
 use crate::kafka::config;
 
 /// The bytes that a dead letter needs beyond its embedded payload, with the longest possible group and topic names in its headers.
@@ -47,7 +46,7 @@ pub fn size_below_source(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<W
 
 /// Warns if dead letters expire before their original messages do.
 pub fn retention_below_source(kafka: &KafkaState) -> Option<Warning> {
-    let retention_ms = dlq_retention(kafka)?;
+    let retention_ms = dlq_retention(&kafka.state())?;
     let longer =
         sources_exceeding(kafka, config::RETENTION, |source_value| source_value < 0 || source_value > retention_ms)?;
     Some(Warning {
@@ -61,15 +60,30 @@ pub fn retention_below_source(kafka: &KafkaState) -> Option<Warning> {
     })
 }
 
-/// Returns the retention of the dead-letter topic.
-pub fn dlq_retention(kafka: &KafkaState) -> Option<i64> {
-    retention(kafka.readable_topic_configs()?)
-}
-
-/// Returns the retention in milliseconds, or `None` if records do not expire.
-pub fn retention(configs: &Configs) -> Option<i64> {
-    let deletes = configs.value(config::CLEANUP).is_none_or(|policy| policy.contains("delete"));
-    configs.number(config::RETENTION).filter(|retention_ms| deletes && (0..UNLIMITED_RETENTION).contains(retention_ms))
+/// Warns if dead letters outlive the original records that a replay needs.
+pub fn source_expires_first(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
+    if object.spec.copy_records {
+        return None;
+    }
+    kafka.readable_topic_configs()?.number(config::RETENTION)?;
+    let dlq_retention_ms = dlq_retention(&kafka.state()).unwrap_or(i64::MAX);
+    let shorter: Vec<_> = kafka
+        .source_configs
+        .iter()
+        .filter_map(|(topic, configs)| Some((topic, retention(configs)?)))
+        .filter(|(_, retention_ms)| *retention_ms < dlq_retention_ms)
+        .map(|(topic, retention_ms)| format!("{topic} ({retention_ms})"))
+        .collect();
+    (!shorter.is_empty()).then(|| Warning {
+        reason: Reason::SourceExpiresFirst,
+        message: format!(
+            "{name} of {sources} is below that of {topic}, and dead letters have no payload, so a message cannot be replayed once \
+             its original record has expired. Set spec.copyRecords: true, or raise {name} of the source",
+            name = config::RETENTION,
+            sources = shorter.join(", "),
+            topic = kafka.topic_name
+        ),
+    })
 }
 
 /// Lists the source topics whose value for config `name` satisfies `exceeds`, each with its value.

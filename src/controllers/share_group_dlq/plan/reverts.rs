@@ -161,7 +161,8 @@ fn topic_remedy(object: &ShareGroupDLQ, kafka: &KafkaState, setting: &str) -> St
 mod tests {
     use super::*;
     use crate::api::conditions::ConditionStatus;
-    use crate::controllers::share_group_dlq::plan::{Plan, fixtures, plan, to_time};
+    use crate::controllers::queue_common::plan::to_time;
+    use crate::controllers::share_group_dlq::plan::{Plan, fixtures, plan};
 
     fn alter_topic(name: &str, drift: bool) -> Action {
         Action::AlterTopic { topic: "dlq.orders".into(), changes: vec![ConfigChange::set(name, "true")], drift }

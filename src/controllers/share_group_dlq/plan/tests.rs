@@ -1,5 +1,6 @@
 //! Table-driven tests of the planner. Each row changes a healthy fixture and states the expected plan and conditions.
 
+mod common_status;
 mod states;
 mod strimzi_topic;
 mod warnings;
@@ -8,14 +9,18 @@ use self::states::ROWS;
 use super::fixtures::*;
 use super::*;
 use crate::api::conditions::{self, ConditionStatus};
+use crate::api::{ACCEPT_CLUSTER, ACCEPT_LEDGER};
 use crate::api::{CreatePolicy, Provisioner, TopicOrigin};
+use crate::controllers::queue_common::observe::snapshot::Ownership;
+use crate::controllers::queue_common::plan::identity::no_ledger_annotation_value;
 use crate::controllers::share_group_dlq::apply::error::ApplyError;
-use crate::controllers::share_group_dlq::observe::snapshot::{Ownership, RecentActivity};
+use crate::controllers::share_group_dlq::observe::snapshot::RecentActivity;
 use crate::controllers::share_group_dlq::strimzi::client::KafkaTopicError;
 use crate::kafka::TopicId;
 use crate::kafka::admin::{AdminError, BrokerError, Partition, Topic};
 use crate::kafka::config;
 use crate::kafka::share_groups::GroupKind;
+use kube::ResourceExt;
 use std::sync::Arc;
 
 fn rows() -> impl Iterator<Item = &'static Row> {

@@ -6,9 +6,9 @@ use super::{Action, Check, Hold, Reason, StatusUpdate};
 use super::{limits, losses, reverts};
 use crate::api::conditions;
 use crate::api::{CreatePolicy, Provisioner, ShareGroupDLQ, TopicOrigin, TopicStatus};
-use crate::controllers::share_group_dlq::observe::count_inputs::RETENTION_BYTES;
+use crate::controllers::queue_common::observe::snapshot::Ownership;
 use crate::controllers::share_group_dlq::observe::related_objects::Relation;
-use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed, Ownership};
+use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed};
 use crate::controllers::share_group_dlq::strimzi::client::KafkaTopicLookup;
 use crate::kafka::admin::shell_quote;
 use crate::kafka::admin::{ConfigChange, ConfigNames, NewTopic, Topic, TopicLookup};
@@ -124,7 +124,7 @@ pub fn topic_keys(object: &ShareGroupDLQ, topic: &Topic) -> ConfigNames {
         return ConfigNames::All;
     }
     let loss_configs = [config::CLEANUP, config::MAX_MESSAGE, config::RETENTION, config::MIN_IN_SYNC];
-    let names = desired_configs(object).map(|(name, _)| name).chain(loss_configs).chain([RETENTION_BYTES]);
+    let names = desired_configs(object).map(|(name, _)| name).chain(loss_configs).chain([config::RETENTION_BYTES]);
     ConfigNames::only(names.chain(removed_configs(object)))
 }
 
@@ -382,7 +382,7 @@ pub fn record_ownership(object: &ShareGroupDLQ, observed: &Observed, kafka: &Kaf
         TopicOrigin::Existing => return None,
         origin => origin == TopicOrigin::Adopted,
     };
-    let is_same_ledger = super::accepted_ledger(object, kafka) == kafka.cluster.ledger;
+    let is_same_ledger = super::accepted_ledger(object, &kafka.state()) == kafka.cluster.ledger;
     is_same_ledger.then(|| Action::RecordOwnership { topic: topic.name.clone(), id: topic.id, adopted })
 }
 

@@ -2,6 +2,7 @@
 
 use super::{Reason, Warning};
 use crate::api::ShareGroupDLQ;
+use crate::controllers::queue_common::plan::typos::{is_likely_typo, normalized};
 use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed};
 use crate::kafka::share_groups::GroupKind;
 use kube::ResourceExt;
@@ -55,19 +56,6 @@ fn similar_groups(group: &str, kafka: &KafkaState) -> Vec<String> {
     similar
 }
 
-fn normalized(name: &str) -> impl Iterator<Item = char> {
-    name.chars().filter(|character| character.is_alphanumeric()).flat_map(char::to_lowercase)
-}
-
-/// Returns whether the names differ by one or two characters, or one is a prefix or suffix of the other.
-fn is_likely_typo(first: &str, second: &str) -> bool {
-    let mut both = [first, second].map(|name| normalized(name).collect::<String>());
-    both.sort_by_key(String::len);
-    let [short, long] = &both;
-    let is_part = short.len() >= 3 && (long.starts_with(short) || long.ends_with(short));
-    is_part || strsim::osa_distance(short, long) <= (long.len() / 4).clamp(1, 2)
-}
-
 fn quoted(groups: &[String]) -> Option<String> {
     (!groups.is_empty()).then(|| groups.iter().map(|group| format!("{group:?}")).collect::<Vec<_>>().join(", "))
 }
@@ -75,7 +63,8 @@ fn quoted(groups: &[String]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controllers::share_group_dlq::plan::{fixtures, to_time};
+    use crate::controllers::queue_common::plan::to_time;
+    use crate::controllers::share_group_dlq::plan::fixtures;
     use std::sync::Arc;
 
     #[test]

@@ -1,14 +1,14 @@
 //! Collects warnings: problems that leave the object Ready but may lose dead letters or surprise a user.
 
-use super::{Reason, Warning, cycle, expiry, limits, losses, replicas, schemas, unlisted_group};
-use crate::api::{ACCEPT_LEDGER, Backlog, FIELD_MANAGER_FLAG, ShareGroupDLQ};
+use super::{Reason, Warning, cycle, limits, losses, replicas, unlisted_group};
+use crate::api::{Backlog, ShareGroupDLQ};
+use crate::controllers::queue_common::plan::identity::{ledger_hidden, ledger_lost};
+use crate::controllers::queue_common::plan::{expiry, schemas};
 use crate::controllers::share_group_dlq::observe::related_objects::Relation;
 use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed};
 use crate::kafka::config;
-use crate::kafka::topic_id_text;
 use crate::queue::internal_topics::RequiredTopic;
 use crate::queue::loss::{LossCause, grant_command};
-use kube::ResourceExt;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns the warnings, most severe first. The first one provides the reason of the Degraded condition.
@@ -26,22 +26,22 @@ pub fn collect(
             &[RequiredTopic::GroupOffsets, RequiredTopic::ShareState, RequiredTopic::Transactions],
         ),
         unlisted_group::warning(object, observed, kafka),
-        ledger_lost(object, kafka),
+        ledger_lost(object, &kafka.state()),
         uncreatable_topics(kafka, Reason::LedgerUnavailable, &[RequiredTopic::Ledger]),
-        ledger_hidden(kafka),
+        ledger_hidden(&kafka.state()),
         sources_hidden(object, kafka),
         replicas::under_replicated(kafka),
         acls_hidden(kafka),
         broker_acls_unclear(object, kafka),
         prefixes_differ(kafka),
         dead_letter_cycle(object, kafka),
-        backlog.and_then(|backlog| expiry::expires_soon(object, kafka, backlog, observed.now)),
+        backlog.and_then(|backlog| expiry::expires_soon(object, &kafka.state(), backlog, observed.now)),
         cleartext_credentials(kafka),
         schemas::cleartext_credentials(object),
         limits::size_below_source(object, kafka),
         backlog.and_then(|backlog| expiry::messages_lost(object, backlog)),
-        expiry::source_expires_first(object, kafka),
-        schemas::unavailable(object, observed),
+        limits::source_expires_first(object, kafka),
+        schemas::unavailable(object, &observed.schemas),
         limits::retention_below_source(kafka),
         shared_topic(object, observed, kafka),
     ];
@@ -71,46 +71,11 @@ fn dead_letter_cycle(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warni
     })
 }
 
-/// Kafka does not reveal whether an unauthorized topic exists, so a hidden ledger is not reported as lost.
-fn ledger_hidden(kafka: &KafkaState) -> Option<Warning> {
-    let ledger = kafka.cluster.hidden_ledger.as_ref()?;
-    let message = format!(
-        "the operator is not allowed to describe the ledger topic {ledger}, so no replay can start. Grant it \
-         Describe, DescribeConfigs, Read and Write on the topic, and Create if it does not exist yet"
-    );
-    Some(Warning { reason: Reason::NotAuthorized, message })
-}
-
 /// One unauthorized source topic hides all of the group's topics. The topic and group are still reconciled.
 fn sources_hidden(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
     let cause = kafka.hidden_sources.as_ref()?;
     let message = format!("cannot determine which topics group {} reads: {cause}", object.spec.group_id);
     Some(Warning { reason: Reason::NotAuthorized, message })
-}
-
-fn ledger_lost(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
-    if kafka.cluster.hidden_ledger.is_some() {
-        return None;
-    }
-    let previous = super::accepted_ledger(object, kafka)?;
-    let current = kafka.cluster.ledger;
-    if current == Some(previous) {
-        return None;
-    }
-    let accepted = current.map_or_else(|| super::no_ledger_annotation_value(previous), topic_id_text);
-    let previous = topic_id_text(previous);
-    let remedy = format!(
-        "To accept the loss: kubectl -n {} annotate sharegroupdlq {} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_LEDGER}={accepted}",
-        object.namespace().unwrap_or_default(),
-        object.name_any()
-    );
-    Some(Warning {
-        reason: Reason::LedgerLost,
-        message: format!(
-            "the ledger with topic ID {previous} is gone, and with it the record of what was replayed, so no replay can \
-             start. Once you accept the loss, messages that were already replayed may be sent again. {remedy}"
-        ),
-    })
 }
 
 fn brokers_denied(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {

@@ -10,6 +10,14 @@ pub enum Cause {
     Waiting,
     /// The group's start offset is stuck before the watched messages, at a record from another producer or an earlier step.
     BlockedAt { partition: TopicPartition, offset: i64 },
+    /// An application has not committed past the messages.
+    CommittedAt { partition: TopicPartition, offset: i64 },
+    /// An application's consumers left the group before they committed the messages.
+    MembersLeft,
+    /// An application has committed the messages, but their dead letters may still be on the way.
+    GracePeriod,
+    /// Messages failed, and are waiting in an application's retry topics.
+    Retrying,
     /// Records were deleted past the group's start offset, which inflates the lag permanently.
     LagUnreliable { partition: TopicPartition },
     /// The group's start offset is past the end of the log, or was when the messages were sent, so they are never read.
@@ -39,13 +47,20 @@ impl fmt::Display for Cause {
                 f,
                 "BlockedAt {offset}: the group's start offset on {partition} is stuck at {offset}, before these messages. That record is held by a consumer, is being redelivered repeatedly, or has not yet been fetched by a consumer in a long poll"
             ),
+            Self::CommittedAt { partition, offset } => write!(
+                f,
+                "CommittedAt {offset}: the group's offset on {partition} stays at {offset}. If its consumer is stuck on a replayed message, the live traffic of that partition is waiting too"
+            ),
+            Self::MembersLeft => f.write_str("MembersLeft: the group's consumers left before they committed these messages, one of which may have stopped them"),
+            Self::GracePeriod => f.write_str("the group has committed them, and their dead letters may still follow"),
+            Self::Retrying => f.write_str("Retrying: they have failed again, and are waiting in the application's retry topics"),
             Self::LagUnreliable { partition } => write!(
                 f,
                 "LagUnreliable: records of {partition} below the group's start offset were deleted, so its lag no longer shows what was processed"
             ),
             Self::BeyondEnd { partition, offset } => write!(
                 f,
-                "BeyondEnd {offset}: the group's start offset on {partition} is {offset}, which was past the end of the log when these messages were sent, so the group skips them. Stop the consumers and reset it with kafka-share-groups --reset-offsets --to-offset OFFSET --execute. OFFSET must be the first skipped record, and no earlier"
+                "BeyondEnd {offset}: the group's start offset on {partition} is {offset}, which was past the end of the log when these messages were sent, so the group skips them. Stop the consumers and reset it with kafka-share-groups or kafka-consumer-groups --reset-offsets --to-offset OFFSET --execute. OFFSET must be the first skipped record, and no earlier"
             ),
             Self::OpenTransaction { partition } => {
                 write!(f, "OpenTransaction: an open transaction on {partition} is blocking the group")

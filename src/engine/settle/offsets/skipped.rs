@@ -21,13 +21,13 @@ pub fn find(partition: &TopicPartition, before: &Sample, current: &Sample, unset
 }
 
 /// Whether the group had no member at any time between the samples. Each join and each leave bumps a share group's epoch, and
-/// altering its offsets does not. For a consumer group this is never certain: a consumer that assigns its own partitions
-/// commits offsets without being a member.
+/// altering its offsets does not. A consumer group has no such epoch, so a member that comes and goes between the samples
+/// is missed. It counts only if it is known to subscribe, because a consumer that assigns its own partitions is never a member.
 fn stayed_empty(before: &GroupSample, current: &GroupSample) -> bool {
     // Altering the offsets of a group that does not exist creates it. A join and a leave would take it to epoch 2 or higher.
     let never_had_members = current.epoch < 2 && before.epoch <= current.epoch;
     let is_same_epoch = before.epoch == current.epoch || never_had_members;
-    !current.is_consumer_group && before.empty && current.empty && is_same_epoch
+    (!current.is_consumer_group || current.is_subscribed) && before.empty && current.empty && is_same_epoch
 }
 
 /// Whether the group may have had no members at some time between the samples. The epoch cannot show this, because it rises

@@ -30,6 +30,9 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> Observed {
     Observed {
         cluster_id: "c".into(),
         dead_letter_topic: topic("dlq.orders"),
+        format: Default::default(),
+        has_original_timestamps: false,
+        application: None,
         bounds: Vec::new(),
         ledger: None,
         history: History::default().into(),

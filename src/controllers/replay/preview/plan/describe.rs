@@ -1,7 +1,7 @@
 //! Describes the selection and target in words. The API server silently drops a field that a template left empty, so this
 //! text is how a user confirms what was understood.
 
-use crate::api::{Action, DLQReplaySpec, PreviewTarget, Selection, clip};
+use crate::api::{Action, DLQReplaySpec, PreviewTarget, QueueKind, Selection, clip};
 use crate::scan::result::ScanResult;
 use std::fmt::Display;
 
@@ -10,7 +10,7 @@ const MAX_CHARS: usize = 500;
 
 /// Returns text such as "every dead letter of the group, back to orders". The dashboard splits it at ", back to ".
 pub fn selection(spec: &DLQReplaySpec, scan: &ScanResult, targets: &[PreviewTarget]) -> String {
-    let mut filters = describe_filters(&spec.selection.clone().unwrap_or_default());
+    let mut filters = describe_filters(&spec.selection.clone().unwrap_or_default(), spec.dlq_ref.kind);
     if scan.already_handled() > 0 {
         filters = filters.replacen("every ", "every remaining ", 1);
     }
@@ -24,7 +24,7 @@ pub fn destination(targets: &[PreviewTarget]) -> Option<String> {
 }
 
 /// Omits keys, header values, expressions and payload search text, because the description appears in Events.
-fn describe_filters(selection: &Selection) -> String {
+fn describe_filters(selection: &Selection, kind: QueueKind) -> String {
     let if_any = |count: usize, phrase: &str| (count > 0).then(|| phrase.to_owned());
     let period = selection.dead_lettered.clone().unwrap_or_default();
     let parts = [
@@ -47,7 +47,10 @@ fn describe_filters(selection: &Selection) -> String {
         selection.min_deliveries.map(|count| format!("with {count} or more deliveries")),
         attempts(selection),
         selection.message_contains.as_ref().map(|text| format!("with {text:?} in the broker's error")),
-        selection.error_contains.as_ref().map(|text| format!("with {text:?} in the broker's error")),
+        selection.error_contains.as_ref().map(|text| match kind {
+            QueueKind::ShareGroupDLQ => format!("with {text:?} in the broker's error"),
+            QueueKind::ConsumerGroupDLQ => "with the given text in their exception".into(),
+        }),
         if_any(selection.keys.len(), "with the given keys"),
         if_any(selection.headers.len(), "with the given headers"),
         if_any(selection.r#where.len(), "that match the given expressions"),
@@ -94,6 +97,7 @@ fn describe_target(scan: &ScanResult, targets: &[PreviewTarget]) -> String {
                 format!("to {}, which is read by {readers}", target.topic)
             }
         }
+        [] if scan.messages > 0 => "to a topic that has yet to be named".into(),
         _ => destination(targets).map_or("of which there are none".into(), |topics| format!("back to {topics}")),
     }
 }
@@ -122,6 +126,9 @@ mod tests {
     fn description_omits_keys() {
         let selection = json!({"causes": ["Rejected"], "keys": ["secret"], "limit": 5});
         let expected = "dead letters with cause Rejected and with the given keys, limited to the oldest 5";
-        assert_eq!(describe_filters(&serde_json::from_value(selection).expect("a selection")), expected);
+        assert_eq!(
+            describe_filters(&serde_json::from_value(selection).expect("a selection"), QueueKind::ShareGroupDLQ),
+            expected
+        );
     }
 }

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 pub struct PreviewRequest<'a> {
     pub spec: &'a api::DLQReplaySpec,
-    /// The share group that the dead letters belong to.
+    /// The group that the dead letters belong to.
     pub group: &'a str,
     pub now: Timestamp,
     /// The preview that is being re-evaluated, if any.

@@ -1,6 +1,7 @@
 //! Finds what would go wrong in a replay, with one small rule per problem. The type of a problem normally decides whether it
 //! blocks, but `onUnsendable: Skip` turns problems with specific messages into warnings.
 
+mod applications;
 mod edits;
 mod groups;
 mod messages;
@@ -27,7 +28,11 @@ pub struct Evaluation {
 }
 
 /// Rules for problems that can be avoided by skipping the affected messages.
-const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 12] = [
+const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 16] = [
+    applications::no_coordinates,
+    applications::internal_topic,
+    applications::not_committed,
+    applications::inexact_copy,
     messages::target_missing,
     messages::not_authorized,
     messages::filtered_content_unreadable,
@@ -43,7 +48,7 @@ const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 12] = [
 ];
 
 /// Rules for problems with the replay as a whole. They run only if at least one message is selected.
-const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 28] = [
+const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 32] = [
     safety::target_is_dead_letter_topic,
     readers::other_readers,
     groups::dead_letters_would_be_lost,
@@ -51,6 +56,10 @@ const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 28] = [
     groups::no_settling_group,
     groups::no_live_consumers,
     groups::consumer_may_stall,
+    applications::retry_topics,
+    applications::below_commit_interval,
+    applications::repeats_effects,
+    applications::copies_sent,
     safety::cluster_not_ready,
     safety::not_fenceable,
     safety::ledger_unwritable,

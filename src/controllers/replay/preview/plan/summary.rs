@@ -45,6 +45,7 @@ pub fn summary(
     }
     if scan.messages > 0 {
         parts.extend(preview.edit.as_ref().map(super::edit::summary));
+        parts.extend(preview.settlement.map(|strength| strength.explanation().to_owned()));
     }
     parts.extend(preview.filters.iter().flat_map(FilterReport::notes));
     if let Some(count) = sendable {

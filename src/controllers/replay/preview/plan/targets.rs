@@ -11,16 +11,14 @@ use crate::scan::topics::TopicInfo;
 use std::collections::BTreeMap;
 
 /// Chooses the group whose progress shows that a message has settled. `spec.target.groupId` takes precedence. Otherwise a
-/// source topic uses the ShareGroupDLQ's group, even if it is named as the target. Another topic uses its only active share
+/// source topic uses the queue's group, even if it is named as the target. Another topic uses its only active share
 /// group or, if it has none, its only active consumer group.
 pub fn settling_group(request: &PreviewRequest<'_>, observed: &Observed) -> Option<String> {
     let explicit = request.spec.target.as_ref().and_then(|target| target.settling_group());
     match (explicit, target_topic(request.spec)) {
         (Some(explicit), _) => Some(explicit.into()),
         (None, None) => Some(request.group.into()),
-        (None, Some(topic)) if observed.scan.selected_by_source.keys().any(|source| source.topic == *topic) => {
-            Some(request.group.into())
-        }
+        (None, Some(topic)) if observed.is_source(topic) => Some(request.group.into()),
         (None, Some(topic)) => {
             let consumer_kinds = [GroupKind::Consumer, GroupKind::Classic];
             match active_readers(observed, topic, &[GroupKind::Share]).as_slice() {
@@ -48,6 +46,9 @@ pub fn targets(request: &PreviewRequest<'_>, observed: &Observed, settling_group
     let mut messages: BTreeMap<&str, u64> = BTreeMap::new();
     for (source, dead_letters) in &observed.scan.selected_by_source {
         *messages.entry(target_topic(request.spec).unwrap_or(&source.topic)).or_default() += count(dead_letters);
+    }
+    if target_topic(request.spec).is_none() {
+        messages.retain(|topic, _| !observed.format.lacks_coordinates(topic));
     }
     messages.into_iter().map(|(topic, count)| preview_target(observed, settling_group, topic, count)).collect()
 }
@@ -91,8 +92,10 @@ fn live_consumers(observed: &Observed, group: &str, topic: &str) -> i32 {
 /// An empty group with offsets on the topic receives the messages when its consumers return. Without offsets, it starts at the
 /// latest offset and misses them, unless its offset reset policy starts earlier.
 fn will_receive(reader: &Reader, info: Option<&GroupInfo>, topic: &str) -> bool {
-    // The position of other kinds of group is unknown, so assume that they receive the messages.
-    let Some(info) = info.filter(|info| info.commits_offsets() || info.kind == Some(GroupKind::Share)) else {
+    // Kafka Streams starts at the earliest offset by default, and the position of other kinds of group is unknown.
+    let is_known =
+        |info: &&GroupInfo| matches!(info.kind, Some(GroupKind::Share | GroupKind::Consumer | GroupKind::Classic));
+    let Some(info) = info.filter(is_known) else {
         return true;
     };
     let has_offset = info.offsets.iter().any(|(partition, offset)| partition.topic == topic && offset.is_some());

@@ -1,6 +1,7 @@
 use super::*;
 use crate::api::{BrokerStatus, TopicStatus};
-use crate::controllers::share_group_dlq::observe::snapshot::{Ownership, TopicUsers};
+use crate::controllers::queue_common::observe::snapshot::Ownership;
+use crate::controllers::share_group_dlq::observe::snapshot::TopicUsers;
 use crate::controllers::share_group_dlq::plan::{self, fixtures};
 use crate::controllers::share_group_dlq::strimzi::kafka_topic::KafkaTopic;
 use std::sync::Arc;

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::backlog::Deadline;
+use crate::controllers::queue_common::observe::snapshot::{OpenCount, OpenSummary};
 use crate::controllers::share_group_dlq::observe::dlq_routes::Route;
-use crate::controllers::share_group_dlq::observe::snapshot::{OpenCount, OpenSummary};
 
 #[test]
 fn warnings_set_degraded_and_keep_ready() {

@@ -5,6 +5,7 @@ use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType, Strategy, Ta
 use crate::controllers::replay::preview::observe::dead_letter_topic_of;
 use crate::controllers::replay::preview::plan::input::target_topic;
 use crate::kafka::TopicPartition;
+use crate::kafka::share_groups::GroupKind;
 use crate::queue::loss::LossCause;
 use crate::runtime::plural::counted;
 use jiff::SignedDuration;
@@ -46,7 +47,7 @@ fn missing_dead_letter_acls(input: &RuleInput<'_>, group: &str, needs_configs: b
         return None;
     };
     let message = format!(
-        "not authorized to watch {topic}, the dead-letter topic of group {group}, for returned messages; grant {acls} on topic {topic} to the ShareGroupDLQ's Kafka user"
+        "not authorized to watch {topic}, the dead-letter topic of group {group}, for returned messages; grant {acls} on topic {topic} to the queue's Kafka user"
     );
     Some(problem(ProblemType::NotAuthorized, input.observed.scan.messages, message))
 }
@@ -168,6 +169,7 @@ fn target_partitions(input: &RuleInput<'_>) -> BTreeSet<TopicPartition> {
     };
     let by_key = input.request.spec.target.as_ref().is_some_and(|target| target.partitioning == Partitioning::Key);
     let sources = input.observed.scan.selected_by_source.keys();
+    let sources = sources.filter(|source| !input.observed.format.lacks_coordinates(&source.topic));
     match target_topic(input.request.spec) {
         Some(topic) => partitions(topic).into_iter().collect(),
         None if by_key => sources.flat_map(|source| partitions(&source.topic)).collect(),
@@ -194,6 +196,10 @@ pub(super) fn no_settling_group(input: &RuleInput<'_>) -> Vec<Problem> {
 
 pub(super) fn no_live_consumers(input: &RuleInput<'_>) -> Vec<Problem> {
     let Some(group) = input.settling_group else { return Vec::new() };
+    // Redrive cannot count the members of a streams group.
+    if input.observed.groups.get(group).is_some_and(|info| info.kind == Some(GroupKind::Streams)) {
+        return Vec::new();
+    }
     let idle = input.targets.iter().filter(|target| target.exists && target.live_consumers == 0);
     let to_problem = |target: &PreviewTarget| {
         let message = format!(

@@ -6,8 +6,8 @@ use crate::controllers::replay::preview::plan::input::target_topic;
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::{self, count};
+use crate::queue::format::broker::MAX_CONTEXT_BYTES;
 use crate::runtime::plural::{counted, pluralize};
-use crate::scan::format::MAX_CONTEXT_BYTES;
 use crate::scan::result::SuspectedReplacements;
 use crate::scan::select::exclusion;
 use crate::scan::select::misses::time;
@@ -31,7 +31,7 @@ pub(super) fn not_authorized(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let write_problem = |target: &PreviewTarget| {
         let (action, acls) = missing_target_acls(input, target)?;
         let message = format!(
-            "not authorized to {action} {} ({}); grant {acls} on topic {} to the ShareGroupDLQ's Kafka user",
+            "not authorized to {action} {} ({}); grant {acls} on topic {} to the queue's Kafka user",
             target.topic,
             counted(target.messages.unsigned_abs(), "message"),
             target.topic
@@ -43,7 +43,7 @@ pub(super) fn not_authorized(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         let count = count(&dead_letters);
         let acls = missing_read_acls(input, topic);
         let message = format!(
-            "not authorized to read the original record<|s> of {count} message<|s>; grant {acls} on topic {topic} to the ShareGroupDLQ's Kafka user"
+            "not authorized to read the original record<|s> of {count} message<|s>; grant {acls} on topic {topic} to the queue's Kafka user"
         );
         MessageProblem { problem: problem(ProblemType::NotAuthorized, count, pluralize(count, &message)), dead_letters }
     };
@@ -59,7 +59,7 @@ pub(super) fn filtered_content_unreadable(input: &RuleInput<'_>) -> Vec<MessageP
     let to_problem = |(topic, count): (&String, &u64)| {
         let acls = missing_read_acls(input, topic);
         let message = format!(
-            "not authorized to read the original record<|s> of {count} dead letter<|s>, which the selection needs in order to match keys, headers or payloads; grant {acls} on topic {topic} to the ShareGroupDLQ's Kafka user, then create a new DLQReplay"
+            "not authorized to read the original record<|s> of {count} dead letter<|s>, which the selection needs in order to match keys, headers or payloads; grant {acls} on topic {topic} to the queue's Kafka user, then create a new DLQReplay"
         );
         MessageProblem {
             problem: problem(ProblemType::NotAuthorized, *count, pluralize(*count, &message)),
@@ -99,9 +99,11 @@ fn is_read_denied(input: &RuleInput<'_>, topic: &str) -> bool {
 pub(super) fn payload_unavailable(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let unreadable = dead_letters_from(input, |source| is_read_denied(input, &source.topic));
     let gone = without(&input.observed.scan.unavailable, [&unreadable, &input.observed.scan.compacted_away]);
+    let hint =
+        if input.observed.application.is_none() { ", and set copyRecords: true for future dead letters" } else { "" };
     for_dead_letters(ProblemType::PayloadUnavailable, &gone, |count, exclude| {
         format!(
-            "{count} <message is|messages are> no longer in <its|their> source topic, and <its dead letter has|their dead letters have> no embedded payload; exclude <it|them> with {exclude}, and set copyRecords: true for future dead letters"
+            "{count} <message is|messages are> no longer in <its|their> source topic, and <its dead letter has|their dead letters have> no embedded payload; exclude <it|them> with {exclude}{hint}"
         )
     })
 }
@@ -166,11 +168,17 @@ pub(super) fn unknown_source(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         target_topic(input.request.spec).is_none()
             && observed.topics.get(topic).is_none_or(|info| info.found().is_none())
     };
-    let has_offsets = |source: &TopicPartition| {
-        observed.groups.get(input.request.group).is_some_and(|group| group.offsets.contains_key(source))
+    let are_sources_declared =
+        observed.application.as_ref().is_some_and(|application| application.are_sources_declared);
+    let is_read = |source: &TopicPartition| match &observed.application {
+        Some(application) => {
+            application.sources.contains(&source.topic) || observed.format.lacks_coordinates(&source.topic)
+        }
+        None => observed.groups.get(input.request.group).is_some_and(|group| group.offsets.contains_key(source)),
     };
     let is_unknown = |source: &TopicPartition| {
-        !has_offsets(source) && !is_reported_missing(&source.topic) && !is_confirmed_by_user(input, &source.topic)
+        let is_confirmed = !are_sources_declared && is_confirmed_by_user(input, &source.topic);
+        !is_read(source) && !is_reported_missing(&source.topic) && !is_confirmed
     };
     let dead_letters = dead_letters_from(input, is_unknown);
     let partitions: Vec<String> = observed
@@ -182,6 +190,12 @@ pub(super) fn unknown_source(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         .map(ToString::to_string)
         .collect();
     for_dead_letters(ProblemType::UnknownSource, &dead_letters, |count, exclude| {
+        if are_sources_declared {
+            return format!(
+                "{count} dead <letter points|letters point> to {}, outside spec.sourceTopics of the ConsumerGroupDLQ. Add the topic there if the application reads it, or exclude <it|them> with {exclude}",
+                partitions.join(", ")
+            );
+        }
         format!(
             "{count} dead <letter points|letters point> to {}, where group {} has no offsets. The group may not have read the topic since it was recreated (start its consumers), the Kafka user may lack Describe on it (grant that), or <the dead letter|the dead letters> may be forged by a client with write access to the dead-letter topic (exclude <it|them> with {exclude}). To send <it|them> to another topic, list the source topics in spec.selection.sourceTopics",
             partitions.join(", "),
@@ -199,7 +213,12 @@ fn is_confirmed_by_user(input: &RuleInput<'_>, topic: &str) -> bool {
     is_listed && target_topic(spec).is_some()
 }
 
-fn for_target(input: &RuleInput<'_>, type_: ProblemType, target: &PreviewTarget, message: String) -> MessageProblem {
+pub(super) fn for_target(
+    input: &RuleInput<'_>,
+    type_: ProblemType,
+    target: &PreviewTarget,
+    message: String,
+) -> MessageProblem {
     let dead_letters = match target_topic(input.request.spec) {
         Some(_) => input.observed.scan.selected.clone(),
         None => dead_letters_from(input, |source| source.topic == target.topic),
@@ -207,7 +226,7 @@ fn for_target(input: &RuleInput<'_>, type_: ProblemType, target: &PreviewTarget,
     MessageProblem { problem: problem(type_, count(&dead_letters), message), dead_letters }
 }
 
-fn dead_letters_from(input: &RuleInput<'_>, matches: impl Fn(&TopicPartition) -> bool) -> PartitionSets {
+pub(super) fn dead_letters_from(input: &RuleInput<'_>, matches: impl Fn(&TopicPartition) -> bool) -> PartitionSets {
     let mut dead_letters = PartitionSets::new();
     for (source, offsets) in &input.observed.scan.selected_by_source {
         if matches(source) {

@@ -32,7 +32,7 @@ pub(super) fn ledger_unwritable(input: &RuleInput<'_>) -> Vec<Problem> {
 /// Returns the message for a missing Write ACL on the ledger.
 pub fn ledger_unwritable_message(ledger: &Ledger) -> String {
     format!(
-        "not authorized to write to the ledger topic {}, which must record every message that is sent or dismissed; grant Write on it to the ShareGroupDLQ's Kafka user",
+        "not authorized to write to the ledger topic {}, which must record every message that is sent or dismissed; grant Write on it to the queue's Kafka user",
         ledger.topic
     )
 }

@@ -10,7 +10,7 @@ use crate::kafka::offset_set::parse_ranges;
 use crate::runtime::plural::pluralize;
 use crate::scan::newer_records::MAX_MESSAGES;
 use crate::scan::select::Filter;
-use crate::scan::topics::TopicInfo;
+use crate::scan::topics::{TIMESTAMP_TYPE, TopicInfo};
 
 pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
     let scan = &input.observed.scan;
@@ -76,6 +76,9 @@ pub(super) fn source_address_unmatched(input: &RuleInput<'_>) -> Vec<Problem> {
 
 pub(super) fn headers_lost(input: &RuleInput<'_>) -> Vec<Problem> {
     let scan = &input.observed.scan;
+    if input.observed.application.is_some() {
+        return Vec::new();
+    }
     if_any(scan.embedded_only, |embedded| {
         let replaced = match count(&scan.replaced_with_embedded) {
             0 => String::new(),
@@ -173,7 +176,7 @@ fn old_records_problem(topic: &str, info: &TopicInfo, age_millis: i64) -> Option
     const MAX_AGE_CONFIG: &str = "message.timestamp.before.max.ms";
     const REMEDY: &str = "increase that config, or create a DLQReplay without target.timestamp";
     const CENTURY_MILLIS: i64 = 100 * 365 * 86_400_000;
-    if info.value("message.timestamp.type") == Some("LogAppendTime") {
+    if info.value(TIMESTAMP_TYPE) == Some("LogAppendTime") {
         let message = format!("{topic} gives every record the current time (message.timestamp.type: LogAppendTime)");
         return Some((false, message));
     }

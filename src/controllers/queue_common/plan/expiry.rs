@@ -2,34 +2,46 @@
 //!
 //! The messages have no count or countdown, because each change would publish another Event.
 
-use super::limits::{dlq_retention, retention};
 use super::{Reason, Warning};
-use crate::api::{Backlog, ShareGroupDLQ};
-use crate::controllers::share_group_dlq::observe::snapshot::KafkaState;
+use crate::api::{Backlog, QueueKind, QueueResource};
+use crate::backlog::UNLIMITED_RETENTION;
+use crate::controllers::queue_common::observe::snapshot::QueueState;
+use crate::kafka::admin::Configs;
 use crate::kafka::config;
 
 /// The expiry warning starts when one tenth of the retention is left.
 const EXPIRY_WARNING_DIVISOR: i64 = 10;
 
-pub fn expires_soon(object: &ShareGroupDLQ, kafka: &KafkaState, backlog: &Backlog, now: i64) -> Option<Warning> {
+pub fn expires_soon(
+    object: &dyn QueueResource,
+    kafka: &QueueState<'_>,
+    backlog: &Backlog,
+    now: i64,
+) -> Option<Warning> {
     let message = match backlog.not_replayed {
         Some(_) => open_messages_expire(object, kafka, backlog, now)?,
         None if backlog.provisional => return None,
-        None => uncounted_dead_letters_expire(kafka, backlog, now)?,
+        None => uncounted_dead_letters_expire(object, kafka, backlog, now)?,
     };
     Some(Warning { reason: Reason::BacklogExpiresSoon, message })
 }
 
-fn open_messages_expire(object: &ShareGroupDLQ, kafka: &KafkaState, backlog: &Backlog, now: i64) -> Option<String> {
+fn open_messages_expire(
+    object: &dyn QueueResource,
+    kafka: &QueueState<'_>,
+    backlog: &Backlog,
+    now: i64,
+) -> Option<String> {
     let name = config::RETENTION;
     let deadline = backlog.expiry_time.as_ref()?.0.as_millisecond();
-    let topic = backlog.expiry_topic.as_ref().unwrap_or(&kafka.topic_name);
-    if *topic == kafka.topic_name {
+    let topic = backlog.expiry_topic.as_deref().unwrap_or(kafka.topic_name);
+    if topic == kafka.topic_name {
         let retention_ms = dlq_retention(kafka)?;
         return is_near(deadline, retention_ms, now).then(|| {
             format!(
                 "Kafka will soon delete dead letters in {topic} that no replay has sent or dismissed: they are in the last tenth of \
-                 {name} ({retention_ms}). Replay or dismiss them, or raise {name} in spec.topic.config"
+                 {name} ({retention_ms}). Replay or dismiss them, or raise {name} {}",
+ config_location(object)
             )
         });
     }
@@ -46,13 +58,19 @@ fn open_messages_expire(object: &ShareGroupDLQ, kafka: &KafkaState, backlog: &Ba
 }
 
 /// Without the ledger, any dead letter may be open.
-fn uncounted_dead_letters_expire(kafka: &KafkaState, backlog: &Backlog, now: i64) -> Option<String> {
+fn uncounted_dead_letters_expire(
+    object: &dyn QueueResource,
+    kafka: &QueueState<'_>,
+    backlog: &Backlog,
+    now: i64,
+) -> Option<String> {
     let retention_ms = dlq_retention(kafka)?;
     let deadline = backlog.oldest_time.as_ref()?.0.as_millisecond() + retention_ms;
     is_near(deadline, retention_ms, now).then(|| {
         format!(
             "Kafka will soon delete dead letters in {topic} (it is unknown whether they were replayed): they are in the last tenth \
-             of {name} ({retention_ms}). Raise {name} in spec.topic.config to keep them",
+             of {name} ({retention_ms}). Raise {name} {} to keep them",
+ config_location(object),
             topic = kafka.topic_name,
             name = config::RETENTION
         )
@@ -63,7 +81,7 @@ fn is_near(deadline: i64, retention_ms: i64, now: i64) -> bool {
     deadline - now <= retention_ms / EXPIRY_WARNING_DIVISOR
 }
 
-pub fn messages_lost(object: &ShareGroupDLQ, backlog: &Backlog) -> Option<Warning> {
+pub fn messages_lost(object: &dyn QueueResource, backlog: &Backlog) -> Option<Warning> {
     if backlog.lost.unwrap_or(0) == 0 {
         return None;
     }
@@ -76,35 +94,27 @@ pub fn messages_lost(object: &ShareGroupDLQ, backlog: &Backlog) -> Option<Warnin
     Some(Warning { reason: Reason::MessagesLost, message })
 }
 
-fn copy_records_hint(object: &ShareGroupDLQ) -> &'static str {
-    if object.spec.copy_records {
+fn copy_records_hint(object: &dyn QueueResource) -> &'static str {
+    if object.copies_records() {
         return "";
     }
     "; set spec.copyRecords: true to embed the payload in future dead letters"
 }
 
-/// Warns if dead letters outlive the original records that a replay needs.
-pub fn source_expires_first(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
-    if object.spec.copy_records {
-        return None;
+fn config_location(object: &dyn QueueResource) -> &'static str {
+    match object.queue_kind() {
+        QueueKind::ShareGroupDLQ => "in spec.topic.config",
+        QueueKind::ConsumerGroupDLQ => "of that topic",
     }
-    kafka.readable_topic_configs()?.number(config::RETENTION)?;
-    let dlq_retention_ms = dlq_retention(kafka).unwrap_or(i64::MAX);
-    let shorter: Vec<_> = kafka
-        .source_configs
-        .iter()
-        .filter_map(|(topic, configs)| Some((topic, retention(configs)?)))
-        .filter(|(_, retention_ms)| *retention_ms < dlq_retention_ms)
-        .map(|(topic, retention_ms)| format!("{topic} ({retention_ms})"))
-        .collect();
-    (!shorter.is_empty()).then(|| Warning {
-        reason: Reason::SourceExpiresFirst,
-        message: format!(
-            "{name} of {sources} is below that of {topic}, and dead letters have no payload, so a message cannot be replayed once \
-             its original record has expired. Set spec.copyRecords: true, or raise {name} of the source",
-            name = config::RETENTION,
-            sources = shorter.join(", "),
-            topic = kafka.topic_name
-        ),
-    })
+}
+
+/// Returns the retention of the dead-letter topic.
+pub fn dlq_retention(kafka: &QueueState<'_>) -> Option<i64> {
+    retention(kafka.topic_configs?)
+}
+
+/// Returns the retention in milliseconds, or `None` if records do not expire.
+pub fn retention(configs: &Configs) -> Option<i64> {
+    let deletes = configs.value(config::CLEANUP).is_none_or(|policy| policy.contains("delete"));
+    configs.number(config::RETENTION).filter(|retention_ms| deletes && (0..UNLIMITED_RETENTION).contains(retention_ms))
 }

@@ -1,15 +1,16 @@
 //! Builds `status.backlog`.
 
-use super::{StatusUpdate, accepted_ledger, previous_status, to_time};
-use crate::api::{Backlog, ShareGroupDLQ, TrendPoint};
-use crate::controllers::share_group_dlq::observe::snapshot::{BacklogStats, KafkaState, OpenCount, OpenSummary};
+use super::identity::{accepted_ledger, previous_status};
+use super::{StatusUpdate, to_time};
+use crate::api::{Backlog, QueueResource, TrendPoint};
+use crate::controllers::queue_common::observe::snapshot::{BacklogStats, OpenCount, OpenSummary, QueueState};
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::topic_id_text;
 
 const HOUR: i64 = 3_600_000;
 
-pub fn status(object: &ShareGroupDLQ, kafka: &KafkaState, now: i64) -> StatusUpdate<Backlog> {
-    match (&kafka.topic, &kafka.backlog) {
+pub fn status(object: &dyn QueueResource, kafka: &QueueState<'_>, now: i64) -> StatusUpdate<Backlog> {
+    match (kafka.topic, kafka.backlog) {
         (TopicLookup::Missing, _) => StatusUpdate::Clear,
         (_, None) => StatusUpdate::Keep,
         (_, Some(stats)) => StatusUpdate::Set(build(object, kafka, stats, now)),
@@ -17,25 +18,25 @@ pub fn status(object: &ShareGroupDLQ, kafka: &KafkaState, now: i64) -> StatusUpd
 }
 
 /// Returns the backlog that the status has once `update` is applied.
-pub fn after<'a>(object: &'a ShareGroupDLQ, update: &'a StatusUpdate<Backlog>) -> Option<&'a Backlog> {
+pub fn after<'a>(object: &'a dyn QueueResource, update: &'a StatusUpdate<Backlog>) -> Option<&'a Backlog> {
     match update {
         StatusUpdate::Set(backlog) => Some(backlog),
-        StatusUpdate::Keep => object.status.as_ref()?.backlog.as_ref(),
+        StatusUpdate::Keep => object.queue_status()?.backlog.as_ref(),
         StatusUpdate::Clear => None,
     }
 }
 
 /// Returns `None` if the ledger was lost, because the attempts are then unknown.
-pub fn count_for_auto_replay(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Box<OpenCount>> {
-    if object.spec.auto_replay.is_none() || accepted_ledger(object, kafka) != kafka.cluster.ledger {
+pub fn count_for_auto_replay(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Option<Box<OpenCount>> {
+    if object.auto_replay().is_none() || accepted_ledger(object, kafka) != kafka.ledger {
         return None;
     }
-    Some(Box::new(kafka.backlog.as_ref()?.open.clone()))
+    Some(Box::new(kafka.backlog?.open.clone()))
 }
 
 /// If the ledger was lost, nothing shows what was replayed, so the fields on open messages are omitted.
-fn build(object: &ShareGroupDLQ, kafka: &KafkaState, stats: &BacklogStats, now: i64) -> Backlog {
-    let has_ledger = accepted_ledger(object, kafka) == kafka.cluster.ledger;
+fn build(object: &dyn QueueResource, kafka: &QueueState<'_>, stats: &BacklogStats, now: i64) -> Backlog {
+    let has_ledger = accepted_ledger(object, kafka) == kafka.ledger;
     let open = match &stats.open {
         OpenCount::Counted { summary, is_provisional } if has_ledger => counted(summary, *is_provisional),
         OpenCount::Counting if has_ledger => {
@@ -43,7 +44,7 @@ fn build(object: &ShareGroupDLQ, kafka: &KafkaState, stats: &BacklogStats, now: 
         }
         _ => Backlog::default(),
     };
-    let before = object.status.as_ref().and_then(|status| status.backlog.clone()).unwrap_or_default();
+    let before = object.queue_status().and_then(|status| status.backlog.clone()).unwrap_or_default();
     Backlog {
         messages: stats.messages,
         last_hour: stats.last_hour,
@@ -71,7 +72,7 @@ fn counted(summary: &OpenSummary, provisional: bool) -> Backlog {
 }
 
 /// Returns the backlog in the status, unless it describes another topic.
-fn previous(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Backlog> {
+fn previous(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Option<Backlog> {
     let status = previous_status(object, kafka)?;
     if *status.topic.as_ref()?.id.as_ref()? != topic_id_text(kafka.topic.found()?.id) {
         return None;
@@ -99,22 +100,6 @@ fn trend(before: Backlog, open: Option<i64>, now: i64) -> Vec<TrendPoint> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::TopicStatus;
-    use crate::controllers::share_group_dlq::plan::fixtures;
-
-    #[test]
-    fn previous_numbers_are_provisional_until_the_first_count() {
-        let counting = BacklogStats { messages: 9, open: OpenCount::Counting, ..BacklogStats::default() };
-        for (topic_id, expected) in [(fixtures::TOPIC_ID, (Some(7), Some(2))), (fixtures::SOURCE_ID, (None, None))] {
-            let mut object = fixtures::object();
-            let status = object.status.get_or_insert_default();
-            status.topic = Some(TopicStatus { id: Some(topic_id_text(topic_id)), ..TopicStatus::default() });
-            status.backlog = Some(Backlog { not_replayed: Some(7), lost: Some(2), ..Backlog::default() });
-            let backlog = build(&object, &fixtures::kafka(), &counting, 0);
-            assert_eq!((backlog.not_replayed, backlog.lost), expected);
-            assert_eq!((backlog.messages, backlog.provisional), (9, true));
-        }
-    }
 
     /// Turns `(hour, open)` samples into `(hour, open, peak)` points.
     fn after(samples: impl IntoIterator<Item = (i64, i64)>) -> Vec<(i64, i64, i64)> {

@@ -2,12 +2,16 @@
 //!
 //! The broker writes six headers, all UTF-8 text, with numbers in decimal. It copies none of the original record's headers.
 
+use super::{ParseDeadLetterError, is_topic_name};
 use crate::kafka::Coordinates;
 use crate::kafka::record::Record;
 use crate::ledger::dead_letter::{Cause, DeadLetter};
 use std::borrow::Cow;
 
-const TOPIC: &str = "__dlq.errors.topic";
+/// The prefix of all context headers.
+pub const CONTEXT_PREFIX: &[u8] = b"__dlq.errors.";
+
+pub(super) const TOPIC: &str = "__dlq.errors.topic";
 const PARTITION: &str = "__dlq.errors.partition";
 const OFFSET: &str = "__dlq.errors.offset";
 const GROUP: &str = "__dlq.errors.group";
@@ -25,25 +29,6 @@ pub const MAX_CONTEXT_BYTES: usize = 4 << 10;
 /// Limits the bytes of a header value that an error message quotes.
 const MAX_QUOTED_BYTES: usize = 40;
 
-/// Why a record in a dead-letter topic cannot be parsed as a dead letter.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ParseDeadLetterError {
-    #[error("header {0} is missing or null")]
-    MissingHeader(&'static str),
-    #[error("header {0} is not valid UTF-8")]
-    InvalidUtf8(&'static str),
-    #[error("header {0} is empty")]
-    EmptyHeader(&'static str),
-    #[error("header {TOPIC} is not a valid topic name")]
-    InvalidTopicName,
-    #[error("header {header} must be a non-negative integer, but is \"{value}\"")]
-    InvalidNumber { header: &'static str, value: String },
-}
-
-/// Kafka's limit on the length of a topic name.
-pub(super) const MAX_TOPIC_NAME_BYTES: usize = 249;
-
-/// Parses a record of a dead-letter topic. Any producer may write to that topic, so the headers are untrusted.
 pub fn parse(record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
     let headers = &ContextHeaders::new(record);
     let source = Coordinates {
@@ -62,6 +47,7 @@ pub fn parse(record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
         message,
         deliveries: number(headers, DELIVERY_COUNT)?,
         has_payload: record.key.is_some() || record.value.is_some(),
+        is_exact: true,
     })
 }
 
@@ -127,9 +113,7 @@ fn name(headers: &ContextHeaders<'_>, header: &'static str) -> Result<String, Pa
 /// Rejects an invalid topic name, because no broker can have written it.
 fn topic(headers: &ContextHeaders<'_>) -> Result<String, ParseDeadLetterError> {
     let name = name(headers, TOPIC)?;
-    let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-    let is_valid = name.len() <= MAX_TOPIC_NAME_BYTES && name.bytes().all(is_legal);
-    if is_valid { Ok(name) } else { Err(ParseDeadLetterError::InvalidTopicName) }
+    if is_topic_name(&name) { Ok(name) } else { Err(ParseDeadLetterError::InvalidTopicName) }
 }
 
 fn number<N>(headers: &ContextHeaders<'_>, header: &'static str) -> Result<Option<N>, ParseDeadLetterError>
@@ -204,6 +188,7 @@ mod tests {
             message: DELIVERY_LIMIT.into(),
             deliveries: Some(5),
             has_payload: false,
+            is_exact: true,
         };
         assert_eq!(parsed, expected);
     }

@@ -2,12 +2,12 @@
 
 use super::schedule;
 use crate::api::{
-    AUTO_REPLAY_RUN, Action, AutoReplay, DLQReplay, DLQReplaySpec, OnInterruption, PartitionRanges, Period, Selection,
-    ShareGroupDLQ,
+    AUTO_REPLAY_RUN, Action, AutoReplay, DLQReplay, DLQReplaySpec, OnInterruption, PartitionRanges, Period, QueueKind,
+    QueueResource, Selection,
 };
-use crate::controllers::share_group_dlq::plan::to_time;
+use crate::controllers::queue_common::plan::to_time;
 use crate::runtime::Millis;
-use kube::{Resource, ResourceExt};
+use kube::ResourceExt;
 
 /// Leaves room for the suffix within the 253 characters of a name.
 const MAX_QUEUE_NAME_CHARS: usize = 220;
@@ -22,7 +22,7 @@ pub struct Run<'a> {
 
 /// The selection names no messages. The replay applies it to the ledger itself, so a stale count can't cause an early or an
 /// extra attempt.
-pub fn build(queue: &ShareGroupDLQ, policy: &AutoReplay, run: &Run<'_>, now: Millis) -> DLQReplay {
+pub fn build(queue: &dyn QueueResource, policy: &AutoReplay, run: &Run<'_>, now: Millis) -> DLQReplay {
     let attempts = run.attempts.cast_signed();
     let ranges =
         |(partition, ranges): &(i32, String)| PartitionRanges { partition: *partition, ranges: ranges.clone() };
@@ -42,15 +42,20 @@ pub fn build(queue: &ShareGroupDLQ, policy: &AutoReplay, run: &Run<'_>, now: Mil
         canary: policy.canary.clone(),
         messages_per_second: policy.messages_per_second,
         on_interruption: OnInterruption::Resume,
-        ..DLQReplaySpec::preview_of(queue.name_any())
+        ..DLQReplaySpec::preview_of(queue.dlq_ref())
     };
-    let mut replay = DLQReplay::new(&name(&queue.name_any(), run.number), spec);
+    let mut replay = DLQReplay::new(&name(queue, run.number), spec);
     replay.labels_mut().insert(AUTO_REPLAY_RUN.into(), run.number.to_string());
-    replay.owner_references_mut().extend(queue.owner_ref(&()));
+    replay.owner_references_mut().extend(queue.owner_reference());
     replay
 }
 
-fn name(queue: &str, number: u32) -> String {
-    let prefix: String = queue.chars().take(MAX_QUEUE_NAME_CHARS).collect();
-    format!("{}-auto-{number}", prefix.trim_end_matches(['.', '-']))
+/// Queues of both kinds may have the same name.
+fn name(queue: &dyn QueueResource, number: u32) -> String {
+    let prefix: String = queue.queue_name().chars().take(MAX_QUEUE_NAME_CHARS).collect();
+    let infix = match queue.queue_kind() {
+        QueueKind::ShareGroupDLQ => "auto",
+        QueueKind::ConsumerGroupDLQ => "auto-cg",
+    };
+    format!("{}-{infix}-{number}", prefix.trim_end_matches(['.', '-']))
 }

@@ -1,7 +1,7 @@
 //! Computes the size and age of a dead-letter topic's backlog from offsets, without reading records.
 
 use super::snapshot::BacklogStats;
-use crate::controllers::share_group_dlq::CONTROLLER;
+use crate::api::QueueKind;
 use crate::kafka::admin::{Admin, AdminError, BrokerError, OffsetSpec, Position, Topic};
 use crate::kafka::{Span, TopicPartition};
 use crate::runtime::Metrics;
@@ -10,7 +10,12 @@ use std::collections::{BTreeMap, BTreeSet};
 const MINUTE: i64 = 60_000;
 
 /// Returns `None` if the offsets of any partition are unavailable.
-pub async fn read(admin: &Admin, metrics: &Metrics, topic: &Topic) -> Result<Option<BacklogStats>, AdminError> {
+pub async fn read(
+    admin: &Admin,
+    metrics: &Metrics,
+    kind: QueueKind,
+    topic: &Topic,
+) -> Result<Option<BacklogStats>, AdminError> {
     let positions = |spec| admin.batched_positions(partitions(topic), spec);
     let (starts, ends) = tokio::try_join!(positions(OffsetSpec::Earliest), positions(OffsetSpec::Latest))?;
     let (Some(starts), Some(ends)) = (by_partition(starts), by_partition(ends)) else { return Ok(None) };
@@ -22,7 +27,7 @@ pub async fn read(admin: &Admin, metrics: &Metrics, topic: &Topic) -> Result<Opt
         return Ok(Some(BacklogStats { spans, last_hour: Some(0), ..BacklogStats::default() }));
     }
     let stats = BacklogStats { messages, spans, ..BacklogStats::default() };
-    Ok(Some(ok_or_log(metrics, topic, with_times(admin, topic, &stats).await).unwrap_or(stats)))
+    Ok(Some(ok_or_log(metrics, kind, topic, with_times(admin, topic, &stats).await).unwrap_or(stats)))
 }
 
 async fn with_times(admin: &Admin, topic: &Topic, stats: &BacklogStats) -> Result<BacklogStats, AdminError> {
@@ -37,10 +42,10 @@ async fn with_times(admin: &Admin, topic: &Topic, stats: &BacklogStats) -> Resul
 
 /// Timestamp lookups are batched across a cluster's queues, so one topic with large record batches can make them all time out.
 /// The status then omits only those times, and the failure is counted for the alert on stale metrics.
-fn ok_or_log<T>(metrics: &Metrics, topic: &Topic, result: Result<T, AdminError>) -> Option<T> {
+fn ok_or_log<T>(metrics: &Metrics, kind: QueueKind, topic: &Topic, result: Result<T, AdminError>) -> Option<T> {
     if let Err(error) = &result {
         tracing::warn!(topic = topic.name, %error, "cannot look up dead-letter timestamps");
-        metrics.failed(CONTROLLER, "SearchByTime");
+        metrics.failed(kind.singular(), "SearchByTime");
     }
     result.ok()
 }

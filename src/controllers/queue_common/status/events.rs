@@ -1,13 +1,12 @@
 //! Publishes Events for changes to the Ready and Degraded conditions.
 
-use crate::api::{Condition, ShareGroupDLQ, ShareGroupDLQStatus, conditions};
+use crate::api::{Condition, QueueResource, ShareGroupDLQStatus, conditions};
 use crate::controllers::context::Context;
-use kube::Resource;
 
 /// Publishes an Event when Ready changes, and on every retry while Kafka is unreachable. The retries form one Event series.
 pub fn publish_ready(
     context: &Context,
-    object: &ShareGroupDLQ,
+    object: &dyn QueueResource,
     current: Option<&ShareGroupDLQStatus>,
     ready: &Condition,
     is_retry: bool,
@@ -16,7 +15,7 @@ pub fn publish_ready(
     if !is_retry && !has_changed(current, ready, is_healthy) {
         return;
     }
-    let object = object.object_ref(&());
+    let object = object.object_reference();
     let reason = &ready.reason;
     let message = ready.message.as_str();
     if is_healthy {
@@ -31,12 +30,12 @@ pub fn publish_ready(
 /// Degraded needs its own Event because most warnings do not change Ready.
 pub fn publish_degraded(
     context: &Context,
-    object: &ShareGroupDLQ,
+    object: &dyn QueueResource,
     current: Option<&ShareGroupDLQStatus>,
     degraded: &Condition,
 ) {
     if degraded.status == "True" && has_changed(current, degraded, false) {
-        context.events.warning(&object.object_ref(&()), &degraded.reason, "Warn", degraded.message.as_str());
+        context.events.warning(&object.object_reference(), &degraded.reason, "Warn", degraded.message.as_str());
     }
 }
 

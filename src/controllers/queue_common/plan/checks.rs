@@ -1,23 +1,17 @@
 //! The results of a plan's checks, and the conditions derived from them.
 
-use super::Action;
-use crate::api::DlqReason as Reason;
 use crate::api::conditions::{self, ConditionStatus};
+use crate::api::{DlqReason as Reason, QueueKind};
 use crate::connect::ConnectError;
-use crate::controllers::share_group_dlq::apply::error::ApplyError;
-use crate::controllers::share_group_dlq::strimzi::client::KafkaTopicError;
 use crate::kafka::admin::AdminError;
 use crate::kafka::oauth::TokenError;
-
-/// Kafka's error code for an illegal topic name, or one that differs from another only in `.` and `_`.
-const INVALID_TOPIC: i16 = 17;
 
 /// Returns whether the reason means that a change is in flight.
 pub fn is_pending(reason: Reason) -> bool {
     matches!(reason, Reason::Creating | Reason::Changing)
 }
 
-fn reason_for(error: &AdminError) -> Reason {
+pub fn reason_for(error: &AdminError) -> Reason {
     match error {
         AdminError::Unreachable { .. } | AdminError::Connection(_) => Reason::KafkaUnreachable,
         AdminError::AuthenticationFailed { .. } | AdminError::Token(TokenError::ClientRejected { .. }) => {
@@ -136,6 +130,7 @@ pub struct Warning {
 /// Everything that the object's conditions report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Checks {
+    pub kind: QueueKind,
     pub supported: Check,
     pub topic: Check,
     pub group: Check,
@@ -159,10 +154,11 @@ pub struct PlannedCondition {
 
 impl Checks {
     /// Reports the topic and group as unknown because of `cause`.
-    pub fn without_kafka(cause: Check, suspended: bool) -> Self {
+    pub fn without_kafka(cause: Check, kind: QueueKind, suspended: bool) -> Self {
         let topic = Check::unknown(&cause);
         let group = Check::unknown(&cause);
         Self {
+            kind,
             supported: cause,
             topic,
             group,
@@ -172,64 +168,6 @@ impl Checks {
             suspended,
             summary: String::new(),
         }
-    }
-
-    /// Updates the checks after `action` failed.
-    pub fn after_failure(self, action: &Action, error: &ApplyError) -> Self {
-        match error {
-            ApplyError::Kafka(error) => self.after_kafka_error(action, error),
-            ApplyError::KafkaTopic(KafkaTopicError::Conflict { .. }) => self,
-            ApplyError::KafkaTopic(error @ KafkaTopicError::Forbidden { .. }) => {
-                Self { topic: Check::stalled(Reason::NotAuthorized, error.to_string()), ..self }
-            }
-            ApplyError::KafkaTopic(error @ KafkaTopicError::Unavailable { .. }) => {
-                let message = format!("{error}. Redrive will retry");
-                Self { topic: Check::progressing(Reason::TopicOperatorSilent, message), ..self }
-            }
-            ApplyError::KafkaTopic(error) => {
-                Self { topic: Check::stalled(Reason::InvalidConfig, error.to_string()), ..self }
-            }
-        }
-    }
-
-    fn after_kafka_error(mut self, action: &Action, error: &AdminError) -> Self {
-        let reason = match (reason_for(error), error) {
-            // The topic exists or soon will, and the next reconcile will see it.
-            (_, AdminError::TopicExists { .. } | AdminError::LeadersPending { .. }) => return self,
-            (_, AdminError::CreationUnconfirmed { .. }) => {
-                let message = format!("{error}. Redrive will check whether the topic appears");
-                return Self { topic: Check::progressing(Reason::Creating, message), ..self };
-            }
-            (Reason::KafkaUnreachable | Reason::KafkaAuthFailed | Reason::SecretInvalid, _) => {
-                return self.disconnected(error);
-            }
-            (Reason::KafkaRefused, _) => Reason::InvalidConfig,
-            (reason, _) => reason,
-        };
-        let failed = match error.broker_error() {
-            Some(broker_error) if broker_error.is_retriable() => {
-                Check::progressing(Reason::KafkaRefused, format!("{error}. Redrive will retry"))
-            }
-            Some(broker_error) if broker_error.code == INVALID_TOPIC => Check::stalled(
-                Reason::InvalidTopicName,
-                format!("{error}. Delete this ShareGroupDLQ and create one with another spec.topic.name"),
-            ),
-            _ if reason == Reason::InvalidConfig && action.concerns_topic() => {
-                Check::stalled(reason, format!("{error}. Correct or remove that setting in spec.topic"))
-            }
-            _ => Check::stalled(reason, error.to_string()),
-        };
-        if action.concerns_topic() {
-            self.topic = failed;
-        } else {
-            self.group = failed;
-        }
-        self
-    }
-
-    fn disconnected(self, error: &AdminError) -> Self {
-        let unknown = Self::without_kafka(Check::kafka_error(error), self.suspended);
-        Self { schemas: self.schemas, conflict: self.conflict, warnings: self.warnings, ..unknown }
     }
 
     /// Returns the Ready condition, which reports the first failed check.
@@ -272,6 +210,10 @@ impl Checks {
             PlannedCondition::reconciling(&ready),
             PlannedCondition::stalled(&ready),
         ];
+        // Redrive does not configure an application's group, so only Ready reports its problems.
+        all.retain(|condition| {
+            self.kind == QueueKind::ShareGroupDLQ || condition.type_ != conditions::GROUP_CONFIGURED
+        });
         all.extend(self.schemas.as_ref().map(|schemas| planned(conditions::SCHEMAS_READY, schemas)));
         all
     }
@@ -292,10 +234,14 @@ impl Checks {
     }
 
     fn suspension(&self) -> PlannedCondition {
-        let (reason, message) = if self.suspended {
-            (Reason::Suspended, "Redrive changes nothing in Kafka while spec.suspend is true")
-        } else {
-            (Reason::NotSuspended, "")
+        let (reason, message) = match self.kind {
+            _ if !self.suspended => (Reason::NotSuspended, ""),
+            QueueKind::ShareGroupDLQ => {
+                (Reason::Suspended, "Redrive changes nothing in Kafka while spec.suspend is true")
+            }
+            QueueKind::ConsumerGroupDLQ => {
+                (Reason::Suspended, "Redrive replays nothing automatically while spec.suspend is true")
+            }
         };
         PlannedCondition {
             type_: conditions::SUSPENDED,

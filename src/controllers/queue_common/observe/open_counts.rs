@@ -3,9 +3,9 @@
 use super::count_inputs::{self, CountInputs};
 use super::count_state::CountState;
 use super::snapshot::{OpenCount, OpenSummary};
+use crate::api::QueueKind;
 use crate::backlog::Backlogs;
 use crate::controllers::context::Context;
-use crate::controllers::share_group_dlq::CONTROLLER;
 use crate::kafka::TopicId;
 use crate::kafka::settings::Settings;
 use crate::queue::Queue;
@@ -26,7 +26,7 @@ const FIRST_TURN: Duration = Duration::from_secs(30);
 /// The timeout for reading the sources' log starts. Corrections wait for this read.
 const SOURCES_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Identifies a ShareGroupDLQ. The controller finds objects by their group.
+/// Identifies a queue of one kind. The ShareGroupDLQ controller finds objects by their group.
 #[derive(Clone, Debug)]
 pub struct QueueName {
     pub namespace: String,
@@ -78,6 +78,7 @@ impl Entry {
 /// Has an entry for each queue with dead letters. Clones share them.
 #[derive(Clone)]
 pub struct OpenCounts {
+    kind: QueueKind,
     entries: Arc<Mutex<HashMap<Key, Entry>>>,
     permits: Arc<Semaphore>,
     outdated: mpsc::UnboundedSender<QueueName>,
@@ -85,8 +86,8 @@ pub struct OpenCounts {
 
 impl OpenCounts {
     /// A queue is sent to `outdated` when it needs a reconcile, because its count has finished or its ledger has changed.
-    pub fn new(outdated: mpsc::UnboundedSender<QueueName>) -> Self {
-        Self { entries: Arc::default(), permits: Arc::new(Semaphore::new(MAX_COUNTS)), outdated }
+    pub fn new(kind: QueueKind, outdated: mpsc::UnboundedSender<QueueName>) -> Self {
+        Self { kind, entries: Arc::default(), permits: Arc::new(Semaphore::new(MAX_COUNTS)), outdated }
     }
 
     /// Returns the queue's latest count, and starts a new one if that may be out of date.
@@ -112,7 +113,7 @@ impl OpenCounts {
             Ok(sources) => inputs.needed_sources = sources,
             Err(error) => {
                 tracing::warn!(queue.group, error, "cannot check whether the original records still exist");
-                context.metrics.failed(CONTROLLER, "ReadDeadLetter");
+                context.metrics.failed(self.kind.singular(), "ReadDeadLetter");
             }
         }
 
@@ -188,6 +189,7 @@ impl OpenCounts {
         let name = entry.name.clone();
         let backlogs = context.backlogs.clone();
         let metrics = context.metrics.clone();
+        let controller = self.kind.singular();
         let permits = self.permits.clone();
         let outdated = self.outdated.clone();
         let task = async move {
@@ -201,7 +203,7 @@ impl OpenCounts {
             };
             if let Err(error) = &counted {
                 tracing::warn!(queue.group, %error, "cannot count the open messages");
-                metrics.failed(CONTROLLER, "ReadDeadLetter");
+                metrics.failed(controller, "ReadDeadLetter");
             }
             if result_sender.send(counted.ok()).is_ok() && done_sender.send(()).is_err() {
                 // A closed channel means that the controller has shut down.

@@ -5,16 +5,16 @@ use super::runs::{self, ReplaySummary};
 use super::schedule::{self, History, NextRun, Wait};
 use super::{message, previous_status};
 use crate::api::{
-    AutoReplay, AutoReplayRun, AutoReplayState as State, AutoReplayStatus, DLQReplay, ShareGroupDLQ, Time,
+    AutoReplay, AutoReplayRun, AutoReplayState as State, AutoReplayStatus, DLQReplay, QueueResource, Time,
 };
 use crate::backlog::AttemptGroup;
-use crate::controllers::share_group_dlq::observe::snapshot::{OpenCount, OpenSummary};
-use crate::controllers::share_group_dlq::plan::to_time;
+use crate::controllers::queue_common::observe::snapshot::{OpenCount, OpenSummary};
+use crate::controllers::queue_common::plan::to_time;
 use crate::runtime::{Millis, signed};
 use kube::ResourceExt;
 
 pub struct Inputs<'a> {
-    pub object: &'a ShareGroupDLQ,
+    pub object: &'a dyn QueueResource,
     /// `None` if Kafka or the ledger could not be read.
     pub count: Option<&'a OpenCount>,
     /// The queue's replays and dismissals, sorted by run. They are read only if [`has_work`].
@@ -36,8 +36,8 @@ pub struct Decision {
 }
 
 /// Whether a message is waiting or a run has yet to be recorded. An idle queue needs no further requests.
-pub fn has_work(object: &ShareGroupDLQ, count: Option<&OpenCount>) -> bool {
-    let has_waiting = match (&object.spec.auto_replay, count) {
+pub fn has_work(object: &dyn QueueResource, count: Option<&OpenCount>) -> bool {
+    let has_waiting = match (&object.auto_replay(), count) {
         (Some(policy), Some(OpenCount::Counted { summary, .. })) => {
             summary.attempts.groups.iter().any(|group| group.attempts < policy.max_attempts)
         }
@@ -52,7 +52,7 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
     runs::record(&mut status, replays, &to_time(now).unwrap_or(Time(jiff::Timestamp::UNIX_EPOCH)));
     let mut decision =
         Decision { cancel: to_cancel(object, replays), delete: runs::outdated(replays), ..Decision::default() };
-    let Some(policy) = &object.spec.auto_replay else {
+    let Some(policy) = &object.auto_replay() else {
         // The status stays until the last run has ended, so that a failed cancellation is retried.
         if runs::unfinished(&status).is_some() {
             let message = "spec.autoReplay was removed, and the last replay is being canceled".into();
@@ -99,10 +99,10 @@ pub fn after_failed_creation(status: AutoReplayStatus, error: &str) -> AutoRepla
 }
 
 /// A new spec may be the fix for whatever stopped the last runs, so it is tried without their backoff.
-fn carried_over(object: &ShareGroupDLQ) -> AutoReplayStatus {
+fn carried_over(object: &dyn QueueResource) -> AutoReplayStatus {
     let previous = previous_status(object).cloned().unwrap_or_default();
     let mut status = AutoReplayStatus { next_run_time: None, next_attempt: None, ..previous };
-    if object.status.as_ref().and_then(|status| status.observed_generation) != object.metadata.generation {
+    if object.queue_status().and_then(|status| status.observed_generation) != object.object_meta().generation {
         reset_backoff(&mut status);
     }
     status
@@ -114,9 +114,9 @@ fn reset_backoff(status: &mut AutoReplayStatus) {
 }
 
 /// An automatic replay yields to a user's, which would otherwise wait for it and then find its messages already sent.
-fn to_cancel(object: &ShareGroupDLQ, replays: &[ReplaySummary]) -> Vec<String> {
+fn to_cancel(object: &dyn QueueResource, replays: &[ReplaySummary]) -> Vec<String> {
     let has_user_replay = replays.iter().any(|replay| replay.run.is_none() && replay.is_active());
-    if object.spec.auto_replay.is_some() && !object.spec.suspend && !has_user_replay {
+    if object.auto_replay().is_some() && !object.is_suspended() && !has_user_replay {
         return Vec::new();
     }
     let running = replays.iter().filter(|replay| replay.run.is_some() && replay.is_active() && !replay.is_canceled);
@@ -145,7 +145,7 @@ fn history<'a>(status: &AutoReplayStatus, summary: &'a OpenSummary) -> History<'
 
 /// Returns the state, and the DLQReplay that it is about. The checks are in order of precedence.
 fn state(inputs: &Inputs<'_>, status: &AutoReplayStatus, next: Option<NextRun>) -> (State, Option<String>) {
-    if inputs.object.spec.suspend {
+    if inputs.object.is_suspended() {
         return (State::Suspended, None);
     }
     let active = inputs.replays.iter().filter(|replay| replay.is_active());

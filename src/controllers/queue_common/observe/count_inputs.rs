@@ -1,14 +1,13 @@
 //! What a queue's count of open messages depends on. Counting is expensive, so it is repeated only when one of these changes.
 
-use super::snapshot::KafkaState;
 use crate::api::{AutoReplaySelection, SourceStatus};
 use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, OffsetSpec};
 use crate::kafka::{Span, TopicId, TopicPartition, config};
+use crate::queue::format::Format;
 use futures::future::try_join_all;
 use std::collections::{BTreeMap, BTreeSet};
 
-pub const RETENTION_BYTES: &str = "retention.bytes";
-const RETENTION_CONFIGS: [&str; 3] = [config::CLEANUP, config::RETENTION, RETENTION_BYTES];
+const RETENTION_CONFIGS: [&str; 3] = [config::CLEANUP, config::RETENTION, config::RETENTION_BYTES];
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct CountInputs {
@@ -17,6 +16,7 @@ pub struct CountInputs {
     pub ledger_id: Option<TopicId>,
     pub ledger_revision: i64,
     pub auto_replay: Option<AutoReplaySelection>,
+    pub format: Format,
     pub retention: Retention,
     pub recorded_sources: Vec<SourceStatus>,
     pub source_ids: BTreeMap<String, TopicId>,
@@ -31,6 +31,7 @@ impl CountInputs {
             && self.ledger_id == other.ledger_id
             && self.ledger_revision == other.ledger_revision
             && self.auto_replay == other.auto_replay
+            && self.format == other.format
     }
 
     /// Whether a count that was made from these inputs still holds. A source that is no longer needed makes no difference.
@@ -45,6 +46,7 @@ impl CountInputs {
         self.ledger_id == other.ledger_id
             && self.ledger_revision == other.ledger_revision
             && self.auto_replay == other.auto_replay
+            && self.format == other.format
             && self.retention == other.retention
             && self.recorded_sources == other.recorded_sources
             && self.source_ids == other.source_ids
@@ -60,12 +62,8 @@ impl CountInputs {
 pub struct Retention([Option<String>; 3]);
 
 impl Retention {
-    fn new(configs: Option<&Configs>) -> Self {
+    pub fn new(configs: Option<&Configs>) -> Self {
         Self(RETENTION_CONFIGS.map(|name| configs?.value(name).map(str::to_owned)))
-    }
-
-    pub fn of_dead_letter_topic(kafka: &KafkaState) -> Self {
-        Self::new(kafka.readable_topic_configs())
     }
 }
 

@@ -1,15 +1,19 @@
 //! Publishes Events for changes to `status.autoReplay`.
 
-use crate::api::{AutoReplayState as State, AutoReplayStatus, ShareGroupDLQ};
+use crate::api::{AutoReplayState as State, AutoReplayStatus, QueueResource};
 use crate::controllers::context::Context;
 use crate::runtime::plural::pluralize;
-use kube::Resource;
 
 const ACTION: &str = "AutoReplay";
 
-pub fn publish(context: &Context, object: &ShareGroupDLQ, before: Option<&AutoReplayStatus>, after: &AutoReplayStatus) {
+pub fn publish(
+    context: &Context,
+    object: &dyn QueueResource,
+    before: Option<&AutoReplayStatus>,
+    after: &AutoReplayStatus,
+) {
     let before = before.cloned().unwrap_or_default();
-    let object = object.object_ref(&());
+    let object = object.object_reference();
     let events = &context.events;
     if let Some(run) = &after.last_run
         && before.last_run.as_ref().is_none_or(|last| last.name != run.name)

@@ -1,0 +1,105 @@
+//! Reads the backlog, the open count, the source topics and the health of the schemas.
+
+pub mod backlog;
+pub mod count_inputs;
+mod count_state;
+pub mod ledger_cache;
+mod ledger_poll;
+pub mod open_counts;
+pub mod snapshot;
+pub mod sources;
+
+use self::count_inputs::{CountInputs, Retention};
+use self::ledger_cache::{LedgerCache, LedgerView};
+use self::open_counts::{OpenCounts, QueueName};
+use self::snapshot::{OpenCount, OpenSummary, QueueState};
+use crate::api::{QueueKind, QueueResource};
+use crate::controllers::context::Context;
+use crate::kafka::settings::Settings;
+use crate::payload::SchemaHealth;
+use crate::queue::Queue;
+use std::collections::BTreeMap;
+use tokio::sync::mpsc;
+
+/// Counts the open messages of all queues of one kind. Clones share their state.
+#[derive(Clone)]
+pub struct Counter {
+    pub ledgers: LedgerCache,
+    pub open_counts: OpenCounts,
+}
+
+impl Counter {
+    /// A queue is sent to `outdated` when it needs a reconcile.
+    pub fn new(kind: QueueKind, outdated: mpsc::UnboundedSender<QueueName>) -> Self {
+        Self { ledgers: LedgerCache::default(), open_counts: OpenCounts::new(kind, outdated) }
+    }
+
+    /// Returns `None` if the topic is missing or the ledger is unreadable. The status then only omits the open count.
+    pub async fn ledger_view(
+        &self,
+        context: &Context,
+        object: &dyn QueueResource,
+        settings: &Settings,
+        kafka: &QueueState<'_>,
+    ) -> Option<LedgerView> {
+        let Some(topic) = kafka.topic.found() else {
+            self.forget(object);
+            return None;
+        };
+        let admin = context.clusters.admin(settings);
+        let view = self.ledgers.view(settings, &admin, &context.config.ledger_topic, topic.id).await;
+        if let Err(error) = &view {
+            tracing::warn!(topic = topic.name, %error, "cannot count the open dead letters");
+            context.metrics.failed(object.queue_kind().singular(), "ReadLedger");
+        }
+        view.ok()
+    }
+
+    pub async fn count(
+        &self,
+        context: &Context,
+        object: &dyn QueueResource,
+        settings: Settings,
+        kafka: &QueueState<'_>,
+        view: &LedgerView,
+    ) -> OpenCount {
+        let (Some(stats), Some(topic)) = (kafka.backlog, kafka.topic.found()) else { return OpenCount::Unknown };
+        if stats.messages == 0 {
+            self.forget(object);
+            return OpenCount::Counted { summary: OpenSummary::default(), is_provisional: false };
+        }
+        let count = async {
+            let Some(mut queue) = Queue::resolve(object, topic.name.clone(), settings, context.services()) else {
+                return OpenCount::Counting;
+            };
+            queue.cluster_id = kafka.cluster_id.into();
+            let inputs = CountInputs {
+                spans: stats.spans.clone(),
+                ledger_id: view.ledger_id,
+                ledger_revision: view.revision,
+                auto_replay: queue.auto_replay.clone(),
+                format: queue.format.clone(),
+                retention: Retention::new(kafka.topic_configs),
+                recorded_sources: queue.sources.clone(),
+                source_ids: kafka.source_ids.clone(),
+                needed_sources: BTreeMap::new(),
+            };
+            let name = QueueName {
+                namespace: object.queue_namespace().into(),
+                name: object.queue_name().into(),
+                group: queue.group.clone(),
+            };
+            self.open_counts.get(context, name, queue, topic.id, inputs).await
+        };
+        Box::pin(count).await
+    }
+
+    pub fn forget(&self, object: &dyn QueueResource) {
+        self.open_counts.forget(object.queue_namespace(), object.queue_name());
+    }
+}
+
+pub async fn schema_health(context: &Context, object: &dyn QueueResource) -> SchemaHealth {
+    let Some(spec) = object.payload() else { return SchemaHealth::default() };
+    Box::pin(context.schemas.health(object.queue_namespace(), spec)).await
+}

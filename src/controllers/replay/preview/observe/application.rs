@@ -1,0 +1,38 @@
+//! Reads what a preview needs to know about an application that writes its own dead letters.
+
+use crate::kafka::share_groups::{Reader, ShareOffsets};
+use crate::queue::Queue;
+use crate::queue::settlement::CommitRule;
+use crate::scan::scope::ScanError;
+use crate::scan::topics::{TopicInfo, look_up};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+pub struct Application {
+    pub rule: Arc<CommitRule>,
+    /// The topics that it reads.
+    pub sources: BTreeSet<String>,
+    /// Whether `sources` comes from the queue's spec, and so is complete.
+    pub are_sources_declared: bool,
+    pub retry_topics: BTreeMap<String, TopicInfo>,
+}
+
+/// Returns `None` if brokers write the queue's dead letters.
+pub async fn observe(
+    queue: &Queue,
+    committed: &ShareOffsets,
+    readers: &[Reader],
+    targets: &BTreeSet<String>,
+) -> Result<Option<Application>, ScanError> {
+    let Some(rule) = queue.settlement.commits() else { return Ok(None) };
+    let are_sources_declared = !queue.declared_sources.is_empty();
+    let mut sources: BTreeSet<_> = queue.declared_sources.iter().cloned().collect();
+    if !are_sources_declared {
+        // A new group is subscribed for a while before its first commit.
+        let subscribed = readers.iter().filter(|reader| reader.group == queue.group).flat_map(|reader| &reader.topics);
+        sources.extend(committed.keys().map(|partition| &partition.topic).chain(subscribed).cloned());
+    }
+    let retry_topics = rule.retry_topics(&queue.admin, &queue.group, targets).await?;
+    let retry_topics = look_up(&queue.admin, &retry_topics.into_iter().map(|retry| retry.name).collect()).await?;
+    Ok(Some(Application { rule: rule.clone(), sources, are_sources_declared, retry_topics }))
+}

@@ -1,0 +1,48 @@
+//! Follows replayed messages through an application's retry topics.
+//!
+//! A group commits a failed record only after writing it to the next topic. So if all commits are read before the topics are,
+//! a message that is still being retried shows in some retry topic, at an offset that its group has not passed.
+
+use super::offsets::Offsets;
+use crate::api::RetryTopic;
+use crate::kafka::admin::{Admin, AdminError};
+use crate::kafka::{Coordinates, TopicPartition};
+use std::collections::BTreeMap;
+
+pub type RetryCommits = BTreeMap<TopicPartition, i64>;
+
+/// The target coordinates of each message that is waiting, by its position in a retry topic.
+#[derive(Debug, Default)]
+pub struct Retries(BTreeMap<Coordinates, Coordinates>);
+
+impl Retries {
+    pub fn add(&mut self, retry: Coordinates, target: Coordinates) {
+        self.0.insert(retry, target);
+    }
+
+    pub fn remove_committed(&mut self, commits: &RetryCommits) {
+        self.0.retain(|retry, _| commits.get(&retry.topic_partition()).is_none_or(|offset| *offset <= retry.offset));
+    }
+
+    pub fn waiting(&self) -> Offsets {
+        let mut waiting = Offsets::new();
+        for target in self.0.values() {
+            waiting.entry(target.topic_partition()).or_default().insert(target.offset);
+        }
+        waiting
+    }
+}
+
+/// Reads each retry group's offsets on its own topic.
+pub async fn read_commits(admin: &Admin, topics: &[RetryTopic]) -> Result<RetryCommits, AdminError> {
+    let mut commits = RetryCommits::new();
+    if topics.is_empty() {
+        return Ok(commits);
+    }
+    let groups = topics.iter().map(|retry| retry.group_id.clone()).collect();
+    for (group, offsets) in admin.consumer_groups_offsets(&groups).await? {
+        let is_own = |topic: &str| topics.iter().any(|retry| retry.name == topic && retry.group_id == group);
+        commits.extend(offsets?.into_iter().filter(|(partition, _)| is_own(&partition.topic)));
+    }
+    Ok(commits)
+}

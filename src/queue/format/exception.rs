@@ -1,0 +1,71 @@
+//! Finds the root exception of a dead letter. The one in its headers is usually a framework's wrapper. Pure.
+
+use memchr::memmem::FinderRev;
+use std::sync::LazyLock;
+
+/// Suppressed exceptions are indented, so this finds only the main chain of a Java stack trace.
+const CAUSED_BY: &str = "\nCaused by: ";
+const MAX_CLASS_BYTES: usize = 200;
+
+static LAST_CAUSE: LazyLock<FinderRev<'static>> = LazyLock::new(|| FinderRev::new(CAUSED_BY));
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub struct Exception<'r> {
+    /// Empty unless it looks like a class name, because it appears in statuses.
+    pub class: &'r str,
+    pub message: Option<&'r [u8]>,
+    pub trace: Option<&'r [u8]>,
+}
+
+impl<'r> Exception<'r> {
+    /// Prefers the last cause in the trace to the `class` and `message` headers.
+    pub fn new(class: Option<&'r [u8]>, message: Option<&'r [u8]>, trace: Option<&'r [u8]>) -> Self {
+        match trace.and_then(last_cause) {
+            Some((class, cause_message)) => Self { class, message: cause_message.or(message), trace },
+            None => Self { class: class.and_then(class_name).unwrap_or_default(), message, trace },
+        }
+    }
+}
+
+/// Splits `Caused by: CLASS: MESSAGE`. The message ends at the first stack frame, and may span lines.
+fn last_cause(trace: &[u8]) -> Option<(&str, Option<&[u8]>)> {
+    let cause = &trace[LAST_CAUSE.rfind(trace)? + CAUSED_BY.len()..];
+    let cause = cause[..memchr::memmem::find(cause, b"\n\t").unwrap_or(cause.len())].trim_ascii_end();
+    let (class, message) = match memchr::memchr(b':', cause) {
+        Some(colon) => (&cause[..colon], Some(cause[colon + 1..].trim_ascii_start())),
+        None => (cause, None),
+    };
+    Some((class_name(class).filter(|name| name.contains('.'))?, message))
+}
+
+fn class_name(text: &[u8]) -> Option<&str> {
+    let is_legal = |byte: &u8| byte.is_ascii_alphanumeric() || b"._$:+`".contains(byte);
+    let is_class = text.len() <= MAX_CLASS_BYTES && text.first()?.is_ascii_alphabetic() && text.iter().all(is_legal);
+    str::from_utf8(text).ok().filter(|_| is_class)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn root(class: &'static str, trace: &'static str) -> (&'static str, &'static str) {
+        let exception = Exception::new(Some(class.as_bytes()), Some(b"outer"), Some(trace.as_bytes()));
+        (exception.class, str::from_utf8(exception.message.unwrap()).unwrap())
+    }
+
+    #[test]
+    fn last_cause_of_the_main_chain_wins() {
+        let trace = "a.Wrapper: x\n\tat f\nCaused by: a.Middle\n\tat g\nCaused by: a.Root$Inner: no iban: 7\n at [line 1]\r\n\tat h\n\tSuppressed: a.B\n\tCaused by: a.Hidden";
+        assert_eq!(root("a.Wrapper", trace), ("a.Root$Inner", "no iban: 7\n at [line 1]"));
+        assert_eq!(root("a.Wrapper", "a.Wrapper\nCaused by: a.Root\n\t... 3 more"), ("a.Root", "outer"));
+        assert_eq!(root("a.Only", "a.Only: outer\n\tat f"), ("a.Only", "outer"));
+    }
+
+    #[test]
+    fn only_a_class_name_is_public() {
+        assert_eq!(root("a.Only", "a.Only: bad\nCaused by: Jane Doe: x").0, "a.Only");
+        for text in ["", "iban is null", "4111111111111111", "{\"id\":1}"] {
+            assert_eq!(root(text, "").0, "");
+        }
+    }
+}
