@@ -6,7 +6,7 @@
 {{- $alerts := .Files.Get "files/monitoring/alerts.yaml"
   | replace "LOSING_REASONS" (join "|" $losing)
   | replace "QUEUE_KIND" "{{ if $labels.kind }}consumergroupdlq{{ else }}sharegroupdlq{{ end }}"
-  | replace "QUEUE_NAME" "{{ if $labels.kind }}consumergroupdlq/{{ end }}{{ $labels.name }}"
+  | replace "QUEUE_NAME" "{{ if $labels.kind }}cgdlq/{{ end }}{{ $labels.name }}"
   | replace "OPEN_FOR_SECONDS" ($values.openForSeconds | int64 | toString)
   | replace "EXPIRES_WITHIN_SECONDS" ($values.expiresWithinSeconds | int64 | toString)
   | replace "RELEASE_NAMESPACE" .Release.Namespace

@@ -174,7 +174,7 @@ tests:
     - exp_labels: {namespace: shop, name: old, kind: ConsumerGroupDLQ, severity: warning}
       exp_annotations:
         summary: Dead letters are waiting to be replayed or dismissed.
-        description: "The oldest was produced or first failed 1d 0h 0m 0s ago: kubectl redrive show consumergroupdlq/old -n shop"
+        description: "The oldest was produced or first failed 1d 0h 0m 0s ago: kubectl redrive show cgdlq/old -n shop"
         runbook_url: "runbook#redrivedeadletterswaiting"
 
 - name: no replica is the leader, and then none can be scraped
