@@ -168,6 +168,10 @@ impl Controller {
         self.failures.lock().remove(&object.uid().unwrap_or_default());
         let outcome = if has_changed { Outcome::Changed } else { Outcome::Unchanged };
         self.context.metrics.reconciled(KIND.singular(), outcome);
+        // Open messages are counted only once the stored status names the cluster, and writing it triggers no reconcile.
+        if status.broker.is_some() && object.status.as_ref().is_none_or(|stored| stored.broker.is_none()) {
+            return Ok(Action::requeue(CONFLICT_DELAY));
+        }
         let interval = auto_replay::resync_interval(object, self.context.config.resync());
         Ok(Action::requeue(until_next_resync(interval, self.started_at.elapsed()).min(next_run.unwrap_or(interval))))
     }
