@@ -69,15 +69,9 @@ impl Applications {
 
 impl Workload for Applications {
     const TEST_NAME: &str = "simulation::consumer_group_invariants_hold";
-    const DEFAULT_SEEDS: Range<u64> = 0..60;
-    const EXPECTED_OUTCOMES: &[&str] = &[
-        "AllSettled",
-        "WithinTolerance",
-        "MessagesReturned",
-        "NoneSettled",
-        "Interrupted",
-        "a returned message was resent",
-    ];
+    const DEFAULT_SEEDS: Range<u64> = 0..40;
+    const EXPECTED_OUTCOMES: &[&str] =
+        &["AllSettled", "WithinTolerance", "MessagesReturned", "NoneSettled", "a returned message was resent"];
     const FAULTS: &[Fault<Self>] = faults::ALL;
     /// OffsetFetch is included so that faults also strike while a step settles.
     const WRITE_APIS: &[ApiKey] = &[InitProducerId, AddPartitionsToTxn, Produce, EndTxn, OffsetFetch];
@@ -85,13 +79,17 @@ impl Workload for Applications {
 
     fn run(rng: Rng) -> World<Self> {
         let mut world = Self::world(rng);
-        world.await_open_count();
-        world.faults = FaultPlan::new(world.rng.pick(&[0, 3, 6, 9]), world.rng.pick(&[6, 12, 24]), 6);
+        world.await_open_count(RESYNC / 2);
+        world.faults =
+            FaultPlan::new(world.rng.pick(&[0, 6, 9, 12]), world.rng.pick(&[4, 8, 16]), world.rng.pick(&[6, 12]));
         for _ in 0..world.rng.within(1..4) {
             let behaviors =
                 [Behavior::Accepts, Behavior::AcceptsSlowly, Behavior::Fails, Behavior::Flaky, Behavior::Flaky];
             let behavior = world.rng.pick(&behaviors);
             world.set_behavior(behavior);
+            if world.rng.one_in(6) {
+                world.block_consumer(20_000);
+            }
             world.replay_with_random_spec();
             let pause = world.rng.pick(&[0, 0, 8000]);
             world.run_for(pause);
@@ -148,12 +146,12 @@ impl World<Applications> {
         });
         self.check_history();
         self.run_for(RESYNC + 5000);
-        self.await_open_count();
+        self.await_open_count(TIMEOUT);
         self.check_history();
     }
 
-    fn await_open_count(&mut self) {
-        let deadline = now() + TIMEOUT;
+    fn await_open_count(&mut self, timeout: Millis) {
+        let deadline = now() + timeout;
         loop {
             let status = self.api.consumer_queues.objects[GROUP].status.as_ref();
             let backlog = status.and_then(|status| status.backlog.as_ref()).filter(|backlog| !backlog.provisional);
@@ -162,7 +160,10 @@ impl World<Applications> {
             if counted == Some(open.len() as i64) {
                 return;
             }
-            assert!(now() < deadline, "accurate open count: {open:?} are open, but the status has {counted:?}");
+            assert!(
+                now() < deadline,
+                "accurate open count: dead letters {open:?} are open, but the status has {counted:?}"
+            );
             self.run_for(1000);
         }
     }

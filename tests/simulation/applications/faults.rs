@@ -19,7 +19,7 @@ pub const ALL: &[Fault<Applications>] = &[
 
 impl World<Applications> {
     /// Most blocks outlast the step timeout.
-    fn block_consumer(&mut self, duration: Millis) {
+    pub fn block_consumer(&mut self, duration: Millis) {
         let application = &mut self.workload.application;
         let stage = self.rng.index(application.stages.len());
         let duration = self.rng.pick(&[duration, 20_000, 20_000]);

@@ -8,7 +8,6 @@ use crate::simulation::kafka::{Kafka, SOURCE};
 use crate::simulation::replays::oracle::WrittenRecord;
 use crate::simulation::system::{Millis, now, trace};
 use crate::simulation::world::World;
-use bytes::Bytes;
 use kube::ResourceExt;
 use redrive::api::outcome::{self, Reason};
 use redrive::api::{DLQReplay, Progress, SettlementStrength, Strategy, conditions};
@@ -52,22 +51,31 @@ impl World<Applications> {
         self.api.replays.objects.values().for_each(|replay| check_canary(application, &written, replay));
     }
 
-    /// Returns the messages that were never sent, that have returned, or that were lost or could not be confirmed since.
+    /// Returns the first dead letter of each message that was never sent, has returned, or was lost or left unconfirmed.
     /// The application must be idle, because a record in flight looks like a lost one.
-    pub fn open_messages(&self) -> BTreeSet<&Option<Bytes>> {
+    pub fn open_messages(&self) -> BTreeSet<(i32, i64)> {
         let application = &self.workload.application;
         let written = self.kafka.messages();
         let unconfirmed = self.kafka.latest_entries::<Unconfirmed>("unconfirmed");
-        let is_open = |value: &&Option<Bytes>| {
-            let sent = written.iter().filter(|record| record.is_committed && record.value == *value);
+        let has_coordinates = application.framework.has_coordinates();
+        let is_open = |first: &&DeadLetter| {
+            let is_same = |record: &&WrittenRecord<'_>| {
+                if has_coordinates { *record.value == first.value } else { record.dead_letter() == first.location }
+            };
+            let sent = written.iter().filter(|record| record.is_committed).filter(is_same);
             let Some(last) = sent.max_by_key(|record| record.origin.at) else { return true };
             let (partition, offset) = last.dead_letter();
             let entries = unconfirmed.iter().filter(|entry| entry.uid == last.replay());
             let mut lists = entries.flat_map(|entry| [&entry.expired, &entry.skipped]);
-            !has_succeeded(application, last.position, now())
+            // Without coordinates, a return closes the old message and opens a new one.
+            let is_replaced = !has_coordinates && has_failed(application, last.position, now());
+            !(is_replaced || has_succeeded(application, last.position, now()))
                 || lists.any(|list| by_partition::contains(list, partition, offset))
         };
-        application.dead_letters.iter().map(|dead_letter| &dead_letter.value).filter(is_open).collect()
+        let mut seen = BTreeSet::new();
+        let messages =
+            application.dead_letters.iter().filter(|dead_letter| !has_coordinates || seen.insert(&dead_letter.value));
+        messages.filter(is_open).map(|first| first.location).collect()
     }
 }
 
@@ -100,7 +108,7 @@ fn check_no_duplicates(application: &Application, written: &[WrittenRecord<'_>])
     }
 }
 
-/// Without coordinates, the origin of a message is its first dead letter.
+/// Without coordinates, each dead letter is a message of its own.
 fn check_origin_order(kafka: &Kafka, application: &Application, written: &[WrittenRecord<'_>]) {
     let mut last_offsets = BTreeMap::new();
     for record in written {
@@ -109,8 +117,16 @@ fn check_origin_order(kafka: &Kafka, application: &Application, written: &[Writt
         let (partition, offset) = if application.framework.has_coordinates() {
             (first.source.1, first.source.2)
         } else {
-            (first.location.0 as usize, first.location.1)
+            (record.dead_letter().0 as usize, record.dead_letter().1)
         };
+        // A deleted original that failed before the queue existed has an unknown topic ID, so it precedes any returned message.
+        let has_returned = first.location != record.dead_letter();
+        if application.framework.has_coordinates()
+            && has_returned
+            && offset < kafka.topics[SOURCE].partitions[partition].start
+        {
+            continue;
+        }
         assert_eq!(record.position.0, kafka.topics[SOURCE].id, "payload integrity: {:?} went elsewhere", record.value);
         let last = last_offsets.insert((record.replay(), partition, record.position.1), offset);
         assert!(last < Some(offset), "origin order: {} sent {:?} after offset {last:?}", record.replay(), record.value);

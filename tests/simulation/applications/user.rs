@@ -10,7 +10,7 @@ use redrive::api::outcome::{self, Reason};
 use serde_json::{Value, json};
 
 impl World<Applications> {
-    pub fn replay_with_random_spec(&mut self) -> Reason {
+    pub fn replay_with_random_spec(&mut self) {
         let rng = &mut self.rng;
         let spec = json!({
             "strategy": rng.pick(&["Canary", "Canary", "AllAtOnce"]),
@@ -24,7 +24,7 @@ impl World<Applications> {
             "messagesPerSecond": rng.pick(&[2, 100]),
             "onInterruption": rng.pick(&["Stop", "Resume", "Resume"]),
         });
-        self.replay(spec)
+        self.replay(spec);
     }
 
     /// Runs a replay and returns the reason that it first ends with.
