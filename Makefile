@@ -16,7 +16,7 @@ cluster_tools := kubernetes openssl setpriv
 kafka_tools := java javac mvn setpriv
 programs := etcd kube-apiserver kubectl kube-controller-manager helm
 
-.PHONY: help demo test test-pods test-version bench test-environment cluster helm kafka registry test-tools gitops released build test-build \
+.PHONY: help demo test test-pods test-version bench test-environment cluster helm kafka old-kafka frameworks registry test-tools gitops released build test-build \
   dist crds lint audit sbom clean rust-tools
 
 help:
@@ -64,7 +64,7 @@ test-version: rust-tools kafka
 # Each benchmark runs in its own process, so that its brokers stop before the next one starts. BENCH selects benchmarks
 # (docs/performance.md); the one-hour soak runs only when it is named. By default they measure the binaries that the image ships,
 # which take ten minutes or more to build. REDRIVE_OPERATOR and REDRIVE_PLUGIN select other binaries.
-BENCH ?= sending transactions concurrent takeover previewing partitions reordering querying explaining filtering editing painting declaring
+BENCH ?= sending transactions concurrent takeover previewing partitions applications reordering querying explaining filtering editing painting declaring
 bench: export REDRIVE_OPERATOR ?= $(target)/image/redrive
 bench: export REDRIVE_PLUGIN ?= $(target)/image/kubectl-redrive
 bench: rust-tools test-environment
@@ -72,7 +72,7 @@ bench: rust-tools test-environment
 	@$(if $(filter $(target)/image/%,$(REDRIVE_OPERATOR) $(REDRIVE_PLUGIN)),cargo build --locked --profile image --workspace --bins)
 	@for name in $(BENCH); do cargo test --release --workspace --test redrive -- bench::$$name --ignored --nocapture --test-threads=1; done
 
-test-environment: cluster kafka registry test-tools gitops
+test-environment: cluster kafka old-kafka frameworks registry test-tools gitops
 
 cluster:
 	@$(require) $(cluster_tools)
@@ -84,6 +84,14 @@ helm:
 kafka:
 	@$(require) $(kafka_tools)
 	@tests/env/kafka/build.sh $(REDRIVE_CACHE)/kafka
+
+old-kafka:
+	@$(require) $(kafka_tools)
+	@tests/env/kafka/old/build.sh $(REDRIVE_CACHE)/old-kafka
+
+frameworks:
+	@$(require) $(kafka_tools)
+	@tests/env/frameworks/build.sh $(REDRIVE_CACHE)/frameworks
 
 registry:
 	@$(require) $(kafka_tools)

@@ -10,21 +10,13 @@ out=$(mkdir -p "${1:?build.sh OUT}" && cd "$1" && pwd)
 cd "$(dirname "$0")"
 
 ../require.sh java javac
+# shellcheck source=tests/env/stamps.sh
+. ../stamps.sh
 
-sums() { cat "$@" | cksum; }
-fresh() { [ "$(cat "$out/$1.stamp" 2>/dev/null)" = "$2" ]; }
-stamp() { echo "$2" >"$out/$1.stamp"; }
-
-libs=$(sums pom.xml)
-if ! fresh libs "$libs"; then
-  ../require.sh mvn
-  rm -rf "$out/libs"
-  mvn -q -B -Dstyle.color=never dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$out/libs"
-  stamp libs "$libs"
-fi
+copy_dependencies pom.xml libs
 
 sources=(src/dev/redrive/test/*.java)
-program="$libs $(sums "${sources[@]}") $(javac -version 2>&1)"
+program="$(sums pom.xml) $(sums "${sources[@]}") $(javac -version 2>&1)"
 if ! fresh program "$program"; then
   rm -rf "$out/classes" "$out/test-kafka.jar"
   javac -Xlint:all,-processing,-classfile,-try -Werror --release 17 -cp "$out/libs/*" -d "$out/classes" "${sources[@]}"

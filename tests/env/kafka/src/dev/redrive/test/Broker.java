@@ -7,6 +7,8 @@ import java.io.Reader;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Properties;
 import kafka.server.KafkaConfig;
 import kafka.server.KafkaRaftServer;
@@ -14,7 +16,8 @@ import kafka.tools.StorageTool;
 import org.apache.kafka.common.utils.Time;
 
 /**
- * Runs one Kafka node: {@code Broker PROPERTIES SHARE_VERSION [CLUSTER_ID]}.
+ * Runs one Kafka node: {@code Broker PROPERTIES SHARE_VERSION [CLUSTER_ID]}. SHARE_VERSION is "none" for a Kafka version that
+ * has no such feature.
  *
  * <p>The node formats its log directory if necessary and prints "ready" once clients can connect. The line "stop" on stdin shuts
  * it down cleanly. If stdin closes, it halts immediately, so it never outlives the tests that started it.
@@ -43,10 +46,11 @@ final class Broker {
     }
 
     private static void format(Path file, String shareVersion, String clusterId) {
-        String[] command = {
-            "format", "--cluster-id", clusterId, "--config", file.toString(), "--feature", "share.version=" + shareVersion,
-        };
-        int status = StorageTool.execute(command, System.err);
+        List<String> command = new ArrayList<>(List.of("format", "--cluster-id", clusterId, "--config", file.toString()));
+        if (!shareVersion.equals("none")) {
+            command.addAll(List.of("--feature", "share.version=" + shareVersion));
+        }
+        int status = StorageTool.execute(command.toArray(String[]::new), System.err);
         if (status != 0) {
             System.err.println("failed to format the log directory");
             Runtime.getRuntime().halt(status);

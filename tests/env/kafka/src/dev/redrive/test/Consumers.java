@@ -85,15 +85,17 @@ final class Consumers implements AutoCloseable {
 
     /**
      * A consumer group member that reads from the earliest offset and commits until it is stopped. {@code protocol} is
-     * "consumer" or "classic".
+     * "consumer" or "classic". With {@code stuck}, it never commits.
      */
     private final class Member implements Runnable {
         private final KafkaConsumer<byte[], byte[]> consumer;
         private final Thread thread = new Thread(this, "consumer");
+        private final boolean stuck;
         private volatile boolean stopped;
         private long count;
 
         Member(JsonNode arguments) {
+            stuck = arguments.path("stuck").asBoolean();
             consumer = consumer(Map.of(
                 "group.id", Arguments.text(arguments, "group"), "auto.offset.reset", "earliest",
                 "group.protocol", Arguments.text(arguments, "protocol", "consumer"), "enable.auto.commit", "false"));
@@ -105,7 +107,7 @@ final class Consumers implements AutoCloseable {
             try (consumer) {
                 while (!stopped) {
                     int polled = consumer.poll(Duration.ofMillis(200)).count();
-                    if (polled > 0) {
+                    if (polled > 0 && !stuck) {
                         consumer.commitSync();
                     }
                     count += polled;

@@ -31,6 +31,7 @@ final class Groups {
         verbs.put("deleteShareOffsets", this::deleteShareOffsets);
         verbs.put("deleteShareGroup", this::deleteShareGroup);
         verbs.put("consumerOffsets", arguments -> consumerOffsets(admin, Arguments.text(arguments, "group")));
+        verbs.put("alterConsumerOffset", this::alterConsumerOffset);
     }
 
     record Partition(String topic, int partition) {
@@ -95,6 +96,13 @@ final class Groups {
 
     private Object deleteShareGroup(JsonNode arguments) throws Exception {
         admin.deleteShareGroups(List.of(Arguments.text(arguments, "group"))).all().get();
+        return null;
+    }
+
+    /** Creates the group if it does not exist. It must have no members. */
+    private Object alterConsumerOffset(JsonNode arguments) throws Exception {
+        var offsets = Map.of(Arguments.partition(arguments), new OffsetAndMetadata(arguments.get("offset").asLong()));
+        admin.alterConsumerGroupOffsets(Arguments.text(arguments, "group"), offsets).all().get();
         return null;
     }
 

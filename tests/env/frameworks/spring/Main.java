@@ -1,0 +1,37 @@
+package dev.redrive.test;
+
+import java.util.HashMap;
+import java.util.Map;
+import org.springframework.boot.SpringApplication;
+
+/**
+ * Runs a Spring Boot application for each deployment. The setting {@code style} is "recoverer" (the default), "retryTopics" or
+ * "cloudStream", and {@code protocol} is the consumers' group.protocol.
+ */
+final class Main {
+    private Main() {}
+
+    public static void main(String[] arguments) {
+        Host.serve(arguments, Main::start);
+    }
+
+    private static AutoCloseable start(Deployment deployment) {
+        Map<String, String> properties = new HashMap<>(Map.of(
+            "topic", deployment.get("topic"),
+            "group", deployment.get("group"),
+            "spring.main.banner-mode", "off",
+            "spring.kafka.bootstrap-servers", deployment.get("bootstrap"),
+            "spring.kafka.consumer.auto-offset-reset", "earliest",
+            "spring.kafka.consumer.properties.group.protocol", deployment.get("protocol", "classic")));
+        Class<?> configuration = switch (deployment.get("style", "recoverer")) {
+            case "recoverer" -> Recoverer.configure(properties);
+            case "retryTopics" -> RetryTopics.configure(properties);
+            case "cloudStream" -> CloudStream.configure(properties, deployment);
+            default -> throw new IllegalArgumentException("unknown style " + deployment.get("style"));
+        };
+        SpringApplication application = new SpringApplication(configuration);
+        application.addInitializers(context -> context.getBeanFactory().registerSingleton("deployment", deployment));
+        // Cloud Stream overrides default properties, but not command-line arguments.
+        return application.run(properties.entrySet().stream().map(property -> "--" + property).toArray(String[]::new));
+    }
+}

@@ -1,0 +1,36 @@
+package dev.redrive.test;
+
+import java.util.Map;
+import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
+import org.springframework.boot.kafka.autoconfigure.KafkaAutoConfiguration;
+import org.springframework.kafka.annotation.BackOff;
+import org.springframework.kafka.annotation.KafkaListener;
+import org.springframework.kafka.annotation.RetryableTopic;
+import org.springframework.kafka.support.KafkaHeaders;
+import org.springframework.messaging.handler.annotation.Header;
+
+/** A failed order passes through TOPIC-retry-300 and TOPIC-retry-600 before it reaches TOPIC-dlt. */
+@ImportAutoConfiguration(KafkaAutoConfiguration.class)
+class RetryTopics {
+    private final Deployment deployment;
+
+    RetryTopics(Deployment deployment) {
+        this.deployment = deployment;
+    }
+
+    static Class<?> configure(Map<String, String> properties) {
+        Recoverer.configure(properties);
+        // A partition that is paused for a backoff resumes only between two polls.
+        properties.put("spring.kafka.listener.poll-timeout", "300ms");
+        return RetryTopics.class;
+    }
+
+    @RetryableTopic(attempts = "3", backOff = @BackOff(delay = 300, multiplier = 2))
+    @KafkaListener(topics = "${topic}", groupId = "${group}")
+    void listen(Order order, @Header(KafkaHeaders.RECEIVED_TOPIC) String topic) throws InterruptedException {
+        if (!topic.equals(deployment.get("topic"))) {
+            deployment.waitWhileHeld();
+        }
+        deployment.charge(order);
+    }
+}
