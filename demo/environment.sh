@@ -1,13 +1,12 @@
-# Functions that start the demo's processes: an API server, a Kafka broker, the shop and the operator. Source this file.
-# Every process runs in the folder $work, logs there, and is listed in $work/pids.
+# Functions that start the demo's processes: an API server, a Kafka broker, the shop and the operator. Source this file
+# after setting $work. Every process runs in that folder, logs there, and is listed in $work/pids.
 # shellcheck shell=bash
 
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cache=${REDRIVE_CACHE:-$repo/.cache}
 kafka=$cache/kafka
 programs=$(cd "$repo" && realpath -m "${CARGO_TARGET_DIR:-target}/debug")
-# The path is short because a Unix socket's path is limited to 107 bytes.
-work=$(mktemp -d /tmp/redrive-demo.XXXXXX)
+: "${work:?}"
 jvm=(java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 "-Dlog4j2.configurationFile=$kafka/log4j2.yaml" -Dlog.level=WARN)
 
 export PATH=$cache/cluster/bin:$programs:$PATH KUBECONFIG=$work/cluster/kubeconfig

@@ -3,6 +3,8 @@
 # KEEP=1 leaves everything running at the end.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+# The path is short because a Unix socket's path is limited to 107 bytes.
+work=$(mktemp -d /tmp/redrive-demo.XXXXXX)
 # shellcheck source=demo/environment.sh
 . demo/environment.sh
 
@@ -104,6 +106,9 @@ Everything is still running. To explore:
     demo/shop.sh $work start broken; demo/shop.sh $work produce 500; kubectl -n shop get sharegroupdlq --watch
     demo/shop.sh $work start fixed; kubectl redrive replay orders -n shop
     demo/shop.sh $work report
+To add an application that writes its own dead letters, and an incident in it:
+    demo/app.sh $work spring
+    demo/app.sh $work connect
 Kafka is at $bootstrap. Its command-line tools are available as Java classes (also ConfigCommand, consumer.ConsoleShareConsumer and
 consumer.group.ShareGroupCommand):
     java -cp '$kafka/libs/*' org.apache.kafka.tools.TopicCommand --bootstrap-server $bootstrap --list

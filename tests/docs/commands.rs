@@ -5,11 +5,12 @@ use super::{install, kafka, on_call, pem};
 use crate::plugin::manual::PAGES;
 
 /// Patterns for the commands that no test runs, each with the reason.
-const EXEMPT: [(&str, &str); 7] = [
+const EXEMPT: [(&str, &str); 8] = [
     ("([A-Z_]+=[^ ]+ )*(make|cargo|git) ", "fetches or builds Redrive, or runs these tests"),
     ("docker ", "needs a daemon and a registry; tests/install/image.rs builds the image"),
     ("flux ", "needs the Flux controllers"),
     ("DEMO=|demo/(shop|stop).sh ", "needs a running demo; demo/run.sh runs the same scripts"),
+    ("demo/app.sh ", "needs a running demo; tests/frameworks runs the same applications"),
     ("text: (kubectl|helm) [a-z]+$", "only names a command"),
     ("keytool -importkeystore$", "only names a command"),
     ("kafka-reassign-partitions.sh --bootstrap-server ...$", "needs a reassignment plan from the user"),
