@@ -5,6 +5,7 @@ mod bench;
 mod compat;
 mod dashboard;
 mod docs;
+mod frameworks;
 mod install;
 mod kafka;
 mod payload;

@@ -6,7 +6,7 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 cache=${REDRIVE_CACHE:-$PWD/.cache}
-shards=("plugin query dashboard compat" "replay:1/2" "replay:2/2" "queue kafka payload" "api docs install simulation support")
+shards=("plugin query dashboard compat" "replay:1/2" "replay:2/2" "queue kafka payload" frameworks "api docs install simulation support")
 
 # These tests mostly wait for a broker or a consumer, so more of them run at a time than there are cores.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-7}
@@ -56,6 +56,11 @@ skip_without Prometheus '^install::alerts::' tools/bin/{prometheus,promtool}
 skip_without "Node.js, Playwright and Chromium" '^dashboard::' tools/{bin/node,node_modules/complete,bin/chromium}
 skip_without confluent-kafka '^replay::librdkafka::|^payload::' tools/confluent-kafka/complete
 skip_without "Apicurio Registry" '^payload::' registry/serializer.jar
+skip_without "Kafka 3.9" '^frameworks::.*kafka_3_9' old-kafka/libs.stamp
+skip_without "Spring Boot" '^frameworks::spring::' frameworks/spring/app.jar
+skip_without "Kafka Connect" '^frameworks::connect::' frameworks/connect/app.jar
+skip_without "Kafka Streams" '^frameworks::streams::' frameworks/streams/app.jar
+skip_without SmallRye '^frameworks::smallrye::' frameworks/smallrye/app.jar
 skip_without nginx '^dashboard::.*shared' tools/bin/nginx
 skip_without "the GitOps checker" '^install::gitops::' gitops/checker
 skip_without "the released version" 'released_plugin' released/commit

@@ -1,6 +1,7 @@
 //! Benchmarks, run by `make bench`. Each compares Redrive with a baseline on the same broker in the same run. They do not
 //! test correctness, so `make test` skips them.
 
+mod applications;
 mod concurrent;
 mod declaring;
 mod editing;

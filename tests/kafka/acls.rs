@@ -1,10 +1,9 @@
 //! The minimal Kafka ACLs in docs/how-to/connections.md are sufficient, and each missing one is reported.
 
+use crate::support::acls::{Acl, connection, documented_acls, screaming_snake_case, start_with_authorizer};
 use crate::support::apply::merge_patch;
-use crate::support::secured::{PASSWORD, SecuredKafka, USER};
-use crate::support::{Cluster, Kafka, KafkaOptions, Operator, Scenario, accept, message, reason, reject, until};
-use k8s_openapi::api::core::v1::Secret;
-use kube::Api;
+use crate::support::secured::{SecuredKafka, USER};
+use crate::support::{Kafka, KafkaOptions, Operator, Scenario, accept, message, reason, reject, until};
 use kube::api::{Patch, PatchParams};
 use redrive::api::{DLQReplayStatus, ProblemType, ShareGroupDLQ, conditions};
 use redrive::kafka::admin::Admin;
@@ -13,63 +12,10 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// One allowed operation on a resource, spelled as in Kafka's Java enums.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Acl {
-    resource: String,
-    name: String,
-    pattern: &'static str,
-    operation: String,
-}
-
-/// Converts `DescribeConfigs` to `DESCRIBE_CONFIGS`.
-fn screaming_snake_case(camel: &str) -> String {
-    let character =
-        |character: char| if character.is_uppercase() { format!("_{character}") } else { character.to_string() };
-    camel.chars().map(character).collect::<String>().trim_start_matches('_').to_uppercase()
-}
+const SECTION: &str = "## Kafka ACLs";
 
 fn read_repo_file(path: &str) -> String {
     std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).expect(path)
-}
-
-/// Returns the ACLs that the documented commands grant for the group and topic `orders`.
-fn documented_acls() -> Vec<Acl> {
-    let page = read_repo_file("docs/how-to/connections.md");
-    let acls: Vec<_> = page.lines().filter_map(|line| line.strip_prefix("acls --")).flat_map(parse_command).collect();
-    assert!(acls.len() >= 20, "the page no longer lists the `acls` commands: {acls:?}");
-    acls
-}
-
-/// Parses a command such as `topic dlq. --resource-pattern-type prefixed --operation Create --operation Read`.
-fn parse_command(command: &str) -> Vec<Acl> {
-    let mut options = command.split(" --").map(|option| option.split_once(' ').unwrap_or((option, "")));
-    let (kind, name) = options.next().expect("a resource");
-    let resource = kind.replace('-', "_").to_uppercase();
-    let name = if kind == "cluster" { "kafka-cluster" } else { name.trim_matches('\'') };
-    let pattern = if command.contains("prefixed") { "PREFIXED" } else { "LITERAL" };
-    let acl = |operation| Acl { resource: resource.clone(), name: name.into(), pattern, operation };
-    options
-        .filter(|(option, _)| *option == "operation")
-        .map(|(_, operation)| acl(screaming_snake_case(operation)))
-        .collect()
-}
-
-async fn begin(name: &str) -> (Scenario, SecuredKafka) {
-    let properties =
-        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS\n";
-    let secured = SecuredKafka::start(properties).await;
-    let scenario = Scenario::start_on(secured.kafka, name).await;
-    let api: Api<Secret> = Api::namespaced(Cluster::shared().await.client().await, name);
-    for (name, data) in
-        [("ca", json!({"ca.crt": secured.ca})), ("user", json!({"username": USER, "password": PASSWORD}))]
-    {
-        let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": data});
-        api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(secret))
-            .await
-            .expect("the Secret is accepted");
-    }
-    (scenario, secured)
 }
 
 /// Returns the documented ACLs for the scenario's group, source topic and ledger.
@@ -82,31 +28,11 @@ fn scenario_acls(scenario: &Scenario) -> Vec<Acl> {
         };
         acl
     };
-    documented_acls().into_iter().map(localize).collect()
-}
-
-impl Acl {
-    /// `verb` is allow, deny or withdraw.
-    async fn apply(&self, verb: &str, scenario: &Scenario) {
-        let Self { resource, name, pattern, operation } = self;
-        let principal = format!("User:{USER}");
-        let acl = json!({"resource": resource, "name": name, "pattern": pattern, "operation": operation, "principal": principal});
-        scenario.clients.request(verb, acl).await;
-    }
-
-    async fn restore(&self, scenario: &Scenario) {
-        self.apply("withdraw", scenario).await;
-        self.apply("allow", scenario).await;
-    }
+    documented_acls(SECTION).into_iter().map(localize).collect()
 }
 
 async fn apply_dlq(scenario: &Scenario, secured: &SecuredKafka, overrides: Value) {
-    let kafka = json!({
-        "bootstrapServers": secured.address("SCRAM"),
-        "tls": {"caSecret": {"name": "ca"}},
-        "sasl": {"mechanism": "SCRAM-SHA-512", "secret": {"name": "user"}},
-    });
-    scenario.apply_dlq(merge_patch(&json!({"kafka": kafka}), overrides)).await;
+    scenario.apply_dlq(merge_patch(&json!({"kafka": connection(secured)}), overrides)).await;
 }
 
 /// Waits until Ready has the expected reason, and returns its message.
@@ -131,7 +57,7 @@ async fn with_all_acls(name: &str) -> (Scenario, SecuredKafka) {
 
 /// Starts a scenario with six dead letters and all documented ACLs except the withheld ones.
 async fn with_acls_except(name: &str, withheld: impl Fn(&Acl) -> bool) -> (Scenario, SecuredKafka) {
-    let (scenario, secured) = begin(name).await;
+    let (scenario, secured) = start_with_authorizer(name).await;
     for acl in scenario_acls(&scenario).iter().filter(|acl| !withheld(acl)) {
         acl.apply("allow", &scenario).await;
     }
@@ -168,7 +94,7 @@ fn example_kafka_user_has_exactly_the_documented_acls() {
     };
     let acls = user["spec"]["authorization"]["acls"].as_array().expect("ACLs");
     let granted: BTreeSet<_> = acls.iter().flat_map(parse).collect();
-    assert_eq!(granted, BTreeSet::from_iter(documented_acls()));
+    assert_eq!(granted, BTreeSet::from_iter(documented_acls(SECTION)));
 }
 
 #[tokio::test]

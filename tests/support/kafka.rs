@@ -1,4 +1,4 @@
-//! Real Kafka 4.4 clusters of one or three brokers. Each broker is reachable directly and through a proxy.
+//! Real Kafka clusters of one or three brokers. Each broker is reachable directly and through a proxy.
 
 use super::clients::Clients;
 use super::ports::free_port;
@@ -15,7 +15,15 @@ use std::process::Command;
 use std::sync::Mutex;
 use tokio::sync::OnceCell;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum KafkaVersion {
+    V4_4,
+    /// The oldest version that a ConsumerGroupDLQ supports. It has no share groups.
+    V3_9,
+}
+
 pub struct KafkaOptions {
+    pub version: KafkaVersion,
     pub nodes: usize,
     pub share_version: u8,
     /// The names and security protocols of extra listeners.
@@ -34,13 +42,21 @@ pub const DEFAULT_JVM_OPTIONS: [&str; 5] =
 
 impl Default for KafkaOptions {
     fn default() -> Self {
-        Self { nodes: 1, share_version: 2, listeners: &[], properties: String::new(), jvm: &FAST_START_JVM_OPTIONS }
+        Self {
+            version: KafkaVersion::V4_4,
+            nodes: 1,
+            share_version: 2,
+            listeners: &[],
+            properties: String::new(),
+            jvm: &FAST_START_JVM_OPTIONS,
+        }
     }
 }
 
 struct Node {
     dir: PathBuf,
     broker: Mutex<Option<SupervisedProcess>>,
+    version: KafkaVersion,
     share_version: u8,
     cluster_id: String,
     jvm: &'static [&'static str],
@@ -120,6 +136,7 @@ impl Kafka {
             nodes.push(Node {
                 dir,
                 broker: Mutex::new(None),
+                version: options.version,
                 share_version: options.share_version,
                 cluster_id: cluster_id.clone(),
                 jvm: options.jvm,
@@ -189,16 +206,25 @@ impl Kafka {
 
 impl Node {
     fn launch(&self) {
-        let cache = cache("kafka");
-        let classpath = std::fs::read_to_string(cache.join("classpath")).expect("the class path of the broker");
+        let dir = cache("kafka");
         let mut command = Command::new("java");
         command.args(self.jvm).arg("-Xshare:auto");
-        command.arg(format!("-XX:SharedArchiveFile={}", cache.join("broker.jsa").display()));
-        command
-            .arg(format!("-Dlog4j2.configurationFile={}", cache.join("log4j2.yaml").display()))
-            .arg("-Dlog.level=WARN");
-        command.args(["-cp", &classpath, "dev.redrive.test.Broker"]);
-        command.arg(self.dir.join("server.properties")).arg(self.share_version.to_string()).arg(&self.cluster_id);
+        let share_version = match self.version {
+            KafkaVersion::V4_4 => {
+                let classpath = std::fs::read_to_string(dir.join("classpath")).expect("the class path of the broker");
+                command.arg(format!("-XX:SharedArchiveFile={}", dir.join("broker.jsa").display()));
+                command.arg(format!("-Dlog4j2.configurationFile={}", dir.join("log4j2.yaml").display()));
+                command.args(["-Dlog.level=WARN", "-cp", &classpath]);
+                self.share_version.to_string()
+            }
+            KafkaVersion::V3_9 => {
+                let classpath = format!("{}/test-kafka.jar:{}/*", dir.display(), cache("old-kafka/libs").display());
+                command.args(["-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", &classpath]);
+                "none".into()
+            }
+        };
+        command.arg("dev.redrive.test.Broker");
+        command.arg(self.dir.join("server.properties")).arg(share_version).arg(&self.cluster_id);
         *self.broker.lock().expect("no panic while locked") =
             Some(SupervisedProcess::start(&command, &self.dir.join("log")));
     }

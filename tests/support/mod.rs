@@ -3,11 +3,14 @@
 //! Anything slow to start is shared by the whole run, so every test must use unique names. Child processes watch their
 //! stdin and exit with the test binary, even if it panics or is killed.
 
+pub mod acls;
 mod api_gate;
 pub mod apply;
 mod clients;
 mod cluster;
 mod forged;
+pub mod frameworks;
+mod group_scenario;
 mod kafka;
 mod librdkafka;
 mod operator;
@@ -27,7 +30,8 @@ pub use api_gate::ApiGate;
 pub use clients::{Clients, ConsumedRecord, base64, java};
 pub use cluster::Cluster;
 pub use forged::forged_dead_letter;
-pub use kafka::{DEFAULT_JVM_OPTIONS, Kafka, KafkaOptions};
+pub use group_scenario::GroupScenario;
+pub use kafka::{DEFAULT_JVM_OPTIONS, Kafka, KafkaOptions, KafkaVersion};
 pub use librdkafka::LibrdkafkaConsumer;
 pub use operator::Operator;
 pub use ports::free_port;

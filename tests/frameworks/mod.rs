@@ -1,0 +1,48 @@
+//! Tests ConsumerGroupDLQ with real frameworks, and with handmade dead letters for cases that a framework can't cheaply provoke.
+
+mod acls;
+mod blockers;
+mod connect;
+mod custom;
+mod handmade;
+mod incident;
+mod readiness;
+mod smallrye;
+mod spring;
+mod stalls;
+mod streams;
+
+use crate::query::round_trip;
+use crate::support::GroupScenario;
+use redrive::api::dlq_query::{QueryPager, Question};
+use redrive::api::{DLQReplayStatus, Preview, Problem};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+async fn run_query<Q: Question + DeserializeOwned>(scenario: &GroupScenario, question: Value) -> Q::Answer {
+    let question: Q = serde_json::from_value(question).expect("the question is valid");
+    let mut pager = QueryPager::new(scenario.dlq_ref(), question);
+    while let Some(query) = pager.next_query() {
+        pager.take(&round_trip(&scenario.base, &query).await).expect("the query succeeds");
+    }
+    pager.answer.expect("the query has a result")
+}
+
+/// Returns the problem with this type or subtype.
+#[track_caller]
+fn problem<'p>(preview: &'p Preview, name: &str) -> &'p Problem {
+    let found = preview.problems.iter().find(|problem| problem.name() == name);
+    found.unwrap_or_else(|| panic!("no {name} in {:?}", preview.problems))
+}
+
+#[track_caller]
+fn assert_blockers(preview: &Preview, expected: &[&str]) {
+    let blocking: Vec<_> = preview.problems.iter().filter(|problem| problem.blocking).map(Problem::name).collect();
+    assert_eq!(blocking, expected, "{:?}", preview.problems);
+}
+
+/// Returns how many messages were sent, settled and returned.
+fn counts(status: &DLQReplayStatus) -> (i64, i64, i64) {
+    let progress = status.progress.clone().unwrap_or_default();
+    (progress.sent, progress.settled, progress.returned)
+}

@@ -1,0 +1,27 @@
+//! Kafka Streams, failing on its input topic and behind a repartition topic.
+
+use super::incident::{FAILED, FAST_COMMITS, Incident, fast_queue};
+use super::problem;
+use crate::support::GroupScenario;
+use redrive::api::SettlementStrength::NoFailureSeen;
+use serde_json::json;
+
+#[tokio::test]
+async fn failure_on_the_input_topic() {
+    let scenario = GroupScenario::start("fw-streams").await;
+    let incident = Incident::start(scenario, "streams", &[FAST_COMMITS], Some("__streams.errors.message")).await;
+    let preview = incident.resolve(fast_queue("Streams"), NoFailureSeen).await;
+    assert!(!problem(&preview, "RepeatsEffects").blocking);
+}
+
+#[tokio::test]
+async fn repartition_topic_is_no_target() {
+    let scenario = GroupScenario::start("fw-repartition").await;
+    let incident = Incident::start(scenario, "streams", &[FAST_COMMITS, ("repartition", "true")], None).await;
+    incident.scenario.apply_queue(fast_queue("Streams")).await;
+    incident.scenario.until_open(FAILED).await;
+    let status = incident.scenario.replay("blocked", json!({}), "Blocked").await;
+    let preview = status.preview.expect("a preview");
+    let internal = problem(&preview, "InternalTopic");
+    assert_eq!((internal.blocking, internal.messages), (true, FAILED as i64));
+}
