@@ -50,15 +50,14 @@ async fn inexact_copy_needs_consent() {
 }
 
 #[tokio::test]
-async fn unknown_retry_topics_are_reported_until_declared() {
+async fn unknown_retry_topics_block_until_declared() {
     let name = "fw-hops";
     let scenario = GroupScenario::start(name).await;
     fail_records(&scenario, RETRY_TOPICS, 1).await;
     scenario.apply_queue(json!({"format": "SpringRetryTopics"})).await;
     scenario.until_open(1).await;
     let preview = scenario.preview("unknown", json!({})).await;
-    let is_confirmed = preview.settlement == Some(SettlementStrength::Confirmed);
-    assert!(problem(&preview, "RetryTopicsUnknown").blocking || !is_confirmed, "{preview:?}");
+    assert_blockers(&preview, &["RetryTopicsUnknown"]);
 
     scenario.base.clients.create_topic("fw-hops.again", 1, json!({})).await;
     commit(&scenario, "fw-hops.again", "fw-hops.again", 0).await;
@@ -66,7 +65,7 @@ async fn unknown_retry_topics_are_reported_until_declared() {
     scenario.apply_queue(json!({"format": "SpringRetryTopics", "retryTopics": hops})).await;
     scenario.until_reason(name, "Ready", "Ready").await;
     let preview = scenario.preview("declared", json!({})).await;
-    assert!(preview.problems.iter().all(|problem| problem.name() != "RetryTopicsUnknown"), "{:?}", preview.problems);
+    assert_blockers(&preview, &[]);
     assert_eq!(preview.settlement, Some(SettlementStrength::Confirmed));
 }
 
@@ -88,7 +87,7 @@ async fn aborted_dead_letters_and_those_of_another_group_are_no_messages() {
     scenario.apply_queue(json!({})).await;
     scenario.until_open(2).await;
     scenario.apply_named_queue("audit", json!({"groupId": other})).await;
-    scenario.until_reason("audit", "Ready", "Ready").await;
+    scenario.until_open_in("audit", 2).await;
 
     assert_blockers(&scenario.preview("alone", json!({})).await, &["OtherReaders"]);
     let status = scenario.replay("both", json!({"allowOtherReaders": [other]}), "AllSettled").await;

@@ -24,7 +24,8 @@ async fn mapping_locates_filters_and_strips() {
             ("retry-count", "3".into()),
             ("tenant", "acme".into()),
         ];
-        json!({"value": base64("copy"), "partition": 0, "headers": headers.map(|(name, value)| (name, base64(&value)))})
+        let (key, value) = (base64(&format!("k{offset}")), base64(&format!("v{offset}")));
+        json!({"key": key, "value": value, "partition": 0, "headers": headers.map(|(name, value)| (name, base64(&value)))})
     };
     let records = vec![dead_letter(0, "billing"), dead_letter(1, "shipping"), dead_letter(2, "billing")];
     write_dead_letters(&scenario, records, "none").await;
@@ -49,7 +50,7 @@ async fn mapping_locates_filters_and_strips() {
     let preview = status.preview.expect("a preview");
     assert_eq!(preview.settlement, Some(SettlementStrength::NoFailureSeen));
     assert_eq!(preview.sample[0].message, "Billing.NoIban");
-    let copy = ("copy".into(), vec!["tenant".into()]);
+    let copy = ("v0".into(), vec!["tenant".into()]);
     let original = ("v2".into(), vec!["app.id".into(), "app.null".into()]);
     assert_eq!(replayed(&scenario).await, [copy, original]);
 }

@@ -1,7 +1,9 @@
 //! Plays an application's part with plain clients. Every source record is in partition 0.
 
-use crate::support::{GroupScenario, base64};
+use crate::support::{GroupScenario, base64, until};
 use base64::{Engine, prelude::BASE64_STANDARD};
+use redrive::kafka::admin::Admin;
+use redrive::kafka::share_groups::GroupKind;
 use serde_json::{Value, json};
 
 /// The prefixes of the recoverer's headers, and of those of `@RetryableTopic`.
@@ -46,6 +48,13 @@ pub async fn commit(scenario: &GroupScenario, group: &str, topic: &str, offset: 
 pub async fn start_consumer(scenario: &GroupScenario, group: &str, topic: &str) {
     let request = json!({"name": group, "group": group, "topics": [topic], "protocol": "classic"});
     scenario.base.clients.request("startConsumer", request).await;
+    until_joined(scenario, group).await;
+}
+
+pub async fn until_joined(scenario: &GroupScenario, group: &str) {
+    let admin = Admin::connect(&scenario.base.kafka.settings());
+    let size = || admin.group_size(group, GroupKind::Classic);
+    until("the consumer to join", size, |size| matches!(size, Ok(Some(1)))).await.expect("the last request succeeded");
 }
 
 /// Returns the value and the headers' names, except for Redrive's, of each replayed record.

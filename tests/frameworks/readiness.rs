@@ -10,6 +10,8 @@ async fn each_mistake_has_its_reason() {
     let scenario = GroupScenario::start(name).await;
     let clients = &scenario.base.clients;
     fail_records(&scenario, RECOVERER, 2).await;
+    let configs = || clients.request("configs", json!({"resource": "TOPIC", "name": scenario.dead_letter_topic}));
+    let configs_before = configs().await;
 
     scenario.apply_queue(json!({"format": "Connect"})).await;
     let message = scenario.until_reason(name, "Ready", "FormatMismatch").await;
@@ -31,7 +33,6 @@ async fn each_mistake_has_its_reason() {
 
     // The application owns its topics, so Redrive creates none, changes none and has nothing to clean up.
     assert!(clients.try_request("describeTopic", json!({"topic": "fw-ready-typo"})).await.is_err());
-    let overrides = json!({"resource": "TOPIC", "name": scenario.dead_letter_topic, "overrides": true});
-    assert_eq!(clients.request("configs", overrides).await, json!({}));
+    assert_eq!(configs().await, configs_before);
     assert_eq!(scenario.queue(name).await.metadata.finalizers, None);
 }

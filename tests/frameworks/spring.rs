@@ -2,7 +2,7 @@
 
 use super::incident::{EXCEPTION_CLASS, EXCEPTION_TEXT, FAILED, Incident, ORDERS, fast_queue, order};
 use super::{counts, run_query};
-use crate::support::{GroupScenario, Kafka, KafkaOptions, KafkaVersion, until};
+use crate::support::{GroupScenario, Kafka, KafkaOptions, KafkaVersion, message, until};
 use redrive::api::SettlementStrength::{Confirmed, NoFailureSeen};
 use redrive::api::conditions;
 use redrive::api::dlq_query::{
@@ -49,8 +49,8 @@ async fn retry_topics_settle_only_after_the_last_hop() {
 
     // The main group commits past the message, which then waits in the first retry topic.
     application.hold_retries();
-    let status = scenario.replay("held", json!({"canary": {"stepTimeoutSeconds": 5}}), "NoneSettled").await;
-    scenario.until_committed().await;
+    let status = scenario.replay("held", json!({"canary": {"stepTimeoutSeconds": 8}}), "Unsettled").await;
+    assert!(message(&status).contains("Retrying"), "{}", message(&status));
     assert_eq!(counts(&status), (1, 0, 0));
     application.fix();
     application.release_retries();

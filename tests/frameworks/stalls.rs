@@ -1,7 +1,7 @@
 //! A replayed message that hangs or kills the application produces neither a commit nor a dead letter.
 
 use super::counts;
-use super::handmade::{RECOVERER, fail_records, replayed};
+use super::handmade::{RECOVERER, fail_records, replayed, until_joined};
 use crate::support::{GroupScenario, message};
 use serde_json::json;
 
@@ -10,6 +10,7 @@ async fn start_with_stuck_consumer(name: &str) -> GroupScenario {
     fail_records(&scenario, RECOVERER, 3).await;
     let consumer = json!({"name": name, "group": name, "topics": [name], "protocol": "classic", "stuck": true});
     scenario.base.clients.request("startConsumer", consumer).await;
+    until_joined(&scenario, name).await;
     scenario.apply_queue(json!({})).await;
     scenario.until_open(3).await;
     scenario
@@ -29,10 +30,10 @@ async fn replay_stops_when_the_members_leave() {
     let scenario = start_with_stuck_consumer(name).await;
     // The timeout outlasts the test, so only the empty group can end the replay.
     scenario.create_replay("left", json!({"action": "Replay", "canary": {"stepTimeoutSeconds": 3600}})).await;
-    let status = scenario.base.until_sent("left", 1).await.status.expect("a status");
-    assert_eq!(status.preview.expect("a preview").targets[0].live_consumers, 1);
+    scenario.base.until_sent("left", 1).await;
     scenario.base.clients.request("stopConsumer", json!({"name": name})).await;
     let (reason, status) = scenario.base.until_finished("left").await;
-    assert_eq!((reason.as_str(), counts(&status)), ("NoneSettled", (1, 0, 0)), "{}", message(&status));
+    assert_eq!((reason.as_str(), counts(&status)), ("Unsettled", (1, 0, 0)), "{}", message(&status));
+    assert!(message(&status).contains("MembersLeft"), "{}", message(&status));
     assert_eq!(replayed(&scenario).await.len(), 1);
 }

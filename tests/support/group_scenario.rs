@@ -68,7 +68,11 @@ impl GroupScenario {
 
     /// Waits until the scenario's queue is ready and has this many open messages.
     pub async fn until_open(&self, count: usize) {
-        let status = async || self.queue(&self.base.name).await.status.unwrap_or_default();
+        self.until_open_in(&self.base.name, count).await;
+    }
+
+    pub async fn until_open_in(&self, name: &str, count: usize) {
+        let status = async || self.queue(name).await.status.unwrap_or_default();
         until(&format!("{count} open messages"), status, |status| {
             let open = status.backlog.as_ref().and_then(|backlog| backlog.not_replayed);
             conditions::is_true(&status.conditions, conditions::READY) && open == Some(count as i64)

@@ -5,6 +5,7 @@ import jakarta.enterprise.inject.se.SeContainerInitializer;
 import java.util.Map;
 import java.util.concurrent.CompletionStage;
 import org.apache.kafka.common.serialization.StringDeserializer;
+import org.eclipse.microprofile.config.ConfigProvider;
 import org.eclipse.microprofile.reactive.messaging.Incoming;
 import org.eclipse.microprofile.reactive.messaging.Message;
 
@@ -38,6 +39,8 @@ final class Main {
             "dead-letter-queue.topic", deployment.get("deadLetterTopic"),
             "tracing-enabled", "false");
         channel.forEach((name, value) -> System.setProperty("mp.messaging.incoming.orders." + name, value));
+        // The CDI extensions start in any order, and one of them expects the configuration to exist already.
+        ConfigProvider.getConfig();
         return SeContainerInitializer.newInstance().addBeanClasses(Listener.class).initialize();
     }
 
