@@ -6,6 +6,7 @@ mod connection;
 mod dashboard;
 mod edit;
 mod filters;
+mod name;
 mod replay;
 mod values;
 mod why;
@@ -16,11 +17,13 @@ pub use connection::{ConnectionFlags, invalid_kubeconfig};
 pub use dashboard::{DashboardOptions, host_name};
 pub use edit::{EditArgs, EditFlags};
 pub use filters::Filters;
+pub use name::{QUEUE_KINDS, TypedName, queue_kind, short_name};
 pub use replay::{Overrides, StepFlags, TargetFlags};
 pub use values::distinct;
 pub use why::{TypedFilters, WhyArgs};
 
 use clap::{Args, Parser, Subcommand, ValueEnum, value_parser};
+use name::replay_name;
 use std::path::PathBuf;
 use values::seconds;
 
@@ -39,7 +42,7 @@ Examples:
   kubectl redrive export payments > payments.jsonl
   kubectl redrive export payments --since 2h -o csv --columns .orderId,.total.currency";
 
-/// Inspect and replay the dead-letter queues of Kafka share groups
+/// Inspect and replay the dead-letter queues of Kafka share groups and consumer groups
 #[derive(Parser)]
 #[command(name = "kubectl-redrive", bin_name = "kubectl redrive", version, after_help = AFTER_HELP)]
 pub struct Cli {
@@ -119,9 +122,9 @@ pub enum Command {
     Cancel(ReplayArg),
     /// Show the history of replays and dismissals
     Log {
-        /// Name of the ShareGroupDLQ [default: all queues]
-        #[arg(value_parser = name)]
-        queue: Option<String>,
+        /// Name of the queue [default: all queues]
+        #[arg(value_parser = TypedName::parse)]
+        queue: Option<TypedName>,
         /// Maximum number of replays to show, newest first
         #[arg(long, value_name = "N", default_value_t = 20, value_parser = value_parser!(u16).range(1..))]
         limit: u16,
@@ -131,8 +134,8 @@ pub enum Command {
     /// Check the installation and your permissions
     Check {
         /// Check your permissions on this queue only
-        #[arg(value_parser = name)]
-        queue: Option<String>,
+        #[arg(value_parser = TypedName::parse)]
+        queue: Option<TypedName>,
     },
     /// Write a zip file for a bug report, without secrets or payloads
     Report {
@@ -151,16 +154,16 @@ pub enum Command {
 
 #[derive(Args)]
 pub struct QueueArg {
-    /// Name of the ShareGroupDLQ
-    #[arg(value_name = "QUEUE", value_parser = name)]
-    pub name: String,
+    /// Name of the queue; sgdlq/NAME or cgdlq/NAME if both kinds have that name
+    #[arg(value_name = "QUEUE", value_parser = TypedName::parse)]
+    pub name: TypedName,
 }
 
 #[derive(Args)]
 pub struct ReplayArg {
     /// Name of the DLQReplay, or a queue name for its running or latest replay
-    #[arg(value_name = "REPLAY", value_parser = name)]
-    pub name: String,
+    #[arg(value_name = "REPLAY", value_parser = TypedName::parse)]
+    pub name: TypedName,
 }
 
 #[derive(Args)]
@@ -223,7 +226,7 @@ pub struct ReplayArgs {
 #[derive(Args)]
 pub struct StartArgs {
     /// Name of the DLQReplay
-    #[arg(value_name = "PREVIEW", value_parser = name)]
+    #[arg(value_name = "PREVIEW", value_parser = replay_name)]
     pub name: String,
     /// Token of the preview that you reviewed; skips the confirmation prompt
     #[arg(long)]
@@ -290,18 +293,4 @@ pub struct ScriptFlags {
     /// Stop watching after this time, such as 10m; the replay keeps running
     #[arg(long, value_name = "TIME", value_parser = seconds)]
     pub timeout: Option<i32>,
-}
-
-/// Parses an object name. Also accepts the `KIND/NAME` form that `-o name` prints.
-fn name(text: &str) -> Result<String, String> {
-    let is_kind = |kind: &str| {
-        matches!(kind, "replay" | "replays")
-            || ["sharegroupdlq", "sgdlq", "dlqreplay"].iter().any(|prefix| kind.starts_with(prefix))
-    };
-    match text.split_once('/') {
-        Some((kind, rest)) if is_kind(kind) => name(rest),
-        Some((namespace, rest)) => Err(format!("write it as {rest} -n {namespace}")),
-        None if text.is_empty() => Err("the name is empty".into()),
-        None => Ok(text.into()),
-    }
 }

@@ -21,6 +21,7 @@ mod output;
 mod preview;
 mod progress;
 mod queues;
+mod remedies;
 mod replay;
 mod sample;
 mod show;
@@ -35,9 +36,9 @@ use crate::format::flags;
 use crate::format::terminal::{LiveView, Page, Stream};
 use crate::format::text::number;
 use output::Printer;
-use redrive_api::DLQReplay;
 use redrive_api::dlq_query::{QueryPager, Question};
 use redrive_api::outcome::{Reason, Stage};
+use redrive_api::{DLQReplay, DlqRef};
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
@@ -108,8 +109,8 @@ pub async fn run(cli: Cli) -> Result<Exit, Failure> {
             control::control(&session.await?, &replay.name, Control::Rate(per_second)).await
         }
         Command::Cancel(replay) => control::control(&session.await?, &replay.name, Control::Cancel).await,
-        Command::Log { queue, limit } => log::log(&session.await?, queue.as_deref(), limit).await,
-        Command::Check { queue } => check::check(&session.await?, &queue.unwrap_or_default()).await,
+        Command::Log { queue, limit } => log::log(&session.await?, queue.as_ref(), limit).await,
+        Command::Check { queue } => check::check(&session.await?, queue.as_ref()).await,
         Command::Report { file } => check::report(&session.await?, file).await,
         Command::Version { client } => check::version(printer, (!client).then_some(&connection)).await,
         Command::Completion => complete::script(),
@@ -171,8 +172,8 @@ impl Session {
     }
 
     /// Runs a query and returns its result and continuation cursor. Shows scan progress on a terminal.
-    async fn query<Q: Question>(&self, queue: &str, question: Q) -> Result<(Q::Answer, Option<String>), Failure> {
-        let mut pager = QueryPager::new(queue, question);
+    async fn query<Q: Question>(&self, queue: &DlqRef, question: Q) -> Result<(Q::Answer, Option<String>), Failure> {
+        let mut pager = QueryPager::new(queue.clone(), question);
         let mut live = LiveView::on(Stream::Err);
         // The result is still useful if stderr cannot be written.
         let mut note = |text: &str| drop(live.show(Page::new().text(text)));

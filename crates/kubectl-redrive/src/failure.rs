@@ -17,6 +17,10 @@ pub enum FailureKind {
     Unauthenticated,
     Forbidden,
     NotFound,
+    /// The cluster has no CRD for this kind of object.
+    NotInstalled,
+    /// Queues of both kinds have the name.
+    Ambiguous,
     /// The cluster or the operator is not responding. A retry may succeed.
     Unavailable,
 }
@@ -30,6 +34,11 @@ impl FailureKind {
 impl Failure {
     pub fn new(message: impl Into<String>) -> Self {
         FailureKind::Rejected.with_message(message)
+    }
+
+    /// Whether the object does not exist as far as this user can see.
+    pub fn is_invisible(&self) -> bool {
+        matches!(self.kind, FailureKind::NotFound | FailureKind::NotInstalled | FailureKind::Forbidden)
     }
 
     pub fn outdated_crds() -> Self {
@@ -74,7 +83,7 @@ impl Failure {
         match code {
             401 => FailureKind::Unauthenticated.with_message("The cluster rejected your credentials. Log in again."),
             403 => FailureKind::Forbidden.with_message(format!("You are not allowed to {operation}: {cause}")),
-            404 if is_unknown_kind => Self::new(format!(
+            404 if is_unknown_kind => FailureKind::NotInstalled.with_message(format!(
                 "Could not {operation}: Redrive is not installed in this cluster, or is older than this plugin. \
                  Install it, or use another --context."
             )),

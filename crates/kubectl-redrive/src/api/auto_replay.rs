@@ -7,6 +7,8 @@ pub struct AutoReplayView<'a> {
     pub policy: &'a AutoReplay,
     /// `None` until the operator has seen the policy. An older operator never does.
     pub status: Option<&'a AutoReplayStatus>,
+    /// Whether the queue's dead letters differ in their cause, as a share group's do.
+    pub has_causes: bool,
 }
 
 impl AutoReplayView<'_> {
@@ -37,7 +39,9 @@ impl AutoReplayView<'_> {
         };
         let mut filters = Vec::new();
         filters.extend(selection.min_attempts.map(|count| ("min-attempts", count.to_string())));
-        filters.extend(selection.causes.iter().map(|value| ("cause", cause(value).to_owned())));
+        if self.has_causes {
+            filters.extend(selection.causes.iter().map(|value| ("cause", cause(value).to_owned())));
+        }
         filters.extend(selection.source_topics.into_iter().map(|topic| ("source-topic", topic)));
         filters.extend(selection.source_partitions.iter().map(|number| ("source-partition", number.to_string())));
         filters.extend(selection.error_contains.map(|text| ("error-contains", text)));
@@ -61,7 +65,7 @@ mod tests {
         });
         for policy in [json!({}), json!({"maxAttempts": 2, "selection": selection})] {
             let policy: AutoReplay = serde_json::from_value(policy).expect("a policy");
-            let filters = AutoReplayView { policy: &policy, status: None }.parked_filters();
+            let filters = AutoReplayView { policy: &policy, status: None, has_causes: true }.parked_filters();
             let flags = filters.iter().map(|(name, value)| format!("--{name}={value}"));
             let matches = Filters::augment_args(Command::new("").no_binary_name(true)).get_matches_from(flags);
             let parsed =

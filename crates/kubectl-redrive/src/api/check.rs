@@ -1,18 +1,17 @@
 //! Checks the installation, the component versions and the user's permissions.
 
 use super::{Cluster, Permission, QueueView, Scope, call};
+use crate::args::{QUEUE_KINDS, TypedName};
 use crate::failure::{Failure, FailureKind};
 use crate::format::text::plural;
 use k8s_openapi::api::apps::v1::Deployment;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
-use redrive_api::dlq_query::ActivityQuestion;
+use redrive_api::{DlqRef, QueueKind};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
-/// Placeholder queue name for pings. The operator reports it as not found without calling Kafka.
-pub const PING_QUEUE: &str = "check";
 pub(super) const OPERATOR_SELECTOR: &str = "app.kubernetes.io/name=redrive";
 /// Identifies the test query in JSON output.
 const QUERY_CHECK: &str = "question";
@@ -55,11 +54,20 @@ impl Cluster {
         Ok(findings)
     }
 
-    /// Checks the versions, a test query, the schemas and the user's permissions on `queue`. An empty `queue` means all queues.
-    pub async fn check(&self, queue: &str) -> Result<Vec<Finding>, Failure> {
+    /// Checks the versions, a test query, the schemas and the user's permissions on one queue or on all.
+    pub async fn check(&self, typed: Option<&TypedName>) -> Result<Vec<Finding>, Failure> {
         let mut findings = self.versions().await?;
-        findings.push(self.check_query(queue).await);
-        findings.extend(self.check_schemas(queue).await);
+        let (named, queues) = match typed {
+            Some(typed) => {
+                let id = self.identify_queue(typed).await?;
+                let queues = self.queue(&id).await.map(|queue| vec![queue]);
+                (Some(id.dlq_ref), queues)
+            }
+            None => (None, self.queues(Scope::Namespace).await),
+        };
+        findings.push(self.check_query(named.as_ref()).await);
+        findings.extend(check_schemas(&queues));
+        let subjects = named.map_or_else(|| kinds_in_use(queues.as_deref().unwrap_or_default()), |queue| vec![queue]);
         findings
             .push(Verdict::Ok.finding("login", format!("{} in namespace {}", self.whoami().await?, self.namespace)));
         for permission in [
@@ -71,14 +79,25 @@ impl Cluster {
             Permission::ReplayTo(""),
             Permission::Edit,
         ] {
-            findings.push(match self.missing_permission(permission, queue).await? {
-                None => Verdict::Ok.finding(&permission.operation(), ""),
-                Some(_) => {
-                    Verdict::Denied.finding(&permission.operation(), format!("requires the role {}", permission.role()))
-                }
-            });
+            findings.push(self.check_permission(permission, &subjects).await?);
         }
         Ok(findings)
+    }
+
+    async fn check_permission(&self, permission: Permission<'_>, queues: &[DlqRef]) -> Result<Finding, Failure> {
+        let mut denied = Vec::new();
+        for queue in queues {
+            if self.missing_permission(permission, queue).await?.is_some() {
+                denied.push(queue.kind);
+            }
+        }
+        let remedy = format!("requires the role {}", permission.role());
+        let (verdict, message) = match denied[..] {
+            [] => (Verdict::Ok, String::new()),
+            [kind] if queues.len() > 1 => (Verdict::Denied, format!("for a {kind}, this {remedy}")),
+            _ => (Verdict::Denied, remedy),
+        };
+        Ok(verdict.finding(&permission.operation(), message))
     }
 
     /// Checks the CRDs through the OpenAPI document, which every user can read. Only administrators can read the CRDs.
@@ -86,23 +105,32 @@ impl Cluster {
         let mut request = http::Request::new(Vec::new());
         *request.uri_mut() = http::Uri::from_static("/openapi/v3/apis/redrive.dev/v1alpha1");
         let served: Value = match call("read the CRDs", self.client.request(request)).await {
-            Err(failure) if matches!(failure.kind, FailureKind::NotFound | FailureKind::Rejected) => {
+            Err(failure)
+                if matches!(
+                    failure.kind,
+                    FailureKind::NotFound | FailureKind::NotInstalled | FailureKind::Rejected
+                ) =>
+            {
                 return Ok(Verdict::Failed.finding("CRDs", "Redrive is not installed in this cluster"));
             }
             served => served?,
         };
-        let missing_field = redrive_api::crds().into_iter().find_map(|crd| {
+        let schema = |kind: &str| &served["components"]["schemas"][format!("dev.redrive.v1alpha1.{kind}")];
+        // Share groups work without this CRD.
+        let optional = QueueKind::ConsumerGroupDLQ.to_string();
+        let lacks_optional = schema(&optional).is_null();
+        let mut required =
+            redrive_api::crds().into_iter().filter(|crd| !lacks_optional || crd.spec.names.kind != optional);
+        let missing_field = required.find_map(|crd| {
             let kind = &crd.spec.names.kind;
-            let expected = &json!(crd.spec.versions)[0]["schema"]["openAPIV3Schema"];
-            first_missing_field(
-                kind,
-                expected,
-                &served["components"]["schemas"][format!("dev.redrive.v1alpha1.{kind}")],
-            )
+            first_missing_field(kind, &json!(crd.spec.versions)[0]["schema"]["openAPIV3Schema"], schema(kind))
         });
         Ok(match missing_field {
             Some(field) => {
                 Verdict::Failed.finding("CRDs", format!("older than the plugin: {field} is missing. Upgrade Redrive"))
+            }
+            None if lacks_optional => {
+                Verdict::Ok.finding("CRDs", format!("serve share groups only: {optional} is not installed"))
             }
             None => Verdict::Ok.finding("CRDs", "have every field that the plugin uses"),
         })
@@ -124,37 +152,37 @@ impl Cluster {
         vec![Verdict::Unknown.finding("operator", reason)]
     }
 
-    async fn check_query(&self, queue: &str) -> Finding {
-        let (verdict, message) = match self.ping(if queue.is_empty() { PING_QUEUE } else { queue }).await {
+    async fn check_query(&self, queue: Option<&DlqRef>) -> Finding {
+        let result = match queue {
+            Some(queue) => self.ping(queue).await,
+            None => self.ping_placeholder(|_| ()).await,
+        };
+        let (verdict, message) = match result {
             Err(failure) if failure.kind == FailureKind::Forbidden => {
                 (Verdict::Unknown, "you are not allowed to run queries".into())
             }
-            // For the placeholder queue, "not found" proves that the operator responds.
-            Err(failure) if failure.kind != FailureKind::NotFound || !queue.is_empty() => {
-                (Verdict::Failed, failure.message)
-            }
-            _ => (Verdict::Ok, "the operator responds".into()),
+            Err(failure) => (Verdict::Failed, failure.message),
+            Ok(()) => (Verdict::Ok, "the operator responds".into()),
         };
         verdict.finding(QUERY_CHECK, message)
     }
+}
 
-    /// Returns one finding for each queue that has payload settings.
-    async fn check_schemas(&self, queue: &str) -> Vec<Finding> {
-        let queues = match queue {
-            "" => self.queues(Scope::Namespace).await,
-            name => self.queue(name).await.map(|queue| vec![queue]),
-        };
-        match queues {
-            Ok(queues) => queues.iter().filter_map(schemas_finding).collect(),
-            // Other checks report a missing CRD, queue or permission.
-            Err(failure) if matches!(failure.kind, FailureKind::Forbidden | FailureKind::NotFound) => vec![],
-            Err(failure) => vec![Verdict::Unknown.finding("schemas", failure.message)],
-        }
-    }
+/// Returns a reference without a name, which stands for all queues, for each kind that there are queues of.
+fn kinds_in_use(queues: &[QueueView]) -> Vec<DlqRef> {
+    let is_used = |kind: &QueueKind| {
+        queues.iter().any(|queue| queue.id().kind == *kind) || (queues.is_empty() && kind.is_default())
+    };
+    QUEUE_KINDS.into_iter().filter(is_used).map(|kind| DlqRef { kind, name: String::new() }).collect()
+}
 
-    /// Runs a minimal query to check that the operator responds.
-    pub async fn ping(&self, queue: &str) -> Result<(), Failure> {
-        self.query(queue, ActivityQuestion { limit: Some(1), ..ActivityQuestion::default() }).await.map(drop)
+/// Returns one finding for each queue that has payload settings.
+fn check_schemas(queues: &Result<Vec<QueueView>, Failure>) -> Vec<Finding> {
+    match queues {
+        Ok(queues) => queues.iter().filter_map(schemas_finding).collect(),
+        // Other checks report a missing CRD, queue or permission.
+        Err(failure) if failure.is_invisible() => vec![],
+        Err(failure) => vec![Verdict::Unknown.finding("schemas", &failure.message)],
     }
 }
 
@@ -165,7 +193,7 @@ fn schemas_finding(queue: &QueueView) -> Option<Finding> {
         "False" => Verdict::Failed,
         _ => Verdict::Unknown,
     };
-    Some(verdict.finding("schemas", format!("{}: {}", queue.name(), condition.message)))
+    Some(verdict.finding("schemas", format!("{}: {}", queue.id().label(), condition.message)))
 }
 
 fn operator_finding(deployment: &Deployment) -> Finding {

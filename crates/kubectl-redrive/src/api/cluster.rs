@@ -1,5 +1,6 @@
 //! A Kubernetes client bound to one namespace.
 
+use super::lookup::AmbiguousNames;
 use super::status;
 use crate::args::{ConnectionFlags, invalid_kubeconfig};
 use crate::failure::{Failure, FailureKind};
@@ -62,11 +63,18 @@ pub struct Cluster {
     pub flags: String,
     /// The context's default namespace, which printed commands can omit.
     implied_namespace: Option<String>,
+    pub(super) ambiguous: AmbiguousNames,
 }
 
 impl Cluster {
     pub fn new(client: Client, namespace: impl Into<String>, flags: impl Into<String>) -> Self {
-        Self { client, namespace: namespace.into(), flags: flags.into(), implied_namespace: None }
+        Self {
+            client,
+            namespace: namespace.into(),
+            flags: flags.into(),
+            implied_namespace: None,
+            ambiguous: AmbiguousNames::default(),
+        }
     }
 
     /// Reloads the kubeconfig and authenticates again on every call.
@@ -115,7 +123,16 @@ impl Cluster {
     }
 
     pub async fn replay(&self, name: &str) -> Result<DLQReplay, Failure> {
-        self.get(name, "replay").await
+        match self.get::<DLQReplay>(name, "replay").await {
+            Ok(replay) => {
+                self.check_ambiguity(&replay.spec.dlq_ref).await;
+                Ok(replay)
+            }
+            Err(failure) if failure.kind == FailureKind::NotFound => {
+                Err(failure.kind.with_message(format!("{failure}{}", self.replay_hint(name).await.unwrap_or_default())))
+            }
+            Err(failure) => Err(failure),
+        }
     }
 
     pub(super) async fn list<K: Object>(&self, scope: Scope, noun: &str) -> Result<Vec<K>, Failure> {
@@ -126,25 +143,26 @@ impl Cluster {
     pub(super) async fn get<K: Object>(&self, name: &str, noun: &str) -> Result<K, Failure> {
         match call(&format!("get {noun} {name}"), self.api::<K>().get(&encode_segment(name))).await {
             Err(failure) if failure.kind == FailureKind::NotFound => {
-                let hint = self.not_found_hint::<K>(name).await.unwrap_or_default();
-                Err(failure
-                    .kind
-                    .with_message(format!("There is no {noun} {name} in namespace {}.{hint}", self.namespace)))
+                Err(failure.kind.with_message(format!("There is no {noun} {name} in namespace {}.", self.namespace)))
             }
             result => result,
         }
     }
 
-    /// Suggests a similar name or another namespace. Users who cannot list the objects get no hint.
-    async fn not_found_hint<K: Object>(&self, name: &str) -> Option<String> {
+    /// Suggests a similar name or another namespace. Users who cannot list replays get no hint.
+    async fn replay_hint(&self, name: &str) -> Option<String> {
         if let Some((queue, _)) = name.rsplit_once("-auto-").filter(|(_, run)| run.parse::<u32>().is_ok()) {
             let log = self.command(&format!("log {}", shell_quote(queue)));
             return Some(format!(" Only the latest automatic replays are kept. For earlier ones:   {log}"));
         }
-        let local: Vec<K> = self.list(Scope::Namespace, "names").await.ok()?;
+        let local: Vec<DLQReplay> = self.list(Scope::Namespace, "names").await.ok()?;
         if let Some(similar) = closest_match(name, local.iter().map(ResourceExt::name_any)) {
             return Some(format!(" Did you mean {similar}?"));
         }
+        self.other_namespace_hint::<DLQReplay>(name).await
+    }
+
+    pub(super) async fn other_namespace_hint<K: Object>(&self, name: &str) -> Option<String> {
         let all = Api::<K>::all(self.client.clone());
         let selector = format!("metadata.name={name}");
         let elsewhere = call("list names", all.list(&ListParams::default().fields(&selector))).await.ok()?;

@@ -9,13 +9,13 @@ use jiff::Timestamp;
 use redrive_api::dlq_query::{
     Content, Decoded, Draft, Message, MessageAnswer, MessageQuestion, MessageState, MessagesQuestion, NewValue, Order,
 };
-use redrive_api::{DLQReplay, DLQReplaySpec, Edit, MAX_SEALED_VALUE_BYTES, PartitionRanges, Selection};
+use redrive_api::{DLQReplay, DLQReplaySpec, DlqRef, Edit, MAX_SEALED_VALUE_BYTES, PartitionRanges, Selection};
 
 /// The largest text that can replace a value.
 pub const MAX_DOCUMENT_BYTES: usize = 4 << 20;
 
 pub struct MessageToEdit {
-    queue: String,
+    queue: DlqRef,
     pub answer: MessageAnswer,
     pub draft: Draft,
 }
@@ -98,7 +98,7 @@ fn is_same_text(original: &str, edited: &str) -> bool {
 
 impl Cluster {
     /// Returns a denial message unless the user may send an edited message back to its source.
-    pub async fn missing_edit_permission(&self, queue: &str) -> Result<Option<String>, Failure> {
+    pub async fn missing_edit_permission(&self, queue: &DlqRef) -> Result<Option<String>, Failure> {
         match self.missing_permission(Permission::Edit, queue).await? {
             None => self.missing_permission(Permission::Replay, queue).await,
             denial => Ok(denial),
@@ -107,13 +107,13 @@ impl Cluster {
 
     pub async fn message_to_edit(
         &self,
-        queue: &str,
+        queue: &DlqRef,
         (partition, offset): (i32, i64),
     ) -> Result<MessageToEdit, Failure> {
         let question = MessageQuestion { partition, offset, draft: true, ..MessageQuestion::default() };
         let mut answer = self.query(queue, question).await?;
         let draft = answer.draft.take().ok_or_else(Failure::cannot_edit)?;
-        Ok(MessageToEdit { queue: queue.into(), answer, draft })
+        Ok(MessageToEdit { queue: queue.clone(), answer, draft })
     }
 
     /// Encrypts `document` and has the operator try it. `headers` holds any changes to the headers.
@@ -143,7 +143,7 @@ impl Cluster {
         let selection =
             Selection { offsets: message.offsets(), unconfirmed: message.is_unconfirmed(), ..Selection::default() };
         let spec =
-            DLQReplaySpec { selection: Some(selection), edit: Some(edit), ..DLQReplaySpec::preview_of(&message.queue) };
+            DLQReplaySpec { selection: Some(selection), edit: Some(edit), ..self.preview_spec(&message.queue).await? };
         Ok(Checked::Valid(spec.into()))
     }
 
@@ -156,10 +156,10 @@ impl Cluster {
         if offsets.is_empty() {
             return Ok(Vec::new());
         }
-        self.diffs(&replay.spec.dlq_ref.name, offsets, edit).await
+        self.diffs(&replay.spec.dlq_ref, offsets, edit).await
     }
 
-    async fn diffs(&self, queue: &str, offsets: Vec<PartitionRanges>, edit: &Edit) -> Result<Vec<Message>, Failure> {
+    async fn diffs(&self, queue: &DlqRef, offsets: Vec<PartitionRanges>, edit: &Edit) -> Result<Vec<Message>, Failure> {
         let question = MessagesQuestion {
             selection: Some(Selection { offsets, include_replayed: true, ..Selection::default() }),
             order: Order::Oldest,

@@ -1,11 +1,10 @@
 //! Quick queries that add to a screen. Each gives up after a few seconds, because the screen is useful without it.
 
 use super::Cluster;
-use super::check::PING_QUEUE;
-use crate::args::OffsetRange;
-use crate::failure::FailureKind;
-use redrive_api::Selection;
+use crate::args::{OffsetRange, QUEUE_KINDS};
+use crate::failure::{Failure, FailureKind};
 use redrive_api::dlq_query::{ActivityQuestion, MessagesQuestion, OpenCount, QueryPager};
+use redrive_api::{DlqRef, Selection};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -19,23 +18,49 @@ pub enum Liveness {
     Unknown,
 }
 
+/// Returns a placeholder queue of each kind, because a user may have permissions on only one. The operator reports it as not
+/// found without calling Kafka.
+pub fn ping_queues() -> [DlqRef; 2] {
+    QUEUE_KINDS.map(|kind| DlqRef { kind, name: "check".into() })
+}
+
+fn ping_question() -> ActivityQuestion {
+    ActivityQuestion { limit: Some(1), ..ActivityQuestion::default() }
+}
+
 impl Cluster {
     /// Checks whether an operator serves this namespace. The result does not depend on Kafka.
     pub async fn liveness(&self) -> Liveness {
-        let mut pager = QueryPager::new(PING_QUEUE, ActivityQuestion { limit: Some(1), ..ActivityQuestion::default() });
         let mut was_queued = false;
-        let result = timeout(TIMEOUT, self.query_page(&mut pager, |_| was_queued = true)).await;
+        let result = timeout(TIMEOUT, self.ping_placeholder(|_| was_queued = true)).await;
         match result {
             _ if was_queued => Liveness::Responding,
-            Ok(Ok(_)) => Liveness::Responding,
-            Ok(Err(failure)) if failure.kind == FailureKind::NotFound => Liveness::Responding,
+            Ok(Ok(())) => Liveness::Responding,
             Ok(Err(_)) => Liveness::Unknown,
             Err(_) => Liveness::Silent,
         }
     }
 
+    /// Runs a minimal query to check that the operator responds.
+    pub async fn ping(&self, queue: &DlqRef) -> Result<(), Failure> {
+        self.query(queue, ping_question()).await.map(drop)
+    }
+
+    /// Like [`Self::ping`], without a queue. "Not found" proves that the operator responds.
+    pub(super) async fn ping_placeholder(&self, mut on_wait: impl FnMut(&str)) -> Result<(), Failure> {
+        let mut result = Ok(());
+        for queue in ping_queues() {
+            result = match self.query_page(&mut QueryPager::new(queue, ping_question()), &mut on_wait).await {
+                Err(failure) if failure.kind == FailureKind::Forbidden => Err(failure),
+                Err(failure) if failure.kind != FailureKind::NotFound => return Err(failure),
+                _ => return Ok(()),
+            };
+        }
+        result
+    }
+
     /// Returns the operator's current count, or `None` if the caller has to fall back to the queue's status.
-    pub async fn live_count(&self, queue: &str) -> Option<OpenCount> {
+    pub async fn live_count(&self, queue: &DlqRef) -> Option<OpenCount> {
         // The count ignores the selection, so selecting a single offset avoids a scan.
         let offsets = vec![OffsetRange { partition: 0, first: 0, last: 0 }.ranges()];
         let question = MessagesQuestion {

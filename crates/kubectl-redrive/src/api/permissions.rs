@@ -6,7 +6,7 @@ use k8s_openapi::api::authentication::v1::SelfSubjectReview;
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec};
 use kube::Api;
 use kube::api::PostParams;
-use redrive_api::{Action, DLQReplaySpec};
+use redrive_api::{Action, DLQReplaySpec, DlqRef, QueueKind};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Permission<'a> {
@@ -59,8 +59,12 @@ impl<'a> Permission<'a> {
     }
 
     /// Returns the required RBAC rules as `[verb, resource, name]`.
-    fn required_rules(self, queue: &'a str) -> Vec<[&'a str; 3]> {
-        let on_queue = |verb| [verb, "sharegroupdlqs", queue];
+    fn required_rules(self, queue: &'a DlqRef) -> Vec<[&'a str; 3]> {
+        let resource = match queue.kind {
+            QueueKind::ShareGroupDLQ => "sharegroupdlqs",
+            QueueKind::ConsumerGroupDLQ => "consumergroupdlqs",
+        };
+        let on_queue = |verb| [verb, resource, queue.name.as_str()];
         match self {
             Self::View => vec![on_queue("get")],
             Self::ReadMessages => vec![on_queue("preview"), ["create", "dlqqueries", ""]],
@@ -76,9 +80,13 @@ impl<'a> Permission<'a> {
 }
 
 impl Cluster {
-    /// If the user lacks the permission, returns a message that names the role to request. An empty `queue` means all
-    /// queues.
-    pub async fn missing_permission(&self, permission: Permission<'_>, queue: &str) -> Result<Option<String>, Failure> {
+    /// If the user lacks the permission, returns a message that names the role to request. An empty name means all
+    /// queues of the kind.
+    pub async fn missing_permission(
+        &self,
+        permission: Permission<'_>,
+        queue: &DlqRef,
+    ) -> Result<Option<String>, Failure> {
         for [verb, resource, name] in permission.required_rules(queue) {
             if !self.is_allowed(verb, resource, name).await? {
                 let object = if name.is_empty() { resource.into() } else { format!("{resource}/{name}") };
@@ -99,7 +107,7 @@ impl Cluster {
         &self,
         result: Result<T, Failure>,
         permission: Permission<'_>,
-        queue: &str,
+        queue: &DlqRef,
     ) -> Result<T, Failure> {
         match result {
             Err(failure) if failure.kind == FailureKind::Forbidden => {

@@ -6,7 +6,7 @@ use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::DeleteParams;
 use redrive_api::dlq_query::{MessagesQuestion, PagerError, QueryPager, Question};
-use redrive_api::{DLQQuery, Selection};
+use redrive_api::{DLQQuery, DlqRef, Selection};
 use serde_json::json;
 use std::time::{Duration, Instant};
 
@@ -15,13 +15,13 @@ const QUEUED_TIMEOUT: Duration = Duration::from_secs(120);
 
 impl Cluster {
     /// Fetches as many pages as needed to reach the query's limit.
-    pub async fn query<Q: Question>(&self, queue: &str, question: Q) -> Result<Q::Answer, Failure> {
+    pub async fn query<Q: Question>(&self, queue: &DlqRef, question: Q) -> Result<Q::Answer, Failure> {
         self.query_pages(queue, question).await?.answer.ok_or_else(|| self.operator_timeout())
     }
 
     /// Like [`Self::query`], but also returns the cursor, which is set if the limit truncated the result.
-    pub async fn query_pages<Q: Question>(&self, queue: &str, question: Q) -> Result<QueryPager<Q>, Failure> {
-        let mut pager = QueryPager::new(queue, question);
+    pub async fn query_pages<Q: Question>(&self, queue: &DlqRef, question: Q) -> Result<QueryPager<Q>, Failure> {
+        let mut pager = QueryPager::new(queue.clone(), question);
         while self.query_page(&mut pager, |_| ()).await? {}
         Ok(pager)
     }
@@ -34,13 +34,13 @@ impl Cluster {
         on_wait: impl FnMut(&str),
     ) -> Result<bool, Failure> {
         let Some(query) = pager.next_query() else { return Ok(false) };
-        let queue = query.spec.dlq_ref.name.clone();
+        let queue = query.spec.dlq_ref.clone();
         let requested = selection(&query).cloned();
-        let created = self.create(&format!("query {queue}"), &queue, query).await;
+        let created = self.create(&format!("query {}", queue.name), &queue.name, query).await;
         let created = self.explain_denial(created, Permission::ReadMessages, &queue).await?;
         let name = created.name_any();
-        // The API server drops fields that the CRD lacks, and a dropped filter would match other messages.
-        let result = if json!(selection(&created)) == json!(requested) {
+        // The API server drops fields that the CRD lacks, and a dropped filter or kind would match other messages.
+        let result = if created.spec.dlq_ref == queue && json!(selection(&created)) == json!(requested) {
             self.wait_for_result(created, on_wait).await
         } else {
             Err(Failure::outdated_crds())
@@ -64,7 +64,7 @@ impl Cluster {
             max_value_bytes: Some(0),
             ..MessagesQuestion::default()
         };
-        let messages = self.query(queue.name(), question).await?.messages;
+        let messages = self.query(queue.id(), question).await?.messages;
         messages.first().map(|message| (message.partition, message.offset)).ok_or_else(|| {
             FailureKind::NotFound.with_message(format!(
                 "{} has no dead letter for {address}. Check the topic, partition and offset. If they are right, the message did not fail in this group, or its dead letter has expired.",

@@ -1,63 +1,124 @@
-//! The plugin's view of a queue. Code outside `api` does not depend on the queue's Kubernetes kind.
+//! The plugin's view of a queue of either kind. No I/O.
 
-use super::{AutoReplayView, Cluster, OpenSummary, Scope, object_json, qualified_name, status};
+use super::{AutoReplayView, OpenSummary, QueueId, object_json, qualified_name, status};
 use crate::args::resolve_dead_letter_topic;
 use crate::failure::Failure;
 use crate::format::text::sentence;
 use jiff::Timestamp;
 use redrive_api::dlq_query::OpenCount;
 use redrive_api::outcome::Reason;
-use redrive_api::{Action, Backlog, Condition, DLQReplay, Selection, ShareGroupDLQ, conditions};
+use redrive_api::{
+    Action, AutoReplay, Backlog, Condition, ConsumerGroupDLQ, CopyFidelity, DLQReplay, DLQReplaySpec, DeadLetterFormat,
+    DeadLetterTime, QueueResource, Selection, ShareGroupDLQ, ShareGroupDLQStatus, conditions,
+};
 use serde_json::Value;
+use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-pub struct QueueView(ShareGroupDLQ);
+pub(super) enum QueueObject {
+    Share(Box<ShareGroupDLQ>),
+    Consumer(Box<ConsumerGroupDLQ>),
+}
 
-impl Cluster {
-    pub async fn queues(&self, scope: Scope) -> Result<Vec<QueueView>, Failure> {
-        Ok(self.list(scope, "queues").await?.into_iter().map(QueueView).collect())
+impl QueueObject {
+    pub(super) fn share(queue: ShareGroupDLQ) -> Self {
+        Self::Share(queue.into())
     }
 
-    pub async fn queue(&self, name: &str) -> Result<QueueView, Failure> {
-        self.get(name, "queue").await.map(QueueView)
+    pub(super) fn consumer(queue: ConsumerGroupDLQ) -> Self {
+        Self::Consumer(queue.into())
+    }
+
+    pub(super) fn resource(&self) -> &dyn QueueResource {
+        match self {
+            Self::Share(queue) => &**queue,
+            Self::Consumer(queue) => &**queue,
+        }
     }
 }
 
+pub struct QueueView {
+    object: QueueObject,
+    id: QueueId,
+    policy: Option<AutoReplay>,
+}
+
 impl QueueView {
+    pub(super) fn new(object: QueueObject, id: QueueId) -> Self {
+        Self { policy: object.resource().auto_replay().map(Cow::into_owned), object, id }
+    }
+
+    pub fn id(&self) -> &QueueId {
+        &self.id
+    }
+
     pub fn name(&self) -> &str {
-        self.0.metadata.name.as_deref().unwrap_or_default()
+        &self.id.name
     }
 
     pub fn namespace(&self) -> &str {
-        self.0.metadata.namespace.as_deref().unwrap_or_default()
+        self.object.resource().queue_namespace()
     }
 
     pub fn uid(&self) -> &str {
-        self.0.metadata.uid.as_deref().unwrap_or_default()
+        self.object.resource().object_meta().uid.as_deref().unwrap_or_default()
     }
 
     /// Returns the name as `-o name` prints it.
     pub fn qualified_name(&self) -> String {
-        qualified_name(&self.0)
+        match &self.object {
+            QueueObject::Share(queue) => qualified_name(&**queue),
+            QueueObject::Consumer(queue) => qualified_name(&**queue),
+        }
     }
 
     /// Returns the underlying object as `-o json` prints it.
     pub fn to_json(&self) -> Value {
-        object_json(&self.0)
+        match &self.object {
+            QueueObject::Share(queue) => object_json(&**queue),
+            QueueObject::Consumer(queue) => object_json(&**queue),
+        }
     }
 
     pub fn group_id(&self) -> &str {
-        &self.0.spec.group_id
+        self.object.resource().group_id()
     }
 
     /// Returns the dead-letter topic, or `None` if the operator has never reached Kafka for this queue.
     pub fn topic(&self) -> Option<&str> {
-        Some(&self.0.status.as_ref()?.topic.as_ref()?.name)
+        Some(&self.status()?.topic.as_ref()?.name)
+    }
+
+    /// Returns `None` for a share group.
+    pub fn format(&self) -> Option<DeadLetterFormat> {
+        Some(self.object.resource().application()?.format)
+    }
+
+    /// Returns how an application's dead letters relate to the originals, or `None` for a share group.
+    pub fn copy_fidelity(&self) -> Option<CopyFidelity> {
+        Some(self.object.resource().application()?.mapping().copy)
+    }
+
+    /// Whether the times of dead letters say when their messages were produced, instead of when they failed.
+    pub fn has_original_timestamps(&self) -> bool {
+        self.object.resource().application().is_some_and(|spec| spec.mapping().timestamp == DeadLetterTime::Original)
+            || self.backlog().is_some_and(|backlog| backlog.original_timestamps)
+    }
+
+    /// A dead letter that does not name its source has its own position in that place.
+    pub fn is_unknown_source(&self, topic: &str) -> bool {
+        self.id.is_consumer_group() && self.object.resource().declared_topic() == Some(topic)
+    }
+
+    /// Returns the spec that previews every open message, in steps that suit the queue.
+    pub fn preview_spec(&self) -> DLQReplaySpec {
+        let canary = self.object.resource().default_canary();
+        DLQReplaySpec { canary, ..DLQReplaySpec::preview_of(self.id.dlq_ref.clone()) }
     }
 
     pub fn backlog(&self) -> Option<&Backlog> {
-        self.0.status.as_ref()?.backlog.as_ref()
+        self.status()?.backlog.as_ref()
     }
 
     /// Returns the open messages and their deadline, from a query's `live` count if there is one, or else from the status.
@@ -111,16 +172,17 @@ impl QueueView {
 
     /// Returns `None` if automatic replay is off.
     pub fn auto_replay(&self) -> Option<AutoReplayView<'_>> {
-        let status = self.0.status.as_ref().and_then(|status| status.auto_replay.as_deref());
-        Some(AutoReplayView { policy: self.0.spec.auto_replay.as_ref()?, status })
+        let status = self.status().and_then(|status| status.auto_replay.as_deref());
+        Some(AutoReplayView { policy: self.policy.as_ref()?, status, has_causes: !self.id.is_consumer_group() })
     }
 
     pub fn parked_count(&self) -> i64 {
         self.auto_replay().map_or(0, AutoReplayView::parked)
     }
 
-    pub fn copies_records(&self) -> bool {
-        self.0.spec.copy_records
+    /// Whether setting `copyRecords` would keep messages from getting lost.
+    pub fn lacks_copy_records(&self) -> bool {
+        matches!(&self.object, QueueObject::Share(queue) if !queue.spec.copy_records)
     }
 
     /// Returns why the queue is not Ready, or why it needs attention even though it is Ready.
@@ -158,8 +220,8 @@ impl QueueView {
     /// Each of these groups keeps the order of `all`.
     pub fn replays<'r>(&self, all: &'r [DLQReplay]) -> Vec<&'r DLQReplay> {
         let is_started_here = |replay: &&DLQReplay| {
-            replay.spec.dlq_ref.name == self.name()
-                && replay.metadata.namespace == self.0.metadata.namespace
+            replay.spec.dlq_ref == self.id.dlq_ref
+                && replay.metadata.namespace.as_deref() == Some(self.namespace())
                 && replay.spec.action != Action::Preview
         };
         let mut started: Vec<_> = all.iter().filter(is_started_here).collect();
@@ -175,7 +237,11 @@ impl QueueView {
     }
 
     fn condition(&self, type_: &str) -> Option<&Condition> {
-        conditions::find(self.0.conditions(), type_)
+        conditions::find(self.object.resource().conditions(), type_)
+    }
+
+    fn status(&self) -> Option<&ShareGroupDLQStatus> {
+        self.object.resource().queue_status()
     }
 }
 
@@ -185,7 +251,7 @@ pub(super) fn names_topics(selection: &Selection) -> bool {
 
 /// Returns the share groups that have no dead-letter topic in the Kafka clusters of these queues, sorted by name.
 pub fn groups_without_dlq(queues: &[QueueView]) -> Vec<&str> {
-    let brokers = queues.iter().filter_map(|queue| queue.0.status.as_ref()?.broker.as_ref());
+    let brokers = queues.iter().filter_map(|queue| queue.status()?.broker.as_ref());
     let groups: BTreeSet<_> = brokers.flat_map(|broker| &broker.groups_without_dlq).map(String::as_str).collect();
     groups.into_iter().collect()
 }

@@ -73,7 +73,7 @@ impl Cluster {
         }
         // A replay can finish after it gets an owner but before its first ledger entry.
         let question = SentQuestion { replay: earlier.uid().unwrap_or_default(), ..SentQuestion::default() };
-        match self.query_page(&mut QueryPager::new(&earlier.spec.dlq_ref.name, question), |_| ()).await {
+        match self.query_page(&mut QueryPager::new(earlier.spec.dlq_ref.clone(), question), |_| ()).await {
             Err(failure) if failure.kind == FailureKind::NotFound => Ok(false),
             result => result.map(|_| true),
         }

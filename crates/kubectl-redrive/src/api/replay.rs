@@ -23,26 +23,31 @@ pub enum Control {
     Cancel,
 }
 
+/// Returns the fields that an older CRD may lack.
+fn optional_fields(spec: &DLQReplaySpec) -> Value {
+    json!([spec.dlq_ref, spec.selection, spec.target, spec.canary.max_returned, spec.allow_inexact_copies])
+}
+
 impl Cluster {
     /// Returns immediately. Use [`status::is_previewed`] to find out when the preview is ready.
     pub async fn create_preview(&self, mut spec: DLQReplaySpec) -> Result<DLQReplay, Failure> {
-        let queue = spec.dlq_ref.name.clone();
+        let queue = spec.dlq_ref.clone();
         if spec.selection.as_ref().is_some_and(names_topics) {
             spec.selection = self.queue(&queue).await?.resolve(spec.selection)?;
         }
         let edit = spec.edit.clone();
-        let requested = json!([spec.selection, spec.target, spec.canary.max_returned]);
+        let requested = optional_fields(&spec);
         let ttl_seconds_after_finished = Some(PREVIEW_TTL_SECONDS);
         let mut object = DLQReplay::new("", DLQReplaySpec { ttl_seconds_after_finished, ..spec });
         object.labels_mut().insert(MANAGED_BY.into(), FIELD_MANAGER.into());
-        let created = self.create(&format!("preview a replay of {queue}"), &queue, object).await;
+        let created = self.create(&format!("preview a replay of {}", queue.name), &queue.name, object).await;
         let created = self.explain_denial(created, Permission::Preview, &queue).await?;
         // The API server drops fields that the CRD lacks, which would send messages unedited, or select more of them.
         if created.spec.edit != edit {
             self.discard(&created).await?;
             return Err(Failure::cannot_edit());
         }
-        if json!([created.spec.selection, created.spec.target, created.spec.canary.max_returned]) != requested {
+        if optional_fields(&created.spec) != requested {
             self.discard(&created).await?;
             return Err(Failure::outdated_crds());
         }
@@ -154,7 +159,7 @@ impl Cluster {
         let patch = Patch::Merge(json!({"metadata": {"uid": replay.uid()}, "spec": spec}));
         let name = replay.name_any();
         let patched = call(&format!("update {name}"), self.api().patch(&name, &params, &patch)).await;
-        let queue = &replay.spec.dlq_ref.name;
+        let queue = &replay.spec.dlq_ref;
         let patched = self.explain_denial(patched, Permission::for_action(action, &replay.spec), queue).await;
         if sends_edit { self.explain_denial(patched, Permission::Edit, queue).await } else { patched }
     }

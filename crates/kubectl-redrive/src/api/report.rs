@@ -1,12 +1,12 @@
 //! Builds the zip file for a bug report. It never reads Secrets or message contents.
 
 use super::check::OPERATOR_SELECTOR;
-use super::{Cluster, Scope, call};
+use super::{Cluster, QueueView, Scope, call};
 use crate::failure::Failure;
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::api::{ListParams, LogParams};
 use kube::{Api, ResourceExt};
-use redrive_api::{DLQReplay, ShareGroupDLQ};
+use redrive_api::{DLQReplay, QueueKind};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::io::{Cursor, Write};
@@ -23,8 +23,11 @@ impl Cluster {
     pub async fn report(&self, scope: Scope) -> Result<(Vec<u8>, Vec<String>), Failure> {
         let replays = self.replays(scope).await.map(|all| all.into_iter().map(redact).collect());
         let mut files = vec![
-            ("check.json".into(), Ok(format!("{:#}", json!(self.check("").await?)))),
-            ("queues.json".into(), self.list::<ShareGroupDLQ>(scope, "queues").await.map(to_json)),
+            ("check.json".into(), Ok(format!("{:#}", json!(self.check(None).await?)))),
+            (
+                "queues.json".into(),
+                self.queues(scope).await.map(|all| to_json(all.iter().map(QueueView::to_json).collect())),
+            ),
             ("replays.json".into(), replays.map(to_json)),
             ("events.json".into(), self.events(scope).await.map(to_json)),
         ];
@@ -67,7 +70,10 @@ fn redact(mut replay: DLQReplay) -> DLQReplay {
         let headers = selection.headers.iter_mut().map(|header| &mut header.value);
         let texts = selection.contains.iter_mut().chain(&mut selection.payload_contains);
         let values = selection.keys.iter_mut().chain(headers).chain(texts).chain(&mut selection.r#where);
-        values.for_each(|value| *value = REDACTED.into());
+        // An application's exception can quote the payload.
+        let exception =
+            selection.error_contains.as_mut().filter(|_| replay.spec.dlq_ref.kind == QueueKind::ConsumerGroupDLQ);
+        values.chain(exception).for_each(|value| *value = REDACTED.into());
     }
     if let Some(edit) = &mut replay.spec.edit {
         let headers = edit.set_headers.iter_mut().map(|header| &mut header.value);
@@ -77,11 +83,16 @@ fn redact(mut replay: DLQReplay) -> DLQReplay {
 }
 
 /// Drops managed fields and other tools' annotations, because they can repeat redacted parts of the spec.
-fn to_json<K: ResourceExt + Serialize>(objects: Vec<K>) -> String {
-    let strip_metadata = |mut object: K| {
-        object.meta_mut().managed_fields = None;
-        object.annotations_mut().retain(|name, _| name.starts_with("redrive.dev/"));
-        json!(object)
+fn to_json<K: Serialize>(objects: Vec<K>) -> String {
+    let strip_metadata = |object: K| {
+        let mut object = json!(object);
+        if let Some(metadata) = object["metadata"].as_object_mut() {
+            metadata.remove("managedFields");
+            if let Some(Value::Object(annotations)) = metadata.get_mut("annotations") {
+                annotations.retain(|name, _| name.starts_with("redrive.dev/"));
+            }
+        }
+        object
     };
     format!("{:#}", objects.into_iter().map(strip_metadata).collect::<Value>())
 }

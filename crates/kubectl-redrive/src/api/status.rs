@@ -5,7 +5,7 @@ use jiff::{SignedDuration, Timestamp};
 use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::{self, Reason};
 use redrive_api::{Action, Condition, DLQReplay, DLQReplaySpec, Preview, Progress, Selection, Step, Strategy};
-use redrive_api::{Problem, ProblemType, REPLAY_REQUESTED_BY, Returned, conditions};
+use redrive_api::{Problem, ProblemType, REPLAY_REQUESTED_BY, Returned, SettlementStrength, conditions};
 use std::time::Duration;
 
 pub use redrive_api::successor::{has_started_after, left_over, start_time};
@@ -72,6 +72,9 @@ pub fn ensure_spec_applied(replay: &DLQReplay) -> Result<(), Failure> {
     if replay.spec.edit.is_some() && preview.edit.is_none() {
         return Err(Failure::cannot_edit());
     }
+    if !replay.spec.dlq_ref.kind.is_default() && preview.format.is_none() {
+        return Err(Failure::new("The operator is too old for a ConsumerGroupDLQ. Upgrade it."));
+    }
     let required = replay.spec.selection.as_ref().map_or(1, Selection::required_version);
     if preview.selection_version.unwrap_or(1) < required {
         return Err(Failure::outdated_operator());
@@ -111,7 +114,53 @@ pub fn is_skippable(problem: &Problem, preview: &Preview) -> bool {
     use ProblemType::*;
     let kinds =
         [TargetMissing, NotAuthorized, PayloadUnavailable, TooLarge, KeyRequired, SourceRecreated, UnknownSource];
-    kinds.contains(&problem.type_) && problem.messages < preview.messages
+    let affects_messages = kinds.contains(&problem.type_) || Subtype::of(problem) == Some(Subtype::NotCommitted);
+    affects_messages && problem.messages < preview.messages
+}
+
+/// The subtypes of problems that only a ConsumerGroupDLQ has. The remedies for their types do not apply to them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::EnumString)]
+pub enum Subtype {
+    InexactCopy,
+    NotCommitted,
+    NoCoordinates,
+    InternalTopic,
+    BelowCommitInterval,
+    RetryTopicsUnknown,
+}
+
+impl Subtype {
+    pub fn of(problem: &Problem) -> Option<Self> {
+        problem.subtype.as_ref()?.parse().ok()
+    }
+}
+
+/// Returns what it means that a message has settled, if the group of a ConsumerGroupDLQ settles it.
+pub fn settlement(replay: &DLQReplay) -> Option<SettlementStrength> {
+    preview(replay)?.settlement
+}
+
+/// Whether any selected dead letter does not name its source.
+pub fn lacks_coordinates(replay: &DLQReplay) -> bool {
+    preview(replay).is_some_and(|preview| preview.without_coordinates.unwrap_or(0) > 0)
+}
+
+/// Whether messages have returned that may be new ones now. Without coordinates, nothing links them to the replay.
+pub fn has_returned_as_new(replay: &DLQReplay) -> bool {
+    lacks_coordinates(replay) && progress(replay).returned > 0
+}
+
+/// Whether the replay closes its messages although it names a target, because they have no source and the group reads it.
+pub fn target_closes_messages(replay: &DLQReplay) -> bool {
+    preview(replay)
+        .is_some_and(|preview| preview.without_coordinates == Some(preview.messages) && preview.settlement.is_some())
+}
+
+/// Formats the new dead letters in the replay's own queue for `--message`. The status lists only the first ones.
+pub fn returned_addresses(replay: &DLQReplay) -> Vec<String> {
+    let entries = replay.status.iter().flat_map(|status| &status.returned);
+    let here = entries.filter(|entry| is_in_same_queue(replay, entry));
+    here.map(|entry| format!("{}@{}", entry.dead_letter_partition, entry.dead_letter_offset)).collect()
 }
 
 /// Returns the partition and offset of a returned message in the replay's own queue. If the message returned to another

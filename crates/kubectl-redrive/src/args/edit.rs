@@ -45,6 +45,9 @@ pub struct EditArgs {
     /// Send the message although it was sent before and may have been processed
     #[arg(long)]
     pub unconfirmed: bool,
+    /// Send to this topic, for a dead letter that does not name its source
+    #[arg(long, value_name = "TOPIC")]
+    pub to: Option<String>,
     #[command(flatten)]
     pub headers: HeaderFlags,
     #[command(flatten)]

@@ -14,7 +14,7 @@ const MAX_REPEATS: usize = 16;
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Filters (all must match; default: every open message)")]
 pub struct Filters {
-    /// Failure cause: rejected, delivery-limit or other
+    /// Failure cause in a share group: rejected, delivery-limit or other
     #[arg(long, alias = "causes", value_delimiter = ',', value_parser = variant::<Cause>)]
     pub cause: Vec<Cause>,
     /// Condition in jq syntax, such as '.total.currency == "CHF"'; can be repeated
@@ -32,7 +32,7 @@ pub struct Filters {
     /// Header that the message must have
     #[arg(long, alias = "headers", value_name = "NAME=VALUE", value_parser = header)]
     pub header: Vec<HeaderMatch>,
-    /// Dead-lettered since: 2h, 3d, "2026-11-30 08:00" (local), 2026-11-30T08:00Z
+    /// Dead-lettered since: 2h, 3d, "2026-11-30 08:00" (local), 2026-11-30T08:00Z. For Connect and Streams: produced since
     #[arg(long, alias = "since-time", value_name = "TIME")]
     pub since: Option<String>,
     /// Dead-lettered before this time, in the format of --since
@@ -50,10 +50,10 @@ pub struct Filters {
     /// Source partition
     #[arg(long, alias = "source-partitions", value_name = "N", value_delimiter = ',', hide_short_help = true)]
     pub source_partition: Vec<i32>,
-    /// Text in the broker's error message
-    #[arg(long, alias = "message-contains", value_name = "TEXT", hide_short_help = true)]
+    /// Text in the broker's error message, or in an application's exception or stack trace
+    #[arg(long, alias = "message-contains", value_name = "TEXT")]
     pub error_contains: Option<String>,
-    /// Minimum delivery count
+    /// Minimum delivery count in a share group
     #[arg(long, value_name = "N", hide_short_help = true)]
     pub min_deliveries: Option<i32>,
     /// Skip messages that have returned from this many replays
@@ -69,7 +69,7 @@ pub struct Filters {
     #[arg(long)]
     pub skip_returned: bool,
     /// Only the unsent and returned messages of this replay
-    #[arg(long, value_name = "REPLAY", value_parser = super::name, hide_short_help = true)]
+    #[arg(long, value_name = "REPLAY", value_parser = super::replay_name, hide_short_help = true)]
     pub remainder_of: Option<String>,
     /// Only messages that were sent but may never have been processed
     #[arg(long)]

@@ -13,7 +13,7 @@ pub struct TargetFlags {
     /// Send to this topic instead of each message's source topic
     #[arg(long, value_name = "TOPIC")]
     pub to: Option<String>,
-    /// With --to: share group whose progress shows that a message has settled
+    /// With --to: group whose progress shows that a message has settled
     #[arg(long, alias = "group-id", requires = "to", hide_short_help = true)]
     pub group: Option<String>,
     /// Choose the partition by source (the original partition) or by key
@@ -54,13 +54,13 @@ pub struct StepFlags {
     /// canary (start with a small step) or all-at-once [default: canary]
     #[arg(long, value_name = "HOW", value_parser = variant::<Strategy>)]
     pub strategy: Option<Strategy>,
-    /// Messages in the first step [default: 10]
+    /// Messages in the first step [default: 10, or 1 for a consumer group]
     #[arg(long, alias = "initial-step-size", value_name = "N", value_parser = value_parser!(i32).range(1..=1_000_000))]
     pub first_step: Option<i32>,
     /// Maximum messages per step [default: 1000]
     #[arg(long, alias = "max-step-size", value_name = "N", value_parser = value_parser!(i32).range(1..=1_000_000))]
     pub max_step: Option<i32>,
-    /// Time that consumers have to finish a step, such as 5m [default: 60s]
+    /// Time that consumers have to finish a step, such as 5m [default: 60s, or longer if the application commits rarely]
     #[arg(long, alias = "step-timeout-seconds", value_name = "TIME", value_parser = seconds)]
     pub step_timeout: Option<i32>,
     /// Keep sending while no more than this many messages return, such as 20 or 5% [default: 0]
@@ -94,6 +94,9 @@ pub struct Overrides {
     /// Skip messages that cannot be sent, and send the others
     #[arg(long)]
     pub skip_unsendable: bool,
+    /// If an original is gone, send the application's copy although it may differ or lack fields
+    #[arg(long)]
+    pub allow_inexact_copies: bool,
     /// Confirm that this source topic was not recreated
     #[arg(long, alias = "trust-sources", value_name = "TOPIC", hide_short_help = true)]
     pub trust_source: Vec<String>,
@@ -104,6 +107,7 @@ impl Overrides {
         spec.reason = self.reason.clone().filter(|reason| !reason.trim().is_empty()).or(spec.reason.take());
         extend_distinct(&mut spec.allow_other_readers, &self.allow_reader);
         extend_distinct(&mut spec.trust_sources, &self.trust_source);
+        spec.allow_inexact_copies |= self.allow_inexact_copies;
         if self.skip_unsendable {
             spec.on_unsendable = OnUnsendable::Skip;
         }

@@ -1,7 +1,8 @@
 //! What to do about the messages that a finished replay left. No I/O.
 
 use super::hints::Hint;
-use crate::api::{diagnose, status};
+use crate::api::{QueueId, diagnose, status};
+use crate::format::flags;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
 use redrive_api::{Action, DLQReplay, Diagnosis, Tolerance};
@@ -12,16 +13,22 @@ pub struct Advice {
     pub hints: Vec<Hint>,
 }
 
-pub fn after(replay: &DLQReplay) -> Advice {
+pub fn after(replay: &DLQReplay, queue: &QueueId) -> Advice {
     let progress = status::progress(replay);
     if replay.auto_replay_run().is_some() && progress.returned + progress.remaining > 0 {
         let finding = "While automatic replay is on, it retries the messages that are left until they are parked.";
-        return Advice { finding, hints: vec![("See what is next", format!("show {}", replay.spec.dlq_ref.name))] };
+        return Advice { finding, hints: vec![("See what is next", format!("show {queue}"))] };
     }
     if progress.returned == 0 || status::reason(replay) == Some(Reason::LedgerLost) {
         return Advice { finding: "", hints: Vec::from_iter(send_remaining(replay)) };
     }
-    let queue = &replay.spec.dlq_ref.name;
+    if status::lacks_coordinates(replay) {
+        let mut advice = for_new_messages(replay, queue);
+        advice
+            .hints
+            .extend((progress.remaining > 0).then(|| ("Then the unsent ones", format!("rest {}", replay.name_any()))));
+        return advice;
+    }
     let name = replay.name_any();
     let returned = replay.status.as_ref().map(|status| status.returned.as_slice()).unwrap_or_default();
     let for_first = |label, verb| {
@@ -65,6 +72,22 @@ pub fn after(replay: &DLQReplay) -> Advice {
     Advice { finding, hints: hints.into_iter().flatten().collect() }
 }
 
+/// A message without coordinates is a new one when it returns, so neither `rest` nor `--returned` selects it.
+pub fn for_new_messages(replay: &DLQReplay, queue: &QueueId) -> Advice {
+    let addresses = status::returned_addresses(replay);
+    let finding = "The returned messages are open as new ones, because their dead letters do not name a source.";
+    let Some(first) = addresses.first() else { return Advice { finding, hints: Vec::new() } };
+    let mut hints = vec![("Inspect one", format!("message {queue} {first}"))];
+    if (addresses.len() as i64) < status::progress(replay).returned {
+        hints.push(("List the newest", format!("messages {queue}")));
+    } else {
+        let selection = format!("{queue} --message {}", addresses.join(","));
+        hints.push(("After the fix", format!("replay {selection}{}", flags::for_target(replay.spec.target.as_ref()))));
+        hints.push(("Or dismiss them", format!("dismiss {selection}")));
+    }
+    Advice { finding, hints }
+}
+
 fn send_remaining(replay: &DLQReplay) -> Option<Hint> {
     let progress = status::progress(replay);
     if replay.spec.action != Action::Replay || progress.remaining == 0 {
@@ -88,6 +111,7 @@ mod tests {
     use crate::api::fixtures::replay;
     use crate::args::Cli;
     use clap::Parser;
+    use redrive_api::DlqRef;
     use serde_json::json;
 
     const DISMISS: &str = "dismiss orders --returned --remainder-of a";
@@ -95,8 +119,11 @@ mod tests {
     fn commands(reason: &str, settled: i64, returned: i64, remaining: i64) -> Vec<String> {
         let progress =
             json!({"sent": settled + returned, "settled": settled, "returned": returned, "remaining": remaining});
-        let commands: Vec<_> =
-            after(&replay("a", json!({}), reason, progress)).hints.into_iter().map(|(_, words)| words).collect();
+        let commands: Vec<_> = after(&replay("a", json!({}), reason, progress), &DlqRef::from("orders").into())
+            .hints
+            .into_iter()
+            .map(|(_, words)| words)
+            .collect();
         for words in &commands {
             assert!(Cli::try_parse_from(["redrive"].into_iter().chain(words.split(' '))).is_ok(), "{words}");
         }

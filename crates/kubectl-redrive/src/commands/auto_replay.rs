@@ -31,7 +31,7 @@ pub fn add(page: &mut Page, cluster: &Cluster, queue: &QueueView, open: Option<i
     if parked > 0 {
         let flag = |(name, value): &(&str, String)| format!(" --{name}={}", shell_quote(value));
         let filters: String = view.parked_filters().iter().map(flag).collect();
-        let command = |verb| format!("{verb} {}{filters}", queue.name());
+        let command = |verb| format!("{verb} {}{filters}", queue.id());
         page.colored(Tone::Warning, auto_replay::parked(parked, view));
         let commands = [
             ("List them", command("messages")),

@@ -3,14 +3,14 @@
 use super::{Exit, Printer, Session};
 use crate::api::Cluster;
 use crate::api::check::{Finding, VERSION, Verdict};
-use crate::args::ConnectionFlags;
+use crate::args::{ConnectionFlags, TypedName};
 use crate::failure::Failure;
 use crate::format::terminal::{Page, Tone};
 use jiff::Timestamp;
 use serde_json::json;
 use std::{fs::File, io::Write, path::PathBuf};
 
-pub async fn check(session: &Session, queue: &str) -> Result<Exit, Failure> {
+pub async fn check(session: &Session, queue: Option<&TypedName>) -> Result<Exit, Failure> {
     print(session.printer, &session.cluster.check(queue).await?)
 }
 

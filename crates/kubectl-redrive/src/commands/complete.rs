@@ -1,8 +1,8 @@
 //! Shell completion. In bash, zsh and fish, kubectl runs `kubectl_complete-redrive` with the words typed so far.
 
 use super::Exit;
-use crate::api::{Cluster, Scope, call, status};
-use crate::args::{Cli, ConnectionFlags};
+use crate::api::{Cluster, QueueView, Scope, call, status};
+use crate::args::{Cli, ConnectionFlags, queue_kind};
 use crate::failure::Failure;
 use crate::format::terminal::{Page, Stream};
 use clap::{Arg, Command, CommandFactory};
@@ -100,9 +100,7 @@ impl<'a> CommandLine<'a> {
             Some("FORMAT") if self.command.get_name() == "export" => ["jsonl", "csv"].map(String::from).into(),
             Some("FORMAT") => ["json", "yaml", "wide", "name"].map(String::from).into(),
             Some("CAUSE") => ["rejected", "delivery-limit", "other"].map(String::from).into(),
-            Some("QUEUE") => {
-                cluster.await?.queues(Scope::Namespace).await?.iter().map(|queue| queue.name().into()).collect()
-            }
+            Some("QUEUE") => queue_names(&cluster.await?.queues(Scope::Namespace).await?, prefix),
             Some("REPLAY" | "PREVIEW") => names(
                 cluster.await?.replays(Scope::Namespace).await?.into_iter().filter(|replay| self.applies_to(replay)),
             ),
@@ -131,6 +129,17 @@ impl<'a> CommandLine<'a> {
         let [namespace, context, kubeconfig, cluster, user, as_user, group] =
             ids.map(|id| self.values.get(id).map(|value| (*value).to_owned()));
         ConnectionFlags { namespace, context, kubeconfig, cluster, user, as_user, as_groups: Vec::from_iter(group) }
+    }
+}
+
+/// Returns the names with the kind as the user has typed it, or else with a kind only where they need one.
+fn queue_names(queues: &[QueueView], prefix: &str) -> Vec<String> {
+    let ids = queues.iter().map(QueueView::id);
+    match prefix.split_once('/') {
+        Some((kind, _)) => {
+            ids.filter(|id| queue_kind(kind) == Some(id.kind)).map(|id| format!("{kind}/{}", id.name)).collect()
+        }
+        None => ids.map(|id| id.label()).collect(),
     }
 }
 

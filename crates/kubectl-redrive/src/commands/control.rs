@@ -3,6 +3,7 @@
 
 use super::{Exit, Session, progress};
 use crate::api::{Cluster, Control, OPERATOR_TIMEOUT, Scope, status};
+use crate::args::TypedName;
 use crate::failure::{Failure, FailureKind};
 use crate::format::summary;
 use crate::format::terminal::{Page, Tone};
@@ -11,7 +12,7 @@ use kube::ResourceExt;
 use redrive_api::{Action, DLQReplay};
 use std::time::Instant;
 
-pub async fn control(session: &Session, name: &str, control: Control) -> Result<Exit, Failure> {
+pub async fn control(session: &Session, name: &TypedName, control: Control) -> Result<Exit, Failure> {
     let cluster = &session.cluster;
     let mut replay = cluster.control(&find(cluster, name).await?, control).await?;
     let started = Instant::now();
@@ -28,21 +29,27 @@ pub async fn control(session: &Session, name: &str, control: Control) -> Result<
 }
 
 /// Finds a replay by name. A queue name selects the queue's running replay, or else its latest one.
-pub async fn find(cluster: &Cluster, name: &str) -> Result<DLQReplay, Failure> {
+pub async fn find(cluster: &Cluster, name: &TypedName) -> Result<DLQReplay, Failure> {
     find_among(cluster, name, |_| true).await
 }
 
 /// Like [`find`], but a queue name selects only among replays that match `is_candidate`.
 pub async fn find_among(
     cluster: &Cluster,
-    name: &str,
+    typed: &TypedName,
     is_candidate: fn(&DLQReplay) -> bool,
 ) -> Result<DLQReplay, Failure> {
-    let not_found = match cluster.replay(name).await {
-        Err(failure) if failure.kind == FailureKind::NotFound => failure,
-        result => return ensure_unambiguous(cluster, result?, name).await,
+    let queue = if typed.kind.is_some() {
+        cluster.find_queue(typed).await?
+    } else {
+        let not_found = match cluster.replay(&typed.name).await {
+            Err(failure) if failure.kind == FailureKind::NotFound => failure,
+            result => return ensure_unambiguous(cluster, result?, &typed.name).await,
+        };
+        let relevant = |failure: Failure| if failure.kind == FailureKind::Ambiguous { failure } else { not_found };
+        cluster.find_queue(typed).await.map_err(relevant)?
     };
-    let queue = cluster.queue(name).await.map_err(|_| not_found)?;
+    let name = queue.id().label();
     let all = cluster.replays(Scope::Namespace).await?;
     let replays: Vec<_> = queue.replays(&all).into_iter().filter(|replay| is_candidate(replay)).collect();
     let running: Vec<_> =

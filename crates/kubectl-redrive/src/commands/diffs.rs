@@ -36,7 +36,7 @@ pub fn add(page: &mut Page, cluster: &Cluster, spec: &DLQReplaySpec, preview: &P
         hints::add(
             page,
             cluster,
-            &[("Replace its value", format!("edit {} {}", spec.dlq_ref.name, position(message)))],
+            &[("Replace its value", format!("edit {} {}", cluster.queue_id(&spec.dlq_ref), position(message)))],
         );
     }
 }

@@ -4,15 +4,15 @@ mod file;
 
 use self::file::WorkingFile;
 use super::{Exit, Session, replay};
-use crate::api::{Checked, MessageToEdit, status};
+use crate::api::{Checked, MessageToEdit, QueueId, status};
 use crate::args::{EditArgs, ScriptFlags};
 use crate::failure::{Failure, FailureKind};
 use crate::format::payload::position;
 use crate::format::terminal::{self, Page, Stream, Tone};
 use crate::format::text::shell_quote;
-use crate::format::{edit, uncertain};
+use crate::format::{edit, flags, uncertain};
 use kube::ResourceExt;
-use redrive_api::{Action, DLQReplay, DLQReplaySpec, Edit};
+use redrive_api::{Action, DLQReplay, DLQReplaySpec, Edit, Target};
 
 /// How often a value is submitted, if the leader keeps changing.
 const MAX_SUBMISSIONS: usize = 3;
@@ -20,6 +20,7 @@ const MAX_SUBMISSIONS: usize = 3;
 struct EditSession<'a> {
     session: &'a Session,
     args: &'a EditArgs,
+    queue: &'a QueueId,
     /// The partition and offset of the dead letter.
     at: (i32, i64),
     headers: Edit,
@@ -29,12 +30,13 @@ pub async fn edit(session: &Session, args: &EditArgs) -> Result<Exit, Failure> {
     let cluster = &session.cluster;
     let headers = args.headers.to_edit()?;
     args.address.ensure_single()?;
-    let queue = cluster.queue(&args.queue.name).await?;
+    let queue = cluster.find_queue(&args.queue.name).await?;
     // Checked first, so that the user does not edit in vain.
-    if let Some(denial) = cluster.missing_edit_permission(queue.name()).await? {
+    if let Some(denial) = cluster.missing_edit_permission(queue.id()).await? {
         return Err(FailureKind::Forbidden.with_message(denial));
     }
-    let editing = EditSession { session, args, at: cluster.locate(&queue, &args.address).await?, headers };
+    let editing =
+        EditSession { session, args, queue: queue.id(), at: cluster.locate(&queue, &args.address).await?, headers };
     let message = editing.read_open_message().await?;
     match &args.file {
         Some(path) => editing.send(&file::read(path)?).await?.map_err(Failure::new),
@@ -44,11 +46,11 @@ pub async fn edit(session: &Session, args: &EditArgs) -> Result<Exit, Failure> {
 
 impl EditSession<'_> {
     async fn read_open_message(&self) -> Result<MessageToEdit, Failure> {
-        let message = self.session.cluster.message_to_edit(&self.args.queue.name, self.at).await?;
+        let message = self.session.cluster.message_to_edit(self.queue, self.at).await?;
         message.ensure_open()?;
         if message.is_unconfirmed() && !self.args.unconfirmed {
             let row = &message.answer.message;
-            let cause = uncertain::cause(row.unconfirmed);
+            let cause = uncertain::cause(row.unconfirmed, self.queue.kind);
             let remedy = "If it was not processed, add --unconfirmed.";
             return Err(Failure::new(format!("{} is unconfirmed. {cause} {remedy}", position(row))));
         }
@@ -87,10 +89,11 @@ impl EditSession<'_> {
         if !matches!(result, Ok(Exit::Incomplete) | Err(_)) {
             return format!("Your edit is kept in {path}");
         }
-        let (queue, (partition, offset)) = (&self.args.queue.name, self.at);
+        let (queue, (partition, offset)) = (self.queue, self.at);
         let unconfirmed = if self.args.unconfirmed { " --unconfirmed" } else { "" };
         let reason = self.args.overrides.reason.as_ref().map(|reason| format!(" --reason={}", shell_quote(reason)));
-        let flags = format!("{unconfirmed}{}{}", edit::flags(&self.headers), reason.unwrap_or_default());
+        let target = flags::for_target(self.target().as_ref());
+        let flags = format!("{unconfirmed}{target}{}{}", edit::flags(&self.headers), reason.unwrap_or_default());
         let words = format!("edit {queue} {partition}@{offset} --file {path}{flags}");
         format!(
             "Your edit is kept. If the message is still open, send it with:\n  {}",
@@ -149,9 +152,14 @@ impl EditSession<'_> {
         Err(Failure::new("Nothing was sent, because the operator's leader keeps changing. Check its pods."))
     }
 
+    fn target(&self) -> Option<Target> {
+        self.args.to.clone().map(|topic| Target { topic: Some(topic), ..Target::default() })
+    }
+
     /// Also returns the replay, unless it was never started.
     async fn submit(&self, mut spec: DLQReplaySpec, script: ScriptFlags) -> Result<(Exit, Option<DLQReplay>), Failure> {
         let cluster = &self.session.cluster;
+        spec.target = self.target();
         self.args.overrides.apply(&mut spec);
         let created = cluster.create_preview(spec).await?;
         let exit = replay::confirm_and_replay(self.session, created.clone(), script).await?;

@@ -1,15 +1,16 @@
 //! Renders how a replay ended, what it left, and what is open now.
 
+use super::advice::Advice;
 use super::hints::{self, Hint};
 use super::{Exit, advice, operator_text};
 use crate::api::{Cluster, Freshness, OpenSummary, Scope, Successor, status, successor};
 use crate::format::terminal::{Page, Tone};
 use crate::format::text::{self, number, plural};
-use crate::format::{open, summary};
+use crate::format::{open, settlement, summary};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
-use redrive_api::{DLQReplay, DLQReplaySpec, Progress};
+use redrive_api::{DLQReplay, DLQReplaySpec, DlqRef, Progress, SettlementStrength};
 
 /// For this long after the end, the replay's own counts still describe the queue.
 const RECENT: SignedDuration = SignedDuration::from_secs(15);
@@ -42,7 +43,7 @@ impl Aftermath {
         let is_recent = ended.is_some_and(|time| Timestamp::now().duration_since(time.0) < RECENT);
         let is_latest = !replays.iter().any(|other| status::has_started_after(other, replay));
         let has_own_count = is_recent && is_latest && status::progress(replay).other_open.is_some();
-        let open = if has_own_count { None } else { read_open(cluster, &replay.spec.dlq_ref.name).await };
+        let open = if has_own_count { None } else { read_open(cluster, &replay.spec.dlq_ref).await };
         Self { replays, open, previewed: cluster.previewed_spec(replay).await.ok() }
     }
 
@@ -52,7 +53,7 @@ impl Aftermath {
     }
 }
 
-async fn read_open(cluster: &Cluster, queue: &str) -> Option<OpenSummary> {
+async fn read_open(cluster: &Cluster, queue: &DlqRef) -> Option<OpenSummary> {
     let view = cluster.queue(queue).await.ok()?;
     view.open(cluster.live_count(queue).await.as_ref(), false)
 }
@@ -61,16 +62,23 @@ pub fn add(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, aftermath: &A
     let (tone, headline) = headline(cluster, replay);
     page.colored(tone, headline);
     add_returned(page, replay);
-    let is_queue_empty = aftermath.live().is_some_and(|open| open.messages == 0);
-    match successor(replay, &aftermath.replays) {
-        Some(successor) => add_successor(page, cluster, replay, successor),
-        None if is_queue_empty => {}
-        None => {
-            let advice = advice::after(replay);
-            page.text(advice.finding);
-            hints::add(page, cluster, &advice.hints);
-        }
+    if let Some(strength) = status::settlement(replay).filter(|_| status::progress(replay).settled > 0) {
+        page.text(settlement::in_result(strength));
     }
+    let is_queue_empty = aftermath.live().is_some_and(|open| open.messages == 0);
+    let queue = cluster.queue_of(replay);
+    let advice = match successor(replay, &aftermath.replays) {
+        // A later replay of the remainder has not taken these.
+        Some(_) if status::has_returned_as_new(replay) && !is_queue_empty => advice::for_new_messages(replay, &queue),
+        Some(successor) => {
+            add_successor(page, cluster, replay, successor);
+            Advice::default()
+        }
+        None if is_queue_empty => Advice::default(),
+        None => advice::after(replay, &queue),
+    };
+    page.text(advice.finding);
+    hints::add(page, cluster, &advice.hints);
     add_unconfirmed(page, cluster, replay, aftermath);
     add_still_open(page, replay, aftermath);
     add_open(page, cluster, replay, aftermath);
@@ -78,12 +86,18 @@ pub fn add(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, aftermath: &A
 
 fn add_still_open(page: &mut Page, replay: &DLQReplay, aftermath: &Aftermath) {
     let target = aftermath.previewed.as_ref().and_then(|spec| spec.target.as_ref()?.topic.as_ref());
-    if let Some(topic) = target.filter(|_| status::progress(replay).sent > 0) {
-        page.text(format!(
+    let Some(topic) = target else { return };
+    if status::progress(replay).sent == 0 || status::target_closes_messages(replay) {
+        return;
+    }
+    page.text(if status::lacks_coordinates(replay) {
+        format!("A sent message stays open unless {topic} is its source, or it has no known source and the group reads {topic}.")
+    } else {
+        format!(
             "Unless {topic} is their source, the sent messages stay open for a replay to their source. To close them, \
              dismiss them."
-        ));
-    }
+        )
+    });
 }
 
 fn headline(cluster: &Cluster, replay: &DLQReplay) -> (Tone, String) {
@@ -93,7 +107,8 @@ fn headline(cluster: &Cluster, replay: &DLQReplay) -> (Tone, String) {
     let sent = plural(progress.sent, "message");
     match status::reason(replay) {
         Some(Reason::AllSettled) if is_certain && progress.settled == progress.selected => {
-            (Tone::Good, format!("Done: {sent}. None returned."))
+            let is_unproven = status::settlement(replay) == Some(SettlementStrength::NoFailureSeen);
+            (Tone::Good, format!("Done: {sent}. {}", if is_unproven { "No failure seen." } else { "None returned." }))
         }
         Some(Reason::WithinTolerance) if replay.auto_replay_run().is_some() => {
             (Tone::Good, format!("Done: {} of {sent} returned.{}", number(progress.returned), details(&progress)))
@@ -154,7 +169,9 @@ fn add_returned(page: &mut Page, replay: &DLQReplay) {
     let listed: Vec<_> = replay.status.iter().flat_map(|status| &status.returned).take(limit).collect();
     for returned in &listed {
         let (partition, offset) = status::returned_dead_letter(replay, returned);
-        page.text(format!("  {partition}@{offset}   {}", text::cause(returned.cause)));
+        // A status does not have the exception.
+        let cause = if replay.spec.dlq_ref.kind.is_default() { text::cause(returned.cause) } else { "" };
+        page.text(format!("  {partition}@{offset}   {cause}").trim_end());
     }
     if let more @ 1.. = status::progress(replay).returned - listed.len() as i64 {
         page.text(format!("  and {} more", number(more)));
@@ -171,7 +188,7 @@ fn add_successor(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, success
         page.text(format!("{name} has since taken over all but {} ({result}).", number(successor.left)));
         hints.push((
             "List those",
-            format!("messages {} --remainder-of {}", replay.spec.dlq_ref.name, replay.name_any()),
+            format!("messages {} --remainder-of {}", cluster.queue_of(replay), replay.name_any()),
         ));
     }
     hints::add(page, cluster, &hints);
@@ -183,16 +200,19 @@ fn add_unconfirmed(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, after
     let Some(previewed) = aftermath.previewed.as_ref().filter(|_| count > 0) else { return };
     let target = previewed.target.as_ref();
     // Sending to another topic does not close a message, and a lost ledger no longer knows which ones were sent.
-    let is_tracked =
-        target.is_none_or(|target| target.topic.is_none()) && status::reason(replay) != Some(Reason::LedgerLost);
+    let closes = target.is_none_or(|target| target.topic.is_none()) || status::target_closes_messages(replay);
+    let is_tracked = closes && status::reason(replay) != Some(Reason::LedgerLost);
     if is_tracked && aftermath.live().is_some_and(|open| open.unconfirmed == 0) {
         page.text("None of its messages is unconfirmed any longer.");
         return;
     }
-    page.colored(Tone::Warning, format!("Unconfirmed: {}. {}", plural(count, "message"), hints::CHECK_UNCONFIRMED));
+    page.colored(
+        Tone::Warning,
+        format!("Unconfirmed: {}. {}", plural(count, "message"), hints::check_unconfirmed(replay.spec.dlq_ref.kind)),
+    );
     if is_tracked {
         let filter = format!(" --remainder-of {}", replay.name_any());
-        let mut hints = hints::for_unconfirmed(&replay.spec.dlq_ref.name, &filter, target);
+        let mut hints = hints::for_unconfirmed(&cluster.queue_of(replay), &filter, target);
         if replay.spec.edit.is_some() {
             // Only `rest` repeats the edit.
             hints[1].1 = format!("rest {} --unconfirmed", replay.name_any());
@@ -204,13 +224,14 @@ fn add_unconfirmed(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, after
 }
 
 fn add_open(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, aftermath: &Aftermath) {
-    let queue = &replay.spec.dlq_ref.name;
+    let queue = cluster.queue_of(replay);
+    let name = queue.label();
     let (count, sentence) = match (&aftermath.open, status::progress(replay).other_open) {
-        (Some(open), _) if open.freshness == Freshness::Live => (open.messages, open::total(open, queue)),
+        (Some(open), _) if open.freshness == Freshness::Live => (open.messages, open::total(open, &name)),
         (None, Some(others)) => (others, open::others(others)),
         (Some(_), Some(others)) => (others, format!("When it ended: {} open.", plural(others, "other message"))),
         // The status may not reflect this replay yet.
-        (Some(open), None) => (open.messages, format!("At the last count: {} open in {queue}.", number(open.messages))),
+        (Some(open), None) => (open.messages, format!("At the last count: {} open in {name}.", number(open.messages))),
         (None, None) => return,
     };
     page.text(if count > 0 { format!("{sentence}   {}", cluster.command(&format!("show {queue}"))) } else { sentence });

@@ -5,6 +5,7 @@ mod progress;
 
 use super::empty_columns::EmptyColumns;
 use super::{Exit, Session, filter_notes, hints};
+use crate::api::QueueView;
 use crate::args::{ExportArgs, Filters, Output};
 use crate::failure::{Failure, FailureKind};
 use crate::format::payload::{self, Part, position};
@@ -26,8 +27,10 @@ const RETRY_DELAYS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs
 struct Export<'a> {
     session: &'a Session,
     args: &'a ExportArgs,
+    queue: &'a QueueView,
     columns: Vec<String>,
     is_csv: bool,
+    csv_layout: csv::Layout,
     progress: Progress,
     counts: Counts,
 }
@@ -50,9 +53,19 @@ pub async fn export(session: &Session, args: &ExportArgs) -> Result<Exit, Failur
     }
     let columns = args.columns.expressions()?;
     let selection = Filters { limit: None, ..args.filters.clone() }.selection(Timestamp::now())?;
-    let selection = session.cluster.queue(&args.queue.name).await?.resolve(selection)?;
+    let queue = session.cluster.find_queue(&args.queue.name).await?;
+    let selection = queue.resolve(selection)?;
     let progress = Progress::start(args.filters.limit.map(i64::from));
-    let mut export = Export { session, args, columns, is_csv, progress, counts: Counts::default() };
+    let mut export = Export {
+        session,
+        args,
+        queue: &queue,
+        columns,
+        is_csv,
+        csv_layout: csv::Layout::of(&queue),
+        progress,
+        counts: Counts::default(),
+    };
     let result = export.run(selection).await;
     export.progress.clear();
     match result {
@@ -83,8 +96,8 @@ impl Export<'_> {
             limit: self.args.filters.limit,
             cursor: None,
         };
-        let mut pager = QueryPager::new(&self.args.queue.name, question);
-        let mut header = if self.is_csv { Some(csv::header(&self.columns)?) } else { None };
+        let mut pager = QueryPager::new(self.queue.id().dlq_ref.clone(), question);
+        let mut header = if self.is_csv { Some(csv::header(self.csv_layout, &self.columns)?) } else { None };
         loop {
             let has_more = self.next_page(&mut pager).await?;
             let page = pager.answer.as_mut().map(std::mem::take).unwrap_or_default();
@@ -119,9 +132,9 @@ impl Export<'_> {
         };
         self.count(&answer)?;
         let line = if self.is_csv {
-            csv::row(&answer.message, &self.columns)?
+            csv::row(&answer.message, self.csv_layout, &self.columns)?
         } else {
-            json_lines::line(&answer, &self.columns, self.args.raw)
+            json_lines::line(&answer, self.queue.id().kind, &self.columns, self.args.raw)
         };
         let flow = self.write(&line)?;
         self.progress.add_message();
@@ -131,7 +144,7 @@ impl Export<'_> {
     async fn read_in_parts(&mut self, partition: i32, offset: i64) -> Result<MessageAnswer, Failure> {
         let question =
             MessageQuestion { partition, offset, columns: self.columns.clone(), ..MessageQuestion::default() };
-        let mut pager = QueryPager::new(&self.args.queue.name, question);
+        let mut pager = QueryPager::new(self.queue.id().dlq_ref.clone(), question);
         self.progress.show();
         while self.next_page(&mut pager).await? {}
         pager.answer.ok_or_else(|| self.session.cluster.operator_timeout())
@@ -206,7 +219,7 @@ impl Export<'_> {
         filter_notes::add(&mut page, self.counts.filters.as_ref());
         hints::add_unsearchable(&mut page, unsearchable);
         if is_default_state && unconfirmed > 0 {
-            hints::add_unconfirmed(&mut page, &self.session.cluster, &self.args.queue.name, unconfirmed.cast_signed());
+            hints::add_unconfirmed(&mut page, &self.session.cluster, self.queue.id(), unconfirmed.cast_signed());
         }
         page
     }

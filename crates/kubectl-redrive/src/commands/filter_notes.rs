@@ -24,7 +24,7 @@ pub async fn with_nearest_paths(cluster: &Cluster, replay: &DLQReplay) -> Result
     }
     let selection = Some(Selection { limit: None, skip_superseded: false, ..selection.clone() });
     let mut pager =
-        QueryPager::new(&replay.spec.dlq_ref.name, GroupsQuestion { selection, ..GroupsQuestion::default() });
+        QueryPager::new(replay.spec.dlq_ref.clone(), GroupsQuestion { selection, ..GroupsQuestion::default() });
     if let Err(failure) = unless_forbidden(cluster.query_page(&mut pager, |_| ()).await) {
         Stream::Err.show(Page::new().text(format!("Could not look for similar fields. {failure}")))?;
     }

@@ -66,7 +66,7 @@ pub async fn follow(
     let timeout_after = seconds.map_or(Duration::MAX, |seconds| Duration::from_secs(seconds.unsigned_abs().into()));
     match interrupt.run_until_pressed(timeout(timeout_after, watch(session, &mut replay, idle, &mut live))).await {
         Some(Ok(Err(failure))) if failure.kind == FailureKind::NotFound => {
-            let log = session.cluster.command(&format!("log {}", replay.spec.dlq_ref.name));
+            let log = session.cluster.command(&format!("log {}", session.cluster.queue_of(&replay)));
             let message = format!("{failure} Deleting a replay cancels it.\nSee what it sent:   {log}");
             session.printer.stream().show(Page::new().text(message))?;
             Ok(Exit::Incomplete)

@@ -1,10 +1,10 @@
 //! Lists of suggested commands. None of them skips the confirmation prompt, so a mistyped one shows what it would do.
 
-use crate::api::Cluster;
+use crate::api::{Cluster, QueueId};
 use crate::format::terminal::{Page, Tone};
 use crate::format::text::plural;
 use crate::format::{flags, uncertain};
-use redrive_api::Target;
+use redrive_api::{QueueKind, Target};
 
 /// A label, and the words that follow `kubectl redrive`.
 pub type Hint = (&'static str, String);
@@ -19,7 +19,7 @@ pub fn add(page: &mut Page, cluster: &Cluster, hints: &[Hint]) {
 
 /// Returns the commands for the unconfirmed messages that `filter` selects. `target` holds the options that they were
 /// first sent with.
-pub fn for_unconfirmed(queue: &str, filter: &str, target: Option<&Target>) -> [Hint; 3] {
+pub fn for_unconfirmed(queue: &QueueId, filter: &str, target: Option<&Target>) -> [Hint; 3] {
     [
         ("List them", format!("messages {queue} --unconfirmed{filter}")),
         ("If not processed", format!("replay {queue} --unconfirmed{filter}{}", flags::for_target(target))),
@@ -27,12 +27,17 @@ pub fn for_unconfirmed(queue: &str, filter: &str, target: Option<&Target>) -> [H
     ]
 }
 
-pub const CHECK_UNCONFIRMED: &str =
-    "Once the group has caught up, check in your application whether they were processed.";
+pub fn check_unconfirmed(kind: QueueKind) -> String {
+    let check = "Once the group has caught up, check in your application whether they were processed.";
+    match kind {
+        QueueKind::ShareGroupDLQ => check.into(),
+        QueueKind::ConsumerGroupDLQ => format!("{} {check}", uncertain::USUALLY_ARRIVED),
+    }
+}
 
-pub fn add_unconfirmed(page: &mut Page, cluster: &Cluster, queue: &str, count: i64) {
+pub fn add_unconfirmed(page: &mut Page, cluster: &Cluster, queue: &QueueId, count: i64) {
     if count > 0 {
-        page.blank_line().colored(Tone::Warning, uncertain::describe(count)).text(CHECK_UNCONFIRMED);
+        page.blank_line().colored(Tone::Warning, uncertain::describe(count)).text(check_unconfirmed(queue.kind));
         add(page, cluster, &for_unconfirmed(queue, "", None));
     }
 }

@@ -2,12 +2,14 @@
 
 use super::{Exit, Session, or_dash};
 use crate::api::{Cluster, QueueView, Scope, status};
+use crate::args::TypedName;
 use crate::failure::Failure;
 use crate::format::terminal::{Column::*, Page, Stream, Table};
 use crate::format::text::ago;
 use crate::format::{edit, summary};
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
+use redrive_api::QueueKind;
 use redrive_api::dlq_query::{Activity, ActivityQuestion};
 use serde::{Serialize, Serializer};
 use serde_json::json;
@@ -18,6 +20,10 @@ const MAX_CONCURRENT_QUERIES: usize = 8;
 #[derive(Serialize)]
 struct Entry {
     queue: String,
+    #[serde(rename = "queueKind")]
+    queue_kind: QueueKind,
+    #[serde(skip)]
+    queue_label: String,
     /// Taken from the DLQReplay if it still exists, because the ledger misses messages that settle or return after the
     /// end.
     #[serde(serialize_with = "serialize_outcome")]
@@ -30,9 +36,9 @@ fn serialize_outcome<S: Serializer>(brief: &str, serializer: S) -> Result<S::Ok,
     serializer.serialize_str(&summary::json_outcome(brief))
 }
 
-pub async fn log(session: &Session, queue: Option<&str>, limit: u16) -> Result<Exit, Failure> {
+pub async fn log(session: &Session, queue: Option<&TypedName>, limit: u16) -> Result<Exit, Failure> {
     let queues = match queue {
-        Some(name) => vec![session.cluster.queue(name).await?],
+        Some(name) => vec![session.cluster.find_queue(name).await?],
         None => session.cluster.queues(session.scope).await?,
     };
     let (mut entries, exit) = read_ledgers(&session.cluster, &queues, i32::from(limit) + 1).await?;
@@ -61,7 +67,7 @@ pub async fn log(session: &Session, queue: Option<&str>, limit: u16) -> Result<E
 async fn read_ledgers(cluster: &Cluster, queues: &[QueueView], limit: i32) -> Result<(Vec<Entry>, Exit), Failure> {
     let query = async |queue: &QueueView| {
         let question = ActivityQuestion { limit: Some(limit), ..ActivityQuestion::default() };
-        (queue.name().to_owned(), cluster.in_namespace(queue.namespace()).query(queue.name(), question).await)
+        (queue.id().clone(), cluster.in_namespace(queue.namespace()).query(queue.id(), question).await)
     };
     let mut answers = stream::iter(queues.iter().map(&query)).buffered(MAX_CONCURRENT_QUERIES);
     let mut entries = Vec::new();
@@ -69,7 +75,9 @@ async fn read_ledgers(cluster: &Cluster, queues: &[QueueView], limit: i32) -> Re
     while let Some((queue, answer)) = answers.next().await {
         match answer {
             Ok(answer) => entries.extend(answer.replays.into_iter().map(|activity| Entry {
-                queue: queue.clone(),
+                queue: queue.name.clone(),
+                queue_kind: queue.kind,
+                queue_label: queue.label(),
                 outcome: summary::brief_from_ledger(&activity),
                 activity,
             })),
@@ -96,7 +104,7 @@ fn table(session: &Session, entries: &[Entry], has_several_queues: bool) -> Tabl
         Wide("TO"),
         Wide("EDIT").only_if(entries.iter().any(|entry| entry.activity.edit.is_some())),
     ];
-    let row = |Entry { queue, outcome, activity }: &Entry| {
+    let row = |Entry { queue_label, outcome, activity, .. }: &Entry| {
         [
             activity.namespace.clone(),
             activity.name.clone(),
@@ -104,7 +112,7 @@ fn table(session: &Session, entries: &[Entry], has_several_queues: bool) -> Tabl
             ago(activity.started_at.0, Timestamp::now()),
             if activity.edit.is_some() { format!("{outcome} (edited)") } else { outcome.clone() },
             or_dash(activity.reason.as_ref()),
-            queue.clone(),
+            queue_label.clone(),
             activity.targets.join(","),
             or_dash(activity.edit.as_ref().map(edit::recorded)),
         ]

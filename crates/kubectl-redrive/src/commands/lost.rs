@@ -17,8 +17,8 @@ pub async fn add(page: &mut Page, cluster: &Cluster, view: &QueueView, open: &Op
     if open.lost == 0 {
         return;
     }
-    let queue = view.name();
-    let prevention = if view.copies_records() { "" } else { " To prevent this, set the queue's copyRecords." };
+    let queue = view.id();
+    let prevention = if view.lacks_copy_records() { " To prevent this, set the queue's copyRecords." } else { "" };
     page.blank_line().colored(Tone::Warning, open::lost(open.lost) + prevention);
     let mut hints: Vec<Hint> = Vec::new();
     if open.messages > open.lost + open.unconfirmed {

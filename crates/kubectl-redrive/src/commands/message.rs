@@ -1,27 +1,28 @@
 //! The `message` command, which shows one message in full.
 
 use super::{Exit, Session};
+use crate::api::QueueView;
 use crate::args::MessageArgs;
 use crate::failure::Failure;
 use crate::format::payload::{self, Part, content_line, position};
 use crate::format::terminal::{Column::*, Page, Stream, Table, Tone};
 use crate::format::text::{ago, plural, sanitize};
-use crate::format::uncertain;
+use crate::format::{application, uncertain};
 use jiff::Timestamp;
-use redrive_api::Cause;
 use redrive_api::dlq_query::{Attempt, Message, MessageAnswer, MessageQuestion, MessageState, Origin, RecordLocation};
+use redrive_api::{Cause, CopyFidelity, QueueKind};
 use serde_json::json;
 
 pub async fn show(session: &Session, args: &MessageArgs) -> Result<Exit, Failure> {
     args.address.ensure_single()?;
-    let queue = session.cluster.queue(&args.queue.name).await?;
+    let queue = session.cluster.find_queue(&args.queue.name).await?;
     let (partition, offset) = session.cluster.locate(&queue, &args.address).await?;
     let (answer, _) =
-        session.query(&args.queue.name, MessageQuestion { partition, offset, ..MessageQuestion::default() }).await?;
+        session.query(queue.id(), MessageQuestion { partition, offset, ..MessageQuestion::default() }).await?;
     if args.raw {
         raw(&answer.message)?;
     } else {
-        session.printer.print(&page(&answer, args.hex), &json!(answer), [position(&answer.message)])?;
+        session.printer.print(&page(&answer, &queue, args.hex), &json!(answer), [position(&answer.message)])?;
     }
     Ok(Exit::Success)
 }
@@ -38,18 +39,26 @@ fn raw(message: &Message) -> Result<(), Failure> {
     }
 }
 
-fn page(answer: &MessageAnswer, as_hex: bool) -> Page {
+fn page(answer: &MessageAnswer, queue: &QueueView, as_hex: bool) -> Page {
     let mut page = Page::new();
     let message = &answer.message;
     let now = Timestamp::now();
-    page.text(sanitize(&describe_failure(message, now)));
+    let kind = queue.id().kind;
+    page.text(sanitize(&format!("{} {}", describe_source(message, queue, now), describe_failure(message, kind, now))));
+    if queue.id().is_consumer_group() {
+        add_exception(&mut page, message);
+    }
     for attempt in &answer.attempts {
-        page.text(sanitize(&describe_attempt(attempt, now)));
+        page.text(sanitize(&describe_attempt(attempt, kind, now)));
     }
     if message.state == MessageState::Uncertain {
-        page.colored(Tone::Warning, uncertain::cause(message.unconfirmed));
+        page.colored(Tone::Warning, uncertain::cause(message.unconfirmed, kind));
     }
-    page.colored(Tone::Warning, origin_note(message.origin));
+    match (message.origin, queue.copy_fidelity()) {
+        (Origin::Copy, exact @ Some(CopyFidelity::Exact)) => page.text(application::copy_note(exact)),
+        (Origin::Copy, inexact @ Some(_)) => page.colored(Tone::Warning, application::copy_note(inexact)),
+        (origin, _) => page.colored(Tone::Warning, origin_note(origin)),
+    };
     let key = Part::key(message);
     let key_format = key.decoded.and_then(|decoded| decoded.schema_id.as_ref()).and(key.format());
     page.verbatim(format!(
@@ -78,7 +87,18 @@ fn page(answer: &MessageAnswer, as_hex: bool) -> Page {
         Some(raw) if raw.size > 0 && as_hex => payload::hex(&raw.bytes),
         _ => value.pretty(),
     });
+    if answer.trace.is_some() {
+        page.blank_line().text("Stack trace:").verbatim(application::text(answer.trace.as_ref()).replace('\t', "    "));
+    }
     page
+}
+
+fn add_exception(page: &mut Page, message: &Message) {
+    let class = if message.error.is_empty() { application::NO_EXCEPTION } else { &message.error };
+    page.verbatim(sanitize(&format!("Exception: {class}")));
+    if message.error_message.is_some() {
+        page.verbatim(sanitize(&format!("  {}", application::text(message.error_message.as_ref()))));
+    }
 }
 
 fn add_warnings(page: &mut Page, part: Part<'_>) {
@@ -87,26 +107,35 @@ fn add_warnings(page: &mut Page, part: Part<'_>) {
     }
 }
 
-fn describe_failure(message: &Message, now: Timestamp) -> String {
+fn describe_source(message: &Message, queue: &QueueView, now: Timestamp) -> String {
     let RecordLocation { topic, partition, offset } = message.first_source.as_ref().unwrap_or(&message.source);
+    if queue.is_unknown_source(topic) {
+        return format!("{}: {}", position(message), application::UNKNOWN_SOURCE);
+    }
+    let verb = if message.original_timestamp { "produced" } else { "failed" };
+    let first_failure = message.first_failed_at.as_ref().map(|time| format!(" First {verb} {}.", ago(time.0, now)));
+    let replayed_as = message.first_source.as_ref().map(|_| format!(" Replayed as {}.", message.source));
+    let history: String = first_failure.into_iter().chain(replayed_as).collect();
+    format!("{}: from {topic}, partition {partition}, offset {offset}.{history}", position(message))
+}
+
+fn describe_failure(message: &Message, kind: QueueKind, now: Timestamp) -> String {
+    let when = ago(message.dead_lettered_at.0, now);
+    if message.original_timestamp {
+        return format!("Produced {when}. The dead letter does not record when it failed.");
+    }
     let cause = match message.cause {
+        _ if kind == QueueKind::ConsumerGroupDLQ => "Failed".into(),
         Cause::Rejected => "Rejected".into(),
         Cause::DeliveryLimit => "Reached the delivery limit".into(),
         Cause::Other if message.error.is_empty() => "Dead-lettered".into(),
         Cause::Other => format!("Dead-lettered ({})", message.error),
     };
     let delivery = message.deliveries.map(|count| format!(", on delivery attempt {count}")).unwrap_or_default();
-    let first_failure = message.first_failed_at.as_ref().map(|time| format!(" First failed {}.", ago(time.0, now)));
-    let replayed_as = message.first_source.as_ref().map(|_| format!(" Replayed as {}.", message.source));
-    let history: String = first_failure.into_iter().chain(replayed_as).collect();
-    format!(
-        "{}: from {topic}, partition {partition}, offset {offset}.{history} {cause} {}{delivery}.",
-        position(message),
-        ago(message.dead_lettered_at.0, now)
-    )
+    format!("{cause} {when}{delivery}.")
 }
 
-fn describe_attempt(attempt: &Attempt, now: Timestamp) -> String {
+fn describe_attempt(attempt: &Attempt, kind: QueueKind, now: Timestamp) -> String {
     let verb = if attempt.cut_off { "Interrupted while sending" } else { "Sent" };
     let action = attempt.target.as_ref().map_or("Dismissed".into(), |target| format!("{verb} to {}", target.topic));
     let edit = if attempt.edited { " with an edit" } else { "" };
@@ -114,6 +143,9 @@ fn describe_attempt(attempt: &Attempt, now: Timestamp) -> String {
     let reason = attempt.reason.as_ref().map(|reason| format!(", \"{reason}\"")).unwrap_or_default();
     let outcome = match (attempt.came_back, attempt.cut_off) {
         (true, _) => " It returned.",
+        (false, true) if kind == QueueKind::ConsumerGroupDLQ => {
+            " Most consumers read uncommitted records, so it probably arrived."
+        }
         (false, true) => " Consumers with read_committed did not receive that record.",
         (false, false) if attempt.target.is_some() => " If it returned, it has a newer dead letter.",
         (false, false) => "",

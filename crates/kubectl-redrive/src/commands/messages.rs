@@ -2,16 +2,18 @@
 
 use super::empty_columns::EmptyColumns;
 use super::{Exit, Session, filter_notes, hints};
+use crate::api::QueueId;
 use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
+use crate::format::application;
 use crate::format::payload::{self, Part, position};
 use crate::format::terminal::{Column::*, Page, Table, Tone};
 use crate::format::text::{self, age, number, shell_quote};
 use jiff::Timestamp;
-use redrive_api::Selection;
 use redrive_api::dlq_query::{
     Decoded, GroupsQuestion, Message, MessageState, MessagesAnswer, MessagesQuestion, QueryPager,
 };
+use redrive_api::{DlqRef, Selection};
 use serde_json::json;
 
 const DEFAULT_LIMIT: i32 = 20;
@@ -19,12 +21,13 @@ const DEFAULT_LIMIT: i32 = 20;
 const MAX_PROBLEMS: usize = 5;
 
 pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failure> {
-    let queue = &args.queue.name;
     let now = Timestamp::now();
     let columns = args.columns.expressions()?;
     let has_columns = !columns.is_empty();
     let selection = Filters { limit: None, ..args.filters.clone() }.selection(now)?;
-    let selection = session.cluster.queue(queue).await?.resolve(selection)?;
+    let view = session.cluster.find_queue(&args.queue.name).await?;
+    let queue = view.id();
+    let selection = view.resolve(selection)?;
     let question = MessagesQuestion {
         selection: selection.clone(),
         limit: args.filters.limit.or(Some(DEFAULT_LIMIT)),
@@ -45,7 +48,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         0 if args.filters.include_replayed || args.filters.unconfirmed => page.text("No messages match."),
         0 if answer.uncertain.is_some() => page.text("No messages match, except any listed below."),
         0 => page.text("No open messages match. Add --include-replayed to show replayed and dismissed messages."),
-        _ => page.table(table(&answer, has_columns, now, session.printer.is_wide())),
+        _ => page.table(table(&answer, queue, has_columns, now, session.printer.is_wide())),
     };
     if let Some(before) = &before {
         let total = matching.map_or("shown".into(), |all| format!("of {} matching", number(all.cast_signed())));
@@ -54,6 +57,9 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
             number(shown.cast_signed()),
             shell_quote(before)
         ));
+    }
+    if answer.messages.iter().any(|message| message.original_timestamp) {
+        page.text(application::ORIGINAL_TIMESTAMPS);
     }
     add_decoding_problems(&mut page, &answer.messages);
     if has_columns {
@@ -81,8 +87,8 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
 }
 
 /// Counts the matches if one query page is enough. Listing twenty messages should not wait for a scan of a million.
-async fn count(session: &Session, queue: &str, selection: Option<Selection>) -> Result<Option<u64>, Failure> {
-    let mut pager = QueryPager::new(queue, GroupsQuestion { selection, ..GroupsQuestion::default() });
+async fn count(session: &Session, queue: &DlqRef, selection: Option<Selection>) -> Result<Option<u64>, Failure> {
+    let mut pager = QueryPager::new(queue.clone(), GroupsQuestion { selection, ..GroupsQuestion::default() });
     let has_more = session.cluster.query_page(&mut pager, |_| ()).await?;
     if has_more {
         return Ok(None);
@@ -90,17 +96,23 @@ async fn count(session: &Session, queue: &str, selection: Option<Selection>) -> 
     Ok(pager.answer.map(|answer| answer.messages))
 }
 
-fn table(answer: &MessagesAnswer, has_own_columns: bool, now: Timestamp, is_wide: bool) -> Table {
+fn table(answer: &MessagesAnswer, queue: &QueueId, has_own_columns: bool, now: Timestamp, is_wide: bool) -> Table {
     let messages = &answer.messages;
     let state = Name("STATE").only_if(messages.iter().any(|message| message.state != MessageState::Open));
     // The user needs the first source to recognize a message that has a new dead letter.
     let from = if messages.iter().any(|message| message.first_source.is_some()) { Name("FROM") } else { Wide("FROM") };
-    let columns = [Name("MESSAGE"), Optional("AGE"), Optional("CAUSE"), state, from, Text("KEY")];
+    let has_exceptions = messages.iter().any(application::has_exception);
+    let cause = if queue.is_consumer_group() { Text("EXCEPTION").only_if(has_exceptions) } else { Optional("CAUSE") };
+    let columns = [Name("MESSAGE"), Optional("AGE"), cause, state, from, Text("KEY")];
     let row = |message: &Message| {
         [
             position(message),
             age(message.first_failed_at.as_ref().unwrap_or(&message.dead_lettered_at).0, now),
-            text::cause(message.cause).into(),
+            if queue.is_consumer_group() {
+                application::exception_line(message)
+            } else {
+                text::cause(message.cause).into()
+            },
             state_label(message).into(),
             message.first_source.as_ref().unwrap_or(&message.source).to_string(),
             Part::key(message).line(),

@@ -1,10 +1,10 @@
 //! Renders a preview, problems first.
 
-use super::{diffs, filter_notes, hints, operator_text, sample};
-use crate::api::{Cluster, status};
+use super::{diffs, filter_notes, hints, operator_text, remedies, sample};
+use crate::api::{Cluster, QueueId, status};
 use crate::format::terminal::{Page, Tone};
 use crate::format::text::{ago, number, plural, sentence};
-use crate::format::{flags, open, uncertain};
+use crate::format::{open, settlement, uncertain};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::dlq_query::Message;
@@ -18,11 +18,9 @@ const RECENT: SignedDuration = SignedDuration::from_secs(10);
 /// Renders the preview and the command that starts it.
 pub fn with_start_command(cluster: &Cluster, replay: &DLQReplay, listed: &[Message]) -> Page {
     let mut page = describe(cluster, replay, Action::Replay, listed);
-    // A replay's target and edit are immutable, so fixing them takes a new preview.
-    let is_unresolvable = |problem: &Problem| {
-        problem.type_ == ProblemType::TargetIsDeadLetterTopic || (problem.blocking && problem.subtype.is_some())
-    };
-    if let Some(preview) = startable(replay).filter(|preview| !preview.problems.iter().any(is_unresolvable)) {
+    let can_start =
+        |preview: &&Preview| !preview.problems.iter().any(|problem| remedies::needs_new_preview(problem, preview));
+    if let Some(preview) = startable(replay).filter(can_start) {
         let label = if status::is_blocked(preview) { "After fixing that" } else { "To send exactly these messages" };
         let start = cluster.command(&format!("start {} --token {}", replay.name_any(), preview.token));
         page.text(format!("{label}:\n  {start}"));
@@ -63,7 +61,7 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action, listed: &
             add_problem(&mut page, cluster, problem, preview);
         }
         if let Some(received) = &preview.received {
-            add_received(&mut page, cluster, &replay.spec.dlq_ref.name, received);
+            add_received(&mut page, cluster, &cluster.queue_of(replay), received);
         }
         page.text(operator_text(cluster, &scope_summary(preview)));
         diffs::add(&mut page, cluster, &replay.spec, preview, listed);
@@ -74,6 +72,7 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action, listed: &
     add_others(&mut page, cluster, replay);
     if action == Action::Replay {
         page.text(steps(&replay.spec, preview));
+        page.text(preview.settlement.map(settlement::in_preview).unwrap_or_default());
     }
     page
 }
@@ -85,7 +84,7 @@ fn is_about_received(problem: &Problem, preview: &Preview) -> bool {
         && preview.received.as_ref().is_some_and(|received| problem.message.contains(&received.replay))
 }
 
-fn add_received(page: &mut Page, cluster: &Cluster, queue: &str, received: &Received) {
+fn add_received(page: &mut Page, cluster: &Cluster, queue: &QueueId, received: &Received) {
     let Received { messages, replay, offsets } = received;
     let warning = format!(
         "Warning: the group has received {} of these messages since they failed, through the replay {replay}. Sending them again would process them twice.",
@@ -101,7 +100,7 @@ fn add_received(page: &mut Page, cluster: &Cluster, queue: &str, received: &Rece
 /// Reports the open messages that the preview does not select, and whether messages are still failing.
 pub fn add_others(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
     let Some(preview) = status::preview(replay) else { return };
-    let queue = &replay.spec.dlq_ref.name;
+    let queue = cluster.queue_of(replay);
     if let Some(others) = preview.other_open {
         page.text(open::others(others));
     }
@@ -130,26 +129,7 @@ fn dismissal(spec: &DLQReplaySpec, preview: &Preview) -> String {
 fn add_problem(page: &mut Page, cluster: &Cluster, problem: &Problem, preview: &Preview) {
     let (tone, label) = if problem.blocking { (Tone::Bad, "Blocked") } else { (Tone::Warning, "Warning") };
     page.colored(tone, format!("{label}: {}", operator_text(cluster, &problem.message)));
-    page.verbatim(remedy(problem, preview));
-}
-
-/// Returns a line with the flags that fix the problem, unless its message already makes them clear.
-fn remedy(problem: &Problem, preview: &Preview) -> String {
-    let fix = flags::suggested_in(&problem.message);
-    match problem.type_ {
-        ProblemType::KeyHashDiffers | ProblemType::PartitionsDiffer if !fix.is_empty() => {
-            // The operator names no hash if the keys fit several, or none.
-            let hash = if fix.contains("--key-hash") { "" } else { " --key-hash HASH" };
-            format!("  To keep each key in its partition: add {fix}{hash}")
-        }
-        ProblemType::KeyHashDiffers => "  To choose the hash: add --key-hash HASH".into(),
-        ProblemType::StepTimeoutShort => "  To wait longer: add --step-timeout TIME".into(),
-        ProblemType::NoSettlingGroup if problem.blocking => "  Add --group GROUP, or --strategy all-at-once".into(),
-        _ if problem.blocking && status::is_skippable(problem, preview) && !fix.contains("--trust-source") => {
-            "  To send the others: add --skip-unsendable".into()
-        }
-        _ => String::new(),
-    }
+    page.verbatim(remedies::remedy(problem, preview));
 }
 
 /// Returns the operator's summary without the problem messages: how many messages go where, and which are skipped.
@@ -194,30 +174,5 @@ pub fn confirmation_prompt(spec: &DLQReplaySpec, preview: &Preview, action: Acti
         (Action::Dismiss, _) => format!("Dismiss {messages} of {}?", spec.dlq_ref.name),
         (_, true) => format!("Send up to {messages} to {topics}{edited}?"),
         (_, false) => format!("Send {messages} to {topics}{edited}?"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::json;
-
-    #[test]
-    fn partitioning_warning_names_the_flags() {
-        let hint = |message: &str| {
-            let preview = json!({"token": "t", "takenAt": "2026-12-24T12:00:00Z", "evaluationTime": "2026-12-24T12:00:00Z", "summary": "", "messages": 3, "entries": 3});
-            remedy(
-                &Problem::new(ProblemType::PartitionsDiffer, 3, message),
-                &serde_json::from_value(preview).expect("a preview"),
-            )
-        };
-        assert!(
-            hint("use target.partitioning: Key and target.keyHash: Crc32")
-                .ends_with("--partitioning key --key-hash crc32")
-        );
-        assert!(
-            hint("use target.partitioning: Key and the target.keyHash of its producers")
-                .ends_with("--partitioning key --key-hash HASH")
-        );
     }
 }

@@ -2,16 +2,16 @@
 
 use super::{Exit, Session, or_dash, stale};
 use crate::api::{
-    Cluster, Freshness, Liveness, OpenSummary, QueueView, Scope, groups_without_dlq, object_json, status,
+    Cluster, Freshness, Liveness, OpenSummary, QueueList, QueueView, Scope, groups_without_dlq, object_json, status,
 };
 use crate::failure::Failure;
 use crate::format::terminal::{Column::*, Page, Table, Tone};
 use crate::format::text::{self, age, ago, number};
-use crate::format::{auto_replay, summary};
+use crate::format::{application, auto_replay, summary};
 use futures::future::join_all;
 use jiff::Timestamp;
-use redrive_api::dlq_query::{GroupsQuestion, OpenCount};
-use redrive_api::{Cause, DLQReplay};
+use redrive_api::dlq_query::{Group, GroupsQuestion, OpenCount};
+use redrive_api::{Cause, DLQReplay, QueueKind};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,13 +24,30 @@ struct Row<'a> {
     queue: &'a QueueView,
     open: Option<OpenSummary>,
     liveness: Liveness,
-    cause: Option<Cause>,
+    cause: Option<MainCause>,
     replay: Option<&'a DLQReplay>,
+}
+
+#[derive(PartialEq, Eq)]
+enum MainCause {
+    Broker(Cause),
+    /// The class is empty if the dead letters name none.
+    Exception(String),
+}
+
+impl MainCause {
+    fn label(&self) -> &str {
+        match self {
+            Self::Broker(cause) => text::cause(*cause),
+            Self::Exception(class) => application::short_class(class),
+        }
+    }
 }
 
 pub async fn list(session: &Session) -> Result<Exit, Failure> {
     let Session { cluster, scope, .. } = session;
-    let (mut queues, replays) = tokio::try_join!(cluster.queues(*scope), cluster.replays(*scope))?;
+    let (QueueList { mut queues, forbidden }, replays) =
+        tokio::try_join!(cluster.queue_list(*scope), cluster.replays(*scope))?;
     queues.sort_by_cached_key(QueueView::urgency);
     let queried = &queues[..queues.len().min(MAX_QUERIED)];
     let (details, liveness) = tokio::join!(
@@ -47,7 +64,12 @@ pub async fn list(session: &Session) -> Result<Exit, Failure> {
     let rows: Vec<_> = queues.iter().map(row).collect();
     let without_dlq = groups_without_dlq(&queues);
     let data = json!({"items": rows.iter().map(Row::data).collect::<Value>(), "groupsWithoutDLQ": without_dlq});
-    session.printer.print(&page(session, &rows, &without_dlq), &data, queues.iter().map(QueueView::qualified_name))?;
+    let mut page = page(session, &rows, &without_dlq);
+    // Roles from before the second kind lack it, and their users have nothing to miss.
+    if forbidden == Some(QueueKind::ShareGroupDLQ) {
+        page.text("You are not allowed to list ShareGroupDLQs here, so they are left out.");
+    }
+    session.printer.print(&page, &data, queues.iter().map(QueueView::qualified_name))?;
     Ok(Exit::Success)
 }
 
@@ -63,29 +85,36 @@ async fn liveness_by_namespace<'q>(cluster: &Cluster, queues: &'q [QueueView]) -
     join_all(namespaces.into_iter().map(&check)).await.into_iter().collect()
 }
 
-async fn count_and_cause(cluster: &Cluster, queue: &QueueView) -> (Option<OpenCount>, Option<Cause>) {
+async fn count_and_cause(cluster: &Cluster, queue: &QueueView) -> (Option<OpenCount>, Option<MainCause>) {
     let cluster = cluster.in_namespace(queue.namespace());
     if queue.open(None, false).is_some_and(|open| open.messages > 0) {
-        return tokio::join!(cluster.live_count(queue.name()), main_cause(&cluster, queue));
+        return tokio::join!(cluster.live_count(queue.id()), main_cause(&cluster, queue));
     }
     // Finding the cause means scanning the topic, so it waits for proof that something is open.
-    match cluster.live_count(queue.name()).await {
+    match cluster.live_count(queue.id()).await {
         Some(live) if live.messages > 0 => (Some(live), main_cause(&cluster, queue).await),
         live => (live, None),
     }
 }
 
 /// Returns the most frequent cause. Errors become `None`, which is shown as `?`; the `show` command reports them.
-async fn main_cause(cluster: &Cluster, queue: &QueueView) -> Option<Cause> {
-    let query = cluster.query_pages(queue.name(), GroupsQuestion::default());
+async fn main_cause(cluster: &Cluster, queue: &QueueView) -> Option<MainCause> {
+    let query = cluster.query_pages(queue.id(), GroupsQuestion::default());
     let result = tokio::time::timeout(CAUSE_TIMEOUT, query).await.ok()?.ok()?;
     if result.cursor.is_some() {
         return None;
     }
     let groups = result.answer?.groups;
+    let cause = |group: &Group| {
+        if queue.id().is_consumer_group() {
+            MainCause::Exception(group.error.clone())
+        } else {
+            MainCause::Broker(group.cause)
+        }
+    };
     let count =
-        |cause: &Cause| groups.iter().filter(|group| group.cause == *cause).map(|group| group.count).sum::<u64>();
-    groups.iter().map(|group| group.cause).max_by_key(count)
+        |main: &MainCause| groups.iter().filter(|group| cause(group) == *main).map(|group| group.count).sum::<u64>();
+    groups.iter().map(cause).max_by_key(count)
 }
 
 fn page(session: &Session, rows: &[Row<'_>], without_dlq: &[&str]) -> Page {
@@ -124,6 +153,7 @@ fn table(session: &Session, rows: &[Row<'_>]) -> Table {
         Optional("MAIN CAUSE"),
         Text("LAST REPLAY"),
         Text("AUTO REPLAY").only_if(rows.iter().any(|row| row.queue.auto_replay().is_some())),
+        Wide("KIND").only_if(rows.iter().any(|row| row.queue.id().is_consumer_group())),
         Wide("GROUP"),
         Wide("TOPIC"),
     ];
@@ -143,7 +173,7 @@ fn add_freshness(page: &mut Page, cluster: &Cluster, rows: &[Row<'_>]) {
 
 fn add_problems(page: &mut Page, cluster: &Cluster, row: &Row<'_>) {
     let queue = row.queue;
-    let name = format!("{}/{}", cluster.namespace, queue.name());
+    let name = format!("{}/{}", cluster.namespace, queue.id().label());
     let condition = match (queue.not_ready_message(), queue.warning()) {
         (Some(reason), _) => {
             Some((Tone::Bad, format!("{name} is not ready: {}", cluster.with_connection_flags(reason))))
@@ -174,14 +204,14 @@ fn add_problems(page: &mut Page, cluster: &Cluster, row: &Row<'_>) {
             format!("{name} needs attention: {} among its open messages.", counts.join(" and ")),
         );
     }
-    page.text(format!("  {}", cluster.command(&format!("show {}", queue.name()))));
+    page.text(format!("  {}", cluster.command(&format!("show {}", queue.id()))));
 }
 
 fn add_stale_replay(page: &mut Page, cluster: &Cluster, row: &Row<'_>) {
     let quiet = row.replay.filter(|replay| stale::is_quiet(replay, status::idle_time(replay, Timestamp::now())));
     let Some(warning) = quiet.and_then(|replay| stale::warning(cluster, replay, row.liveness)) else { return };
     page.blank_line()
-        .colored(Tone::Warning, format!("The replay of {}/{}: {warning}", cluster.namespace, row.queue.name()));
+        .colored(Tone::Warning, format!("The replay of {}/{}: {warning}", cluster.namespace, row.queue.id().label()));
 }
 
 impl Row<'_> {
@@ -189,7 +219,7 @@ impl Row<'_> {
         self.open.as_ref().is_some_and(|open| open.messages > open.unconfirmed)
     }
 
-    fn cells(&self, now: Timestamp) -> [String; 9] {
+    fn cells(&self, now: Timestamp) -> [String; 10] {
         let queue = self.queue;
         let open = self.open.as_ref();
         let count = open.map(|open| {
@@ -198,27 +228,35 @@ impl Row<'_> {
         });
         [
             queue.namespace().into(),
-            queue.name().into(),
+            queue.id().label(),
             count.unwrap_or_else(|| "?".into()),
             or_dash(open.and_then(|open| open.oldest_time).map(|time| age(time, now))),
-            self.cause.map_or(if self.has_cause() { "?" } else { "-" }, text::cause).into(),
+            self.cause.as_ref().map_or(if self.has_cause() { "?" } else { "-" }, MainCause::label).into(),
             or_dash(self.replay.map(|replay| last_replay(replay, now))),
             queue.auto_replay().map_or("off".into(), |view| auto_replay::brief(view, now).0),
+            queue.id().kind.to_string(),
             queue.group_id().into(),
             or_dash(queue.topic()),
         ]
     }
 
     fn data(&self) -> Value {
+        let (cause, exception) = match &self.cause {
+            Some(MainCause::Broker(cause)) => (Some(cause), None),
+            Some(MainCause::Exception(class)) if !class.is_empty() => (None, Some(class)),
+            _ => (None, None),
+        };
         json!({
             "namespace": self.queue.namespace(),
+            "kind": self.queue.id().kind,
             "name": self.queue.name(),
             "open": self.open.as_ref().map(|open| open.messages),
             "unconfirmed": self.open.as_ref().map(|open| open.unconfirmed),
             "lost": self.open.as_ref().map(|open| open.lost),
             "parked": self.queue.auto_replay().map(|view| view.parked()),
             "freshness": self.open.as_ref().map(|open| open.freshness),
-            "mainCause": self.cause,
+            "mainCause": cause,
+            "mainException": exception,
             "queue": self.queue.to_json(),
             "lastReplay": self.replay.map(object_json),
         })

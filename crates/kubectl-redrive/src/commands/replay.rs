@@ -3,14 +3,14 @@
 use super::follow::{self, Interrupt};
 use super::{Exit, Session, control, filter_notes, operator_text, preview, sample};
 use crate::api::{Cluster, OPERATOR_TIMEOUT, QueueView, narrow_remainder, status};
-use crate::args::{DismissArgs, Filters, Overrides, ReplayArgs, RestArgs, ScriptFlags, StartArgs};
+use crate::args::{DismissArgs, Filters, Overrides, ReplayArgs, RestArgs, ScriptFlags, StartArgs, TypedName};
 use crate::failure::{Failure, FailureKind, unless_forbidden};
 use crate::format::terminal::{self, LiveView, Page, Stream, Tone};
 use crate::format::text::{plural, sentence};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
-use redrive_api::{Action, DLQReplay, DLQReplaySpec};
+use redrive_api::{Action, DLQReplay, DLQReplaySpec, DlqRef};
 use std::time::{Duration, Instant};
 
 /// How often to check that the operator is alive while waiting for a preview.
@@ -60,9 +60,9 @@ pub async fn dismiss(session: &Session, args: &DismissArgs) -> Result<Exit, Fail
 pub async fn rest(session: &Session, args: &RestArgs) -> Result<Exit, Failure> {
     let cluster = &session.cluster;
     let is_replay = |replay: &DLQReplay| replay.spec.action == Action::Replay;
-    let name = &args.replay.name;
-    let earlier = match control::find_among(cluster, name, is_replay).await {
-        Err(failure) if failure.kind == FailureKind::NotFound => {
+    let name = &args.replay.name.name;
+    let earlier = match control::find_among(cluster, &args.replay.name, is_replay).await {
+        Err(failure) if failure.kind == FailureKind::NotFound && args.replay.name.kind.is_none() => {
             let hint = format!("If it was deleted, replay its queue with --remainder-of {name}.");
             return Err(failure.kind.with_message(format!("{failure}\n{hint}")));
         }
@@ -95,6 +95,13 @@ fn left_out_of_rest(cluster: &Cluster, earlier: &DLQReplay, filters: &Filters) -
         page.colored(
             Tone::Warning,
             format!("{name} left {count} unconfirmed. This command does NOT send those. If they were not processed:\n  {rest}"),
+        );
+    }
+    if status::has_returned_as_new(earlier) {
+        let status = cluster.command(&format!("status {name}"));
+        page.colored(
+            Tone::Warning,
+            format!("Messages without a known source returned from {name} as new ones. This command does NOT send those. For them, see:\n  {status}"),
         );
     }
     let selection = earlier.spec.selection.clone().unwrap_or_default();
@@ -134,10 +141,9 @@ pub async fn start(session: &Session, args: &StartArgs) -> Result<Exit, Failure>
     launch.run(updated).await
 }
 
-async fn selection_spec(cluster: &Cluster, queue: &str, filters: &Filters) -> Result<DLQReplaySpec, Failure> {
+async fn selection_spec(cluster: &Cluster, queue: &TypedName, filters: &Filters) -> Result<DLQReplaySpec, Failure> {
     let selection = filters.selection(Timestamp::now())?;
-    cluster.queue(queue).await?;
-    Ok(DLQReplaySpec { selection, ..DLQReplaySpec::preview_of(queue) })
+    Ok(DLQReplaySpec { selection, ..cluster.find_queue(queue).await?.preview_spec() })
 }
 
 async fn build_spec(cluster: &Cluster, args: &ReplayArgs) -> Result<DLQReplaySpec, Failure> {
@@ -268,7 +274,7 @@ impl Launch<'_> {
 }
 
 async fn warn_about_delay(cluster: &Cluster, preview: &DLQReplay) -> Result<(), Failure> {
-    let queue = unless_forbidden(cluster.queue(&preview.spec.dlq_ref.name).await)?;
+    let queue = unless_forbidden(cluster.queue(&preview.spec.dlq_ref).await)?;
     let Some(reason) = queue.as_ref().and_then(QueueView::delay_warning) else { return Ok(()) };
     Stream::Err.show(Page::new().colored(Tone::Warning, format!("Warning: {}", cluster.with_connection_flags(&reason))))
 }
@@ -284,7 +290,7 @@ async fn discard(cluster: &Cluster, preview: &DLQReplay) -> Result<(), Failure> 
 
 /// Waits for the preview. A slow preview looks the same as a dead operator, so this also pings the operator.
 async fn await_preview(cluster: &Cluster, object: DLQReplay) -> Result<DLQReplay, Failure> {
-    let queue = object.spec.dlq_ref.name.clone();
+    let queue = object.spec.dlq_ref.clone();
     let mut live = LiveView::on(Stream::Err);
     if Stream::Err.can_redraw() {
         live.show(Page::new().text("Preparing the preview."))?;
@@ -315,7 +321,7 @@ async fn poll_preview(cluster: &Cluster, mut object: DLQReplay, live: &mut LiveV
     Ok(object)
 }
 
-async fn until_operator_timeout(cluster: &Cluster, queue: &str) -> Failure {
+async fn until_operator_timeout(cluster: &Cluster, queue: &DlqRef) -> Failure {
     loop {
         tokio::time::sleep(PING_INTERVAL).await;
         if let Err(failure @ Failure { kind: FailureKind::Unavailable, .. }) = cluster.ping(queue).await {

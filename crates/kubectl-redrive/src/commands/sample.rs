@@ -6,7 +6,7 @@ use crate::args::{OffsetRange, by_partition};
 use crate::failure::{Failure, unless_forbidden};
 use crate::format::payload::Part;
 use crate::format::terminal::{Column::*, Page, Stream, Table};
-use crate::format::text;
+use crate::format::{application, text};
 use redrive_api::dlq_query::{Message, MessagesQuestion};
 use redrive_api::{DLQReplay, Preview, SampleMessage, Selection};
 
@@ -47,7 +47,7 @@ async fn read_listed(cluster: &Cluster, replay: &DLQReplay) -> Result<Vec<Messag
         selection: Some(Selection { offsets, include_replayed: true, ..Selection::default() }),
         ..MessagesQuestion::default()
     };
-    Ok(cluster.query(&replay.spec.dlq_ref.name, question).await?.messages)
+    Ok(cluster.query(&replay.spec.dlq_ref, question).await?.messages)
 }
 
 pub fn add(page: &mut Page, preview: &Preview, messages: &[Message]) {
@@ -61,12 +61,18 @@ pub fn add(page: &mut Page, preview: &Preview, messages: &[Message]) {
         [
             format!("{}@{}", sample.partition, sample.offset),
             or_dash(sample.origin.as_ref().or(sample.source.as_ref())),
-            text::cause(sample.cause).into(),
+            if preview.format.is_some() {
+                application::short_class(&sample.message)
+            } else {
+                text::cause(sample.cause)
+            }
+            .into(),
             or_dash(message.map(|message| Part::key(message).line())),
             or_dash(message.map(|message| Part::value(message).line())),
         ]
     };
     let [key, value] = [Text("KEY"), Optional("VALUE")].map(|column| column.only_if(!messages.is_empty()));
-    let columns = [Name("MESSAGE"), Name("FROM"), Optional("CAUSE"), key, value];
+    let cause = Optional(if preview.format.is_some() { "EXCEPTION" } else { "CAUSE" });
+    let columns = [Name("MESSAGE"), Name("FROM"), cause, key, value];
     page.table(Table::new(columns, samples.iter().map(row), false));
 }

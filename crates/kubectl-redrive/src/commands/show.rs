@@ -1,11 +1,12 @@
 //! The `show` command: a queue's open messages by cause, what they have in common, and its replays.
 
 use super::{Exit, Session, auto_replay, hints, lost, or_dash, why};
-use crate::api::{Cluster, OpenSummary, QueueView, Scope, object_json, status};
+use crate::api::{Cluster, OpenSummary, QueueId, QueueView, Scope, object_json, status};
+use crate::args::TypedName;
 use crate::failure::{Failure, FailureKind};
 use crate::format::terminal::{Column::*, LiveView, Page, Stream, Table, Tone};
 use crate::format::text::{self, ago, number};
-use crate::format::{open, summary};
+use crate::format::{application, open, summary};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::dlq_query::{Group, GroupsAnswer, GroupsQuestion, WhyAnswer};
@@ -18,11 +19,12 @@ const MAX_CAUSES: usize = 20;
 const MAX_REPLAYS: usize = 10;
 const WHY_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
+pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure> {
     let cluster = &session.cluster;
     let is_wide = session.printer.is_wide();
     let now = Timestamp::now();
-    let queue = cluster.queue(name).await?;
+    let queue = cluster.find_queue(typed).await?;
+    let name = queue.id();
     let all = cluster.replays(Scope::Namespace).await?;
     // Print the problems first, because counting can take a while.
     if session.printer.is_text() {
@@ -45,10 +47,10 @@ pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
     let groups = result.map(|(answer, _)| answer.groups);
     let replays = queue.replays(&all);
     let mut page = Page::new();
-    page.text(heading(name, open.as_ref(), now));
-    add_causes(&mut page, &groups, max_causes, is_truncated, now, is_wide);
+    page.text(heading(&queue, open.as_ref(), now));
+    add_causes(&mut page, &queue, &groups, max_causes, is_truncated, now, is_wide);
     if let Some(answer) = summary {
-        why::add_summary(&mut page, cluster, name, answer);
+        why::add_summary(&mut page, cluster, &queue, answer);
     }
     if let Err(failure) = &explanation {
         page.text(format!("Could not compare the messages. {failure}"));
@@ -80,7 +82,7 @@ pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
 }
 
 /// Returns `None` if the operator is too old for this. A user who may count the causes may run this query too.
-async fn explain(cluster: &Cluster, queue: &str) -> Result<Option<WhyAnswer>, Failure> {
+async fn explain(cluster: &Cluster, queue: &QueueId) -> Result<Option<WhyAnswer>, Failure> {
     let too_slow = |_| Failure::new(format!("It takes too long. Run:   {}", cluster.command(&format!("why {queue}"))));
     timeout(WHY_TIMEOUT, cluster.why(queue, None)).await.map_err(too_slow)?
 }
@@ -104,15 +106,18 @@ fn problems(cluster: &Cluster, queue: &QueueView) -> Page {
     page
 }
 
-fn heading(queue: &str, open: Option<&OpenSummary>, now: Timestamp) -> String {
-    let Some(open) = open else { return format!("The number of open messages in {queue} is unknown.") };
-    let oldest = open.oldest_time.map(|time| format!("The oldest failed {}.", ago(time, now)));
-    let sentences = [Some(open::total(open, queue)), oldest, open::deadline(open, now)];
+fn heading(queue: &QueueView, open: Option<&OpenSummary>, now: Timestamp) -> String {
+    let name = queue.id().label();
+    let Some(open) = open else { return format!("The number of open messages in {name} is unknown.") };
+    let verb = if queue.has_original_timestamps() { "was produced" } else { "failed" };
+    let oldest = open.oldest_time.map(|time| format!("The oldest {verb} {}.", ago(time, now)));
+    let sentences = [Some(open::total(open, &name)), oldest, open::deadline(open, now)];
     sentences.into_iter().flatten().collect::<Vec<_>>().join(" ")
 }
 
 fn add_causes(
     page: &mut Page,
+    queue: &QueueView,
     groups: &Result<Vec<Group>, Failure>,
     max_causes: usize,
     is_truncated: bool,
@@ -122,22 +127,34 @@ fn add_causes(
     match groups {
         Ok(groups) if groups.is_empty() => page,
         Ok(groups) => {
-            page.blank_line().table(causes(&groups[..groups.len().min(max_causes)], now, is_wide));
+            page.blank_line().table(causes(queue, &groups[..groups.len().min(max_causes)], now, is_wide));
+            if queue.has_original_timestamps() {
+                page.text(application::ORIGINAL_TIMESTAMPS);
+            }
             page.text(truncation_note(groups, max_causes, is_truncated))
         }
         Err(failure) => page.blank_line().text(format!("Could not count the causes. {failure}")),
     };
 }
 
-fn causes(groups: &[Group], now: Timestamp, is_wide: bool) -> Table {
+fn causes(queue: &QueueView, groups: &[Group], now: Timestamp, is_wide: bool) -> Table {
+    let has_exceptions = queue.id().is_consumer_group();
     let returned = Number("RETURNED").only_if(groups.iter().any(|group| group.returned > 0));
-    // Only the error text distinguishes rows whose cause is `Other`.
-    let error = if groups.iter().any(|group| group.cause == Cause::Other) { Text("ERROR") } else { Wide("ERROR") };
-    let columns = [Number("OPEN"), Name("CAUSE"), Text("FROM"), Optional("FIRST"), Optional("LAST"), returned, error];
+    let (cause, error) = if has_exceptions {
+        (Text("EXCEPTION"), Wide("CLASS"))
+    } else if groups.iter().any(|group| group.cause == Cause::Other) {
+        // Only the error text distinguishes rows whose cause is `Other`.
+        (Name("CAUSE"), Text("ERROR"))
+    } else {
+        (Name("CAUSE"), Wide("ERROR"))
+    };
+    let columns = [Number("OPEN"), cause, Text("FROM"), Optional("FIRST"), Optional("LAST"), returned, error];
     let row = |group: &Group| {
         let [count, returned] = [group.count, group.returned].map(|count| number(count.cast_signed()));
         let [first, last] = [&group.first, &group.last].map(|time| ago(time.0, now));
-        [count, text::cause(group.cause).into(), group.source_topic.clone(), first, last, returned, group.error.clone()]
+        let cause = if has_exceptions { application::short_class(&group.error) } else { text::cause(group.cause) };
+        let source = if queue.is_unknown_source(&group.source_topic) { "(unknown)" } else { &group.source_topic };
+        [count, cause.into(), source.into(), first, last, returned, group.error.clone()]
     };
     Table::new(columns, groups.iter().map(row), is_wide)
 }

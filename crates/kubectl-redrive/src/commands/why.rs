@@ -1,18 +1,19 @@
 //! The `why` command, which shows what failed messages have in common, and its summary in `show`.
 
 use super::{Exit, Session, filter_notes};
-use crate::api::Cluster;
+use crate::api::{Cluster, QueueId, QueueView};
 use crate::args::{TypedFilters, WhyArgs};
 use crate::failure::Failure;
-use crate::format::flags;
 use crate::format::terminal::{Column::*, Page, Table, Tone};
 use crate::format::text::{number, plural, shell_quote};
+use crate::format::{application, flags};
 use jiff::{SignedDuration, Timestamp};
-use redrive_api::dlq_query::{Finding, Outage, WhyAnswer};
+use redrive_api::dlq_query::{ExceptionGroup, Finding, Outage, WhyAnswer};
 use redrive_payload::explain::MIN_SUPPORT;
 use serde_json::json;
 
 const MAX_SUMMARY_FINDINGS: usize = 3;
+const MAX_EXCEPTIONS: usize = 10;
 /// Keeps the command that lists the unexplained messages short enough to paste.
 const MAX_ADDRESS_BYTES: usize = 300;
 /// The most lines that [`add_summary`] adds.
@@ -23,13 +24,20 @@ pub async fn why(session: &Session, args: &WhyArgs) -> Result<Exit, Failure> {
         return Err(Failure::new("why chooses its own sample, so it does not support --limit. Remove it."));
     }
     let cluster = &session.cluster;
-    let queue = &args.queue.name;
-    let selection = cluster.queue(queue).await?.resolve(args.filters.selection(Timestamp::now())?)?;
+    let view = cluster.find_queue(&args.queue.name).await?;
+    let queue = view.id();
+    let selection = view.resolve(args.filters.selection(Timestamp::now())?)?;
     let with_flags = |failure: Failure| failure.kind.with_message(flags::instead_of_fields(&failure.message));
     let too_old = || Failure::new("The installed Redrive is too old for why. Upgrade its CRDs and its operator.");
     let answer = cluster.why(queue, selection).await.map_err(with_flags)?.ok_or_else(too_old)?;
     let command = |words: &str| cluster.command(words);
-    let report = Report { answer: &answer, queue, filters: &args.typed, command: &command };
+    let report = Report {
+        answer: &answer,
+        queue,
+        has_original_timestamps: view.has_original_timestamps(),
+        filters: &args.typed,
+        command: &command,
+    };
     session.printer.print(&report.page(), &json!(answer), [])?;
     Ok(Exit::Success)
 }
@@ -39,22 +47,23 @@ pub fn has_summary(answer: &WhyAnswer) -> bool {
     !answer.findings.is_empty() || !answer.outages.is_empty()
 }
 
-pub fn add_summary(page: &mut Page, cluster: &Cluster, queue: &str, answer: &WhyAnswer) {
+pub fn add_summary(page: &mut Page, cluster: &Cluster, queue: &QueueView, answer: &WhyAnswer) {
     page.blank_line();
     if !answer.findings.is_empty() {
         page.table(table(&answer.findings[..answer.findings.len().min(MAX_SUMMARY_FINDINGS)]));
     }
     if let Some(outage) = answer.outages.first() {
-        page.text(format!("Probably an outage: {}.", period(outage, answer.sampled)));
+        page.text(format!("Probably an outage: {}.", period(outage, answer.sampled, queue.has_original_timestamps())));
     }
     let sample = format!("In a sample of {}. ", count(answer.failed));
     let sample = if answer.sampled { &sample } else { "" };
-    page.text(format!("{sample}Details:   {}", cluster.command(&format!("why {queue}"))));
+    page.text(format!("{sample}Details:   {}", cluster.command(&format!("why {}", queue.id()))));
 }
 
 struct Report<'a> {
     answer: &'a WhyAnswer,
-    queue: &'a str,
+    queue: &'a QueueId,
+    has_original_timestamps: bool,
     filters: &'a TypedFilters,
     /// Completes the words of a command.
     command: &'a dyn Fn(&str) -> String,
@@ -66,6 +75,7 @@ impl Report<'_> {
         let mut page = Page::new();
         page.text(self.heading());
         filter_notes::add(&mut page, answer.filters.as_ref());
+        self.add_exceptions(&mut page);
         if answer.unreadable > 0 {
             let unreadable = plural(answer.unreadable.cast_signed(), "message");
             let note = format!("{unreadable} could not be compared: the original records are no longer readable.");
@@ -75,7 +85,8 @@ impl Report<'_> {
             let values = if answer.findings.is_empty() { "values" } else { "unexplained values" };
             let note = format!(
                 "The {values} cannot be decoded ({reason}), so only their keys, headers and sizes were compared. \
-                 For Avro or Protobuf, set spec.payload in the ShareGroupDLQ, or check its topic and messageType."
+                 For Avro or Protobuf, set spec.payload in the {}, or check its topic and messageType.",
+                self.queue.kind
             );
             page.colored(Tone::Warning, note);
         }
@@ -86,13 +97,39 @@ impl Report<'_> {
             self.add_outage(&mut page, outage);
         }
         if let Some(finding) = answer.findings.first() {
-            self.add_commands(&mut page, finding);
+            // Malformed messages would fail again.
+            let filter = format!(" --where {}", shell_quote(&finding.expression));
+            self.add_commands(&mut page, &filter, finding.expression != "$malformed");
         }
         if answer.unexplained > 0 {
             page.blank_line().text(self.unexplained());
             self.add_unexplained_command(&mut page);
         }
         page
+    }
+
+    fn add_exceptions(&self, page: &mut Page) {
+        let exceptions = &self.answer.exceptions;
+        let Some(largest) = exceptions.first() else { return };
+        let row = |group: &ExceptionGroup| {
+            let class = if group.class.is_empty() { application::NO_EXCEPTION } else { &group.class };
+            [count(group.failed), class.into(), application::text(group.example.as_ref())]
+        };
+        let columns = [Number("FAILED"), Name("EXCEPTION"), Text("FOR EXAMPLE")];
+        page.blank_line().table(Table::new(columns, exceptions.iter().take(MAX_EXCEPTIONS).map(row), false));
+        if exceptions.len() > MAX_EXCEPTIONS {
+            page.text(format!("And {} more. Use -o json to see all.", exceptions.len() - MAX_EXCEPTIONS));
+        }
+        let term = application::search_term(&largest.class);
+        // The flag takes one value, and replacing the user's would select other messages than were counted.
+        if !term.is_empty() && !self.has_any_filter(&["error-contains"]) {
+            let separator = if term.starts_with('-') { '=' } else { ' ' };
+            self.add_commands(page, &format!(" --error-contains{separator}{}", shell_quote(term)), true);
+        }
+    }
+
+    fn has_any_filter(&self, names: &[&str]) -> bool {
+        self.filters.flags_without(names) != self.filters.flags_without(&[])
     }
 
     fn is_filtered(&self) -> bool {
@@ -108,7 +145,7 @@ impl Report<'_> {
         let sample = format!("a sample of {}", count(answer.failed));
         match (answer.messages, answer.others, answer.sampled) {
             (0, _, true) => "No message in a sample of the queue matches. Narrow it with --since or --until.".into(),
-            (0, _, false) => format!("There are no {noun}s in {}.", self.queue),
+            (0, _, false) => format!("There are no {noun}s in {}.", self.queue.label()),
             (_, 0, true) if answer.failed > 0 => format!("{total}. The counts below are from {sample}."),
             (_, 0, _) => format!("{total}."),
             (_, _, true) => format!("{total}. Compared {sample} with {neighbors}."),
@@ -136,6 +173,9 @@ impl Report<'_> {
         if answer.undecodable.is_some() {
             return "Nothing stands out in those.".into();
         }
+        if !answer.exceptions.is_empty() {
+            return "Their contents look like those of the others.".into();
+        }
         "These messages look like the others. Check the consumer's log for the cause.".into()
     }
 
@@ -148,7 +188,10 @@ impl Report<'_> {
     }
 
     fn add_outage(&self, page: &mut Page, outage: &Outage) {
-        page.blank_line().text(format!("Probably an outage: {}.", period(outage, self.answer.sampled)));
+        page.blank_line().text(format!(
+            "Probably an outage: {}.",
+            period(outage, self.answer.sampled, self.has_original_timestamps)
+        ));
         for hint in &outage.hints {
             page.verbatim(format!(
                 "  Weak hint, true of {} and of no neighbor:   {}",
@@ -162,14 +205,11 @@ impl Report<'_> {
         page.verbatim(format!("  Look at them:   {}", self.suggest("messages", &flags, &["since", "until"])));
     }
 
-    fn add_commands(&self, page: &mut Page, finding: &Finding) {
-        let filter = format!(" --where {}", shell_quote(&finding.expression));
-        page.blank_line().verbatim(format!("Look at them:   {}", self.suggest("messages", &filter, &[])));
-        // Malformed messages would fail again, and some filters select messages that were already sent.
-        let may_resend =
-            self.filters.flags_without(&["include-replayed", "unconfirmed"]) != self.filters.flags_without(&[]);
-        if finding.expression != "$malformed" && !may_resend {
-            page.verbatim(format!("After a fix:    {}", self.suggest("replay", &filter, &[])));
+    fn add_commands(&self, page: &mut Page, filter: &str, can_be_fixed: bool) {
+        page.blank_line().verbatim(format!("Look at them:   {}", self.suggest("messages", filter, &[])));
+        // These filters select messages that were already sent.
+        if can_be_fixed && !self.has_any_filter(&["include-replayed", "unconfirmed"]) {
+            page.verbatim(format!("After a fix:    {}", self.suggest("replay", filter, &[])));
         }
     }
 
@@ -187,12 +227,13 @@ fn table(findings: &[Finding]) -> Table {
     Table::new([Number("FAILED"), Number("OTHERS"), Name("WHAT THEY HAVE IN COMMON")], findings.iter().map(row), false)
 }
 
-fn period(outage: &Outage, is_sampled: bool) -> String {
+fn period(outage: &Outage, is_sampled: bool, has_original_timestamps: bool) -> String {
+    let produced = if has_original_timestamps { "produced " } else { "" };
     let [from, until] = [&outage.from, &outage.until].map(|time| seconds(time.0));
     if is_sampled {
-        format!("{} of the sample failed in a row, from about {from} to {until}", count(outage.failed))
+        format!("{} of the sample failed in a row, {produced}from about {from} to {until}", count(outage.failed))
     } else {
-        format!("{} messages failed in a row, from {from} to {until}", count(outage.failed))
+        format!("{} messages failed in a row, {produced}from {from} to {until}", count(outage.failed))
     }
 }
 
@@ -214,9 +255,16 @@ mod tests {
         fields.as_object().unwrap().iter().for_each(|(name, value)| answer[name] = value.clone());
         let answer = serde_json::from_value(answer).unwrap();
         let command = |words: &str| format!("kubectl redrive {words}");
-        Report { answer: &answer, queue: "billing", filters: &TypedFilters::default(), command: &command }
-            .page()
-            .plain()
+        let queue = &redrive_api::DlqRef::from("billing").into();
+        Report {
+            answer: &answer,
+            queue,
+            has_original_timestamps: false,
+            filters: &TypedFilters::default(),
+            command: &command,
+        }
+        .page()
+        .plain()
     }
 
     #[test]

@@ -21,7 +21,8 @@ type ActionResult = Result<Response, Failure>;
 pub async fn preview(context: RequestContext, form: String) -> ActionResult {
     let form = Params::parse(&form);
     let filters = selected_filters(&context.params, &form)?;
-    let spec = DLQReplaySpec { selection: flags::selection(&filters)?, ..DLQReplaySpec::preview_of(&context.name) };
+    let spec =
+        DLQReplaySpec { selection: flags::selection(&filters)?, ..context.cluster.preview_spec(&context.queue).await? };
     if form.text("do") == "edit" {
         return show_edit_form(&context, spec).await;
     }
@@ -45,7 +46,7 @@ pub async fn dismiss_lost(context: RequestContext) -> ActionResult {
         max_value_bytes: Some(0),
         ..MessagesQuestion::default()
     };
-    let messages = context.search(&context.name, question).await?.answer.unwrap_or_default().messages;
+    let messages = context.search(&context.queue, question).await?.answer.unwrap_or_default().messages;
     let lost = messages.iter().filter(|message| message.origin == Origin::Gone);
     let mut lost: Vec<_> = lost.map(|message| (message.partition, message.offset)).collect();
     if lost.is_empty() {
@@ -57,7 +58,7 @@ pub async fn dismiss_lost(context: RequestContext) -> ActionResult {
     let ranges =
         runs.map(|run| OffsetRange { partition: run[0].0, first: run[0].1, last: run[run.len() - 1].1 }.ranges());
     let selection = Selection { offsets: by_partition(ranges), ..Selection::default() };
-    let spec = DLQReplaySpec { selection: Some(selection), ..DLQReplaySpec::preview_of(&context.name) };
+    let spec = DLQReplaySpec { selection: Some(selection), ..context.cluster.preview_spec(&context.queue).await? };
     show_preview(&context, spec, Action::Dismiss).await
 }
 
@@ -72,7 +73,7 @@ pub async fn dismiss_received(context: RequestContext) -> ActionResult {
     let spec = DLQReplaySpec {
         selection: Some(Selection { offsets: received.offsets, ..Selection::default() }),
         reason: Some(format!("Received through the replay {}", received.replay)),
-        ..DLQReplaySpec::preview_of(&replay.spec.dlq_ref.name)
+        ..context.cluster.preview_spec(&replay.spec.dlq_ref).await?
     };
     show_preview(&context, spec, Action::Dismiss).await
 }
@@ -85,8 +86,12 @@ pub async fn preview_again(context: RequestContext, form: String) -> ActionResul
         return Err(Failure::new("This preview has already been started."));
     }
     flags::parse::<Overrides>(&form)?.apply(&mut spec);
+    flags::parse::<StepFlags>(&form)?.apply(&mut spec);
     if form.has("strategy") {
-        apply_settings(&mut spec, &form)?;
+        apply_limit(&mut spec, &form)?;
+    }
+    if form.has("strategy") || form.has("to") {
+        apply_target(&mut spec, &form)?;
     }
     if form.has("editing") {
         edit::apply_form(&mut spec, &form)?;
@@ -98,11 +103,14 @@ pub async fn preview_again(context: RequestContext, form: String) -> ActionResul
     show_preview(&context, spec, intent(&context.params)).await
 }
 
-fn apply_settings(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failure> {
-    flags::parse::<StepFlags>(form)?.apply(spec);
+fn apply_limit(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failure> {
     let limit = flags::parse::<Filters>(form)?.limit;
     let selection = Selection { limit, ..spec.selection.take().unwrap_or_default() };
     spec.selection = (selection != Selection::default()).then_some(selection);
+    Ok(())
+}
+
+fn apply_target(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failure> {
     let target_flags = flags::parse::<TargetFlags>(form)?;
     let mut target = spec.target.take().unwrap_or_default();
     let topic = target_flags.to.map(|topic| topic.trim().to_owned());

@@ -5,7 +5,8 @@ use super::events;
 use super::page::{Fragment, Page, render};
 use super::params::Params;
 use super::view::{self, Pager, Tone};
-use crate::api::{Cluster, status};
+use crate::api::{Cluster, QueueId, status};
+use crate::args::TypedName;
 use crate::failure::Failure;
 use crate::format::summary;
 use askama::Template;
@@ -13,7 +14,7 @@ use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::dlq_query::{Activity, ActivityQuestion, MAX_LIMIT};
-use redrive_api::{Action, DLQReplay};
+use redrive_api::{Action, DLQReplay, DlqRef};
 use std::cmp::Reverse;
 use std::collections::HashSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -61,7 +62,7 @@ impl Row {
 
 pub async fn page(context: RequestContext) -> Result<Page, Failure> {
     let visible = visible(&context).await?;
-    let rows: Vec<_> = visible.replays.iter().map(replay_row).collect();
+    let rows: Vec<_> = visible.replays.iter().map(|replay| replay_row(&context.cluster, replay)).collect();
     let states: Vec<_> = rows.iter().map(|row| (&row.uid, &row.outcome)).collect();
     let version = BuildHasherDefault::<DefaultHasher>::default().hash_one(states);
     let log = log(rows, vec!["Reading the ledger…".into()], &context.params);
@@ -70,7 +71,7 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
 
 pub async fn fragment(context: RequestContext) -> Fragment {
     let VisibleObjects { mut queues, replays, .. } = visible(&context).await?;
-    let mut rows: Vec<_> = replays.iter().map(replay_row).collect();
+    let mut rows: Vec<_> = replays.iter().map(|replay| replay_row(&context.cluster, replay)).collect();
     let mut notes = Vec::new();
     if queues.len() > MAX_LEDGERS {
         notes.push(format!(
@@ -83,7 +84,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let with_ledger = queues.iter().filter(|queue| queue.topic().is_some());
     let queries: Vec<_> = with_ledger
         .take(MAX_LEDGERS)
-        .map(|queue| ledger(context.cluster.in_namespace(queue.namespace()), queue.name().into(), limit))
+        .map(|queue| ledger(context.cluster.in_namespace(queue.namespace()), queue.id().clone(), limit))
         .collect();
     for (more, note) in stream::iter(queries).buffered(MAX_CONCURRENT_REQUESTS).collect::<Vec<_>>().await {
         rows.extend(more);
@@ -98,16 +99,18 @@ pub async fn fragment(context: RequestContext) -> Fragment {
 
 async fn visible(context: &RequestContext) -> Result<VisibleObjects, Failure> {
     let mut visible = context.visible().await?;
-    let is_selected = |queue: &str| context.params.get("queue").is_none_or(|selected| selected == queue);
-    visible.queues.retain(|queue| is_selected(queue.name()));
-    visible.replays.retain(|replay| replay.spec.action != Action::Preview && is_selected(&replay.spec.dlq_ref.name));
+    let selected = context.params.get("queue").map(TypedName::from_url);
+    let is_selected =
+        |queue: &DlqRef| selected.as_ref().is_none_or(|selected| selected.matches(queue.kind, &queue.name));
+    visible.queues.retain(|queue| is_selected(queue.id()));
+    visible.replays.retain(|replay| replay.spec.action != Action::Preview && is_selected(&replay.spec.dlq_ref));
     Ok(visible)
 }
 
 /// Returns a queue's ledger entries, and a note if they are incomplete.
-async fn ledger(cluster: Cluster, name: String, limit: i32) -> (Vec<Row>, Option<String>) {
-    let queue = format!("{}/{name}", cluster.namespace);
-    match cluster.query(&name, ActivityQuestion { limit: Some(limit), cursor: None }).await {
+async fn ledger(cluster: Cluster, id: QueueId, limit: i32) -> (Vec<Row>, Option<String>) {
+    let queue = format!("{}/{}", cluster.namespace, id.label());
+    match cluster.query(&id, ActivityQuestion { limit: Some(limit), cursor: None }).await {
         Ok(answer) => {
             let truncation_note = (answer.replays.len() >= limit as usize)
                 .then(|| format!("Showing the last {limit} entries of {queue}."));
@@ -129,14 +132,14 @@ fn log(mut rows: Vec<Row>, notes: Vec<String>, params: &Params) -> Log {
     Log { rows, pager, notes }
 }
 
-fn replay_row(replay: &DLQReplay) -> Row {
+fn replay_row(cluster: &Cluster, replay: &DLQReplay) -> Row {
     // A running replay is shown without counts. Each change of the outcome text makes the page reread the ledger.
     let running = if status::is_running(replay) { status::reason(replay).map(summary::reason_label) } else { None };
     Row {
         uid: replay.uid().unwrap_or_default(),
         at: status::start_time(replay).unwrap_or_default(),
         link: Some(view::replay_path(replay)),
-        queue: format!("{}/{}", replay.namespace().unwrap_or_default(), replay.spec.dlq_ref.name),
+        queue: format!("{}/{}", replay.namespace().unwrap_or_default(), cluster.queue_of(replay).label()),
         by: status::requested_by(replay).unwrap_or_default().into(),
         summary: summary(
             replay.spec.action,

@@ -34,7 +34,7 @@ pub async fn page(mut context: RequestContext) -> Result<Page, Failure> {
 }
 
 pub async fn fragment(context: RequestContext) -> Fragment {
-    render(&Findings { findings: context.cluster.check("").await? })
+    render(&Findings { findings: context.cluster.check(None).await? })
 }
 
 pub async fn report(context: RequestContext) -> Result<Response, Failure> {

@@ -2,8 +2,9 @@
 
 use super::params::Params;
 use super::{actions, headline, view};
-use crate::api::{Successor, status};
+use crate::api::{QueueId, Successor, status};
 use crate::format::text::number;
+use crate::format::uncertain;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
 use redrive_api::{Action, DLQReplay, Diagnosis, Tolerance};
@@ -41,9 +42,14 @@ impl Leftovers {
             return Self::default();
         }
         let returned = status::progress(replay).returned;
-        // A replay to another topic closes no message, so it leaves none unconfirmed.
-        let unconfirmed = if view::target_topic(&replay.spec).is_some() { 0 } else { status::unconfirmed(replay) };
-        Self { unsent: status::left_over(replay) - returned, returned, unconfirmed }
+        // A replay to another topic usually closes no message, so it leaves none unconfirmed.
+        let closes = view::target_topic(&replay.spec).is_none() || status::target_closes_messages(replay);
+        Self {
+            unsent: status::left_over(replay) - returned,
+            // A message without coordinates returns as a new one, which is not part of the remainder.
+            returned: if status::lacks_coordinates(replay) { 0 } else { returned },
+            unconfirmed: if closes { status::unconfirmed(replay) } else { 0 },
+        }
     }
 
     pub fn total(self) -> i64 {
@@ -65,10 +71,12 @@ fn is_remainder_known(replay: &DLQReplay) -> bool {
 }
 
 /// Returns the choices that apply to `left`, the most likely one first.
-pub fn list(replay: &DLQReplay, left: Leftovers) -> Vec<Choice> {
+pub fn list(replay: &DLQReplay, queue: &QueueId, left: Leftovers) -> Vec<Choice> {
     let mut choices = Vec::new();
     if left.unconfirmed > 0 {
-        choices.extend([Action::Replay, Action::Dismiss].map(|action| unconfirmed(replay, action, left.unconfirmed)));
+        choices.extend(
+            [Action::Replay, Action::Dismiss].map(|action| unconfirmed(replay, queue, action, left.unconfirmed)),
+        );
     }
     let diagnosis = headline::blame(replay);
     if diagnosis == Some(Diagnosis::Consumer) {
@@ -83,11 +91,11 @@ pub fn list(replay: &DLQReplay, left: Leftovers) -> Vec<Choice> {
             choices.push(after_fix(replay, left));
         }
         if left.returned > 0 && view::target_topic(&replay.spec).is_none() {
-            choices.push(edit_returned(replay, left.returned));
+            choices.push(edit_returned(replay, queue, left.returned));
         }
     }
     if left.returned > 0 {
-        choices.push(dismiss_returned(replay, left.returned, diagnosis));
+        choices.push(dismiss_returned(replay, queue, left.returned, diagnosis));
     }
     choices
 }
@@ -149,19 +157,19 @@ fn after_fix(replay: &DLQReplay, left: Leftovers) -> Choice {
     }
 }
 
-fn edit_returned(replay: &DLQReplay, count: i64) -> Choice {
+fn edit_returned(replay: &DLQReplay, queue: &QueueId, count: i64) -> Choice {
     let (noun, them) = if count == 1 { ("message", "it") } else { ("messages", "them") };
     Choice {
         title: format!("Edit the returned {noun}"),
         text: format!("Correct {them} by a rule, or open one to replace its whole value."),
         label: format!("Edit {}…", number(count)),
         url: actions::url_with(replay, "rest", Params::default().with("do", "edit").with("returned", "on")),
-        command: format!("messages {} --remainder-of {} --returned", replay.spec.dlq_ref.name, replay.name_any()),
+        command: format!("messages {queue} --remainder-of {} --returned", replay.name_any()),
         ..remainder(replay, "edit-returned", count)
     }
 }
 
-fn dismiss_returned(replay: &DLQReplay, count: i64, diagnosis: Option<Diagnosis>) -> Choice {
+fn dismiss_returned(replay: &DLQReplay, queue: &QueueId, count: i64, diagnosis: Option<Diagnosis>) -> Choice {
     let (noun, them) = if count == 1 { ("message", "it") } else { ("messages", "them") };
     let text = if matches!(diagnosis, Some(Diagnosis::Consumer | Diagnosis::Unclear)) {
         format!("Only if no consumer should ever process {them}. The ledger records who and why.")
@@ -177,26 +185,29 @@ fn dismiss_returned(replay: &DLQReplay, count: i64, diagnosis: Option<Diagnosis>
         tolerance: None,
         is_primary: false,
         is_dismissal: true,
-        command: format!("dismiss {} --remainder-of {} --returned", replay.spec.dlq_ref.name, replay.name_any()),
+        command: format!("dismiss {queue} --remainder-of {} --returned", replay.name_any()),
     }
 }
 
-fn unconfirmed(replay: &DLQReplay, action: Action, count: i64) -> Choice {
+fn unconfirmed(replay: &DLQReplay, queue: &QueueId, action: Action, count: i64) -> Choice {
     let is_dismissal = action == Action::Dismiss;
     let (noun, them) = if count == 1 { ("message", "it") } else { ("messages", "them") };
     let (id, verb, title, text) = if is_dismissal {
         let text = format!("Close {them} if the consumer's log shows that it processed {them}.");
         ("dismiss-unconfirmed", "dismiss", format!("Dismiss the unconfirmed {noun}"), text)
     } else {
-        let text = format!("A consumer that did receive {them} will process {them} a second time.");
+        let mut text = format!("A consumer that did receive {them} will process {them} a second time.");
+        if queue.is_consumer_group() {
+            text = format!("{text} {}", uncertain::USUALLY_ARRIVED);
+        }
         ("send-unconfirmed", "replay", format!("Send the unconfirmed {noun} again"), text)
     };
     let params = Params::default().with("do", verb).with("unconfirmed", "on");
-    // Only `rest` repeats an edit.
-    let command = if replay.spec.edit.is_some() && !is_dismissal {
+    // Only `rest` repeats an edit and a target.
+    let command = if (replay.spec.edit.is_some() || view::target_topic(&replay.spec).is_some()) && !is_dismissal {
         format!("rest {} --unconfirmed", replay.name_any())
     } else {
-        format!("{verb} {} --remainder-of {} --unconfirmed", replay.spec.dlq_ref.name, replay.name_any())
+        format!("{verb} {queue} --remainder-of {} --unconfirmed", replay.name_any())
     };
     Choice {
         id,
@@ -220,7 +231,7 @@ mod tests {
     /// Returns the command of each choice. An asterisk marks the primary one.
     fn offered(replay: &DLQReplay, left: Leftovers) -> Vec<String> {
         let describe = |choice: Choice| format!("{}{}", if choice.is_primary { "*" } else { "" }, choice.command);
-        list(replay, left).into_iter().map(describe).collect()
+        list(replay, &replay.spec.dlq_ref.clone().into(), left).into_iter().map(describe).collect()
     }
 
     fn offered_at_end(reason: &str, progress: Value) -> Vec<String> {

@@ -2,15 +2,17 @@
 
 use super::auth::{Auth, Login};
 use super::params::Params;
-use crate::api::{Cluster, Permission, QueueView, Scope, call};
-use crate::failure::{Failure, unless_forbidden};
+use super::view;
+use crate::api::{Cluster, Permission, QueueId, QueueList, QueueView, Scope, call};
+use crate::args::TypedName;
+use crate::failure::{Failure, FailureKind, unless_forbidden};
 use axum::extract::{FromRequestParts, Path};
 use futures::{StreamExt, TryStreamExt, stream};
 use http::request::Parts;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, ResourceExt, api::ListParams};
-use redrive_api::DLQReplay;
 use redrive_api::dlq_query::{QueryPager, Question};
+use redrive_api::{DLQReplay, DlqRef, QueueKind};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -29,6 +31,8 @@ pub struct RequestContext {
     pub cluster: Cluster,
     /// The name of the queue or replay in the URL.
     pub name: String,
+    /// The queue in the URL's path. Its name is empty on other routes.
+    pub queue: QueueId,
     pub params: Params,
     pub login: Arc<Login>,
     auth: Arc<Auth>,
@@ -40,6 +44,8 @@ pub struct VisibleObjects {
     pub replays: Vec<DLQReplay>,
     /// `None` means all namespaces.
     pub namespaces: Option<Vec<String>>,
+    /// The kind that the user may not list there.
+    pub forbidden: Option<QueueKind>,
 }
 
 impl FromRequestParts<Arc<Auth>> for RequestContext {
@@ -49,18 +55,55 @@ impl FromRequestParts<Arc<Auth>> for RequestContext {
         let login: Arc<Login> =
             parts.extensions.remove().ok_or_else(|| Failure::new("This request is not authenticated."))?;
         let params = Params::parse(parts.uri.query().unwrap_or_default());
-        let (namespace, name) = match Path::<(String, String)>::from_request_parts(parts, auth).await {
+        let (namespace, mut name) = match Path::<(String, String)>::from_request_parts(parts, auth).await {
             Ok(Path(segments)) => segments,
             Err(_) => (params.get("namespace").unwrap_or(&login.cluster.namespace).trim().into(), String::new()),
         };
-        Ok(Self { cluster: login.cluster.in_namespace(&namespace), name, params, login, auth: auth.clone() })
+        let cluster = login.cluster.in_namespace(&namespace);
+        let mut queue = DlqRef::from("").into();
+        if parts.uri.path().starts_with("/queues/") {
+            let typed = TypedName::from_url(&name);
+            queue = identify_queue(&cluster, &typed).await?;
+            name = typed.name;
+        }
+        Ok(Self { cluster, name, queue, params, login, auth: auth.clone() })
     }
 }
 
+async fn identify_queue(cluster: &Cluster, typed: &TypedName) -> Result<QueueId, Failure> {
+    if let Some(kind) = typed.kind {
+        let dlq_ref = DlqRef { kind, name: typed.name.clone() };
+        // Links keep the kind that the URL has, so there is nothing to look up.
+        return Ok(QueueId { is_ambiguous: kind.is_default() || cluster.queue_id(&dlq_ref).is_ambiguous, dlq_ref });
+    }
+    cluster.identify_queue(typed).await.map_err(|failure| match failure.kind {
+        // The error page has a link to each.
+        FailureKind::Ambiguous => failure.kind.with_message(format!("Two queues are named {}.", typed.name)),
+        _ => failure,
+    })
+}
+
 impl RequestContext {
+    pub fn queue_path(&self) -> String {
+        view::queue_path(&self.cluster.namespace, &self.queue)
+    }
+
+    pub fn queue_path_of(&self, replay: &DLQReplay) -> String {
+        view::queue_path(&self.cluster.namespace, &self.cluster.queue_of(replay))
+    }
+
+    /// Returns the queue in the URL, or `None` if the user may not get it.
+    pub async fn queue_if_allowed(&self) -> Result<Option<QueueView>, Failure> {
+        unless_forbidden(self.cluster.queue(&self.queue).await)
+    }
+
     /// Returns a denial message if the user lacks the permission on the queue. Results are cached briefly.
-    pub async fn missing_permission(&self, permission: Permission<'_>, queue: &str) -> Result<Option<String>, Failure> {
-        let key = format!("{}/{queue}/{permission:?}", self.cluster.namespace);
+    pub async fn missing_permission(
+        &self,
+        permission: Permission<'_>,
+        queue: &DlqRef,
+    ) -> Result<Option<String>, Failure> {
+        let key = format!("{}/{queue:?}/{permission:?}", self.cluster.namespace);
         let mut permissions = self.login.permissions.lock().await;
         permissions.retain(|_, (cached_at, _)| cached_at.elapsed() < PERMISSION_CACHE_TTL);
         if let Some((_, cached)) = permissions.get(&key) {
@@ -73,8 +116,8 @@ impl RequestContext {
     }
 
     /// Runs a query for about [`SEARCH_TIMEOUT`] and returns the possibly partial result.
-    pub async fn search<Q: Question>(&self, queue: &str, question: Q) -> Result<QueryPager<Q>, Failure> {
-        let mut pager = QueryPager::new(queue, question);
+    pub async fn search<Q: Question>(&self, queue: &DlqRef, question: Q) -> Result<QueryPager<Q>, Failure> {
+        let mut pager = QueryPager::new(queue.clone(), question);
         let started = Instant::now();
         while self.cluster.query_page(&mut pager, |_| ()).await?
             && (started.elapsed() < SEARCH_TIMEOUT || pager.remaining <= FINISH_SEARCH_BELOW)
@@ -87,9 +130,20 @@ impl RequestContext {
         if self.params.has("namespace") {
             return list(self.cluster.clone(), Scope::Namespace).await;
         }
-        if let Some(all) = unless_forbidden(list(self.cluster.clone(), Scope::AllNamespaces).await)? {
-            return Ok(all);
+        let Some(mut all) = unless_forbidden(list(self.cluster.clone(), Scope::AllNamespaces).await)? else {
+            return self.search_namespaces().await;
+        };
+        // The user may still have that kind of queue in some namespaces.
+        if let Some(kind) = all.forbidden {
+            let clusters: Vec<_> =
+                self.namespaces().await?.iter().map(|name| self.cluster.in_namespace(name)).collect();
+            let lists = stream::iter(clusters).map(|cluster| queues_of_kind(cluster, kind));
+            all.queues.extend(lists.buffered(MAX_CONCURRENT_REQUESTS).try_concat().await?);
         }
+        Ok(all)
+    }
+
+    async fn search_namespaces(&self) -> Result<VisibleObjects, Failure> {
         let clusters: Vec<_> = self.namespaces().await?.iter().map(|name| self.cluster.in_namespace(name)).collect();
         let lists =
             stream::iter(clusters).map(|cluster| list(cluster, Scope::Namespace)).buffered(MAX_CONCURRENT_REQUESTS);
@@ -120,6 +174,18 @@ impl RequestContext {
 }
 
 async fn list(cluster: Cluster, scope: Scope) -> Result<VisibleObjects, Failure> {
-    let (queues, replays) = tokio::try_join!(cluster.queues(scope), cluster.replays(scope))?;
-    Ok(VisibleObjects { queues, replays, namespaces: (scope == Scope::Namespace).then(|| vec![cluster.namespace]) })
+    let (QueueList { queues, forbidden }, replays) =
+        tokio::try_join!(cluster.queue_list(scope), cluster.replays(scope))?;
+    Ok(VisibleObjects {
+        queues,
+        replays,
+        forbidden,
+        namespaces: (scope == Scope::Namespace).then(|| vec![cluster.namespace]),
+    })
+}
+
+async fn queues_of_kind(cluster: Cluster, kind: QueueKind) -> Result<Vec<QueueView>, Failure> {
+    let mut queues = unless_forbidden(cluster.queues(Scope::Namespace).await)?.unwrap_or_default();
+    queues.retain(|queue| queue.id().kind == kind);
+    Ok(queues)
 }

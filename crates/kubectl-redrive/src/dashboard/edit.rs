@@ -48,13 +48,13 @@ impl EditPanel {
         preview: &Preview,
         url: String,
     ) -> Result<Self, Failure> {
-        let queue = &replay.spec.dlq_ref.name;
+        let queue = &replay.spec.dlq_ref;
         let (preview_denial, read_denial) = tokio::try_join!(
             context.missing_permission(Permission::Preview, queue),
             context.missing_permission(Permission::ReadMessages, queue)
         )?;
         let edit = replay.spec.edit.clone().unwrap_or_default();
-        let queue_path = view::queue_path(&context.cluster.namespace, queue);
+        let queue_path = context.queue_path_of(replay);
         let replaced = preview.sample.first().filter(|_| edit.sealed_value.is_some());
         let has_diffs = preview.edit.is_some() && read_denial.is_none();
         let changes = format!("{}/changes", view::replay_path(replay));
@@ -138,7 +138,7 @@ struct Row {
 pub async fn changes(context: RequestContext) -> Fragment {
     let replay = context.cluster.replay(&context.name).await?;
     let counts = status::preview(&replay).and_then(|preview| preview.edit.clone()).unwrap_or_default();
-    let queue_path = view::queue_path(&context.cluster.namespace, &replay.spec.dlq_ref.name);
+    let queue_path = context.queue_path_of(&replay);
     let samples = context.cluster.edit_samples(&replay).await?;
     let (failed, mut changed): (Vec<_>, Vec<_>) =
         samples.iter().filter_map(|message| row(message, &queue_path)).partition(|row| row.diff.error.is_some());

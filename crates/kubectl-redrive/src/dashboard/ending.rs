@@ -6,13 +6,13 @@ use super::context::RequestContext;
 use super::page::{Fragment, render};
 use super::params::Params;
 use super::{queue, view};
-use crate::api::{OpenSummary, Permission, QueueView, Scope, Successor, status, successor};
+use crate::api::{OpenSummary, Permission, QueueId, QueueView, Scope, Successor, status, successor};
 use crate::failure::{Failure, FailureKind, unless_forbidden};
 use crate::format::{open, summary, text};
 use askama::Template;
 use kube::ResourceExt;
 use redrive_api::dlq_query::{GroupsAnswer, GroupsQuestion, OpenCount};
-use redrive_api::{Action, DLQReplay, Selection};
+use redrive_api::{Action, DLQReplay, DlqRef, Selection};
 
 pub struct Ending {
     /// Whether later replays have taken everything that this one left.
@@ -69,7 +69,7 @@ pub async fn from_objects(context: &RequestContext, replay: &DLQReplay) -> Resul
     }
     let (neighbors, read_denial) = tokio::try_join!(
         neighbors(context, replay),
-        context.missing_permission(Permission::ReadMessages, &replay.spec.dlq_ref.name)
+        context.missing_permission(Permission::ReadMessages, &replay.spec.dlq_ref)
     )?;
     let later = successor(replay, &neighbors.replays);
     let live = match &neighbors.queue {
@@ -85,13 +85,15 @@ pub async fn from_objects(context: &RequestContext, replay: &DLQReplay) -> Resul
         None => at_end,
         // The objects do not say which of the messages a later replay took, so wait for the live counts.
         Some(_) if live.is_some() => Leftovers::default(),
-        Some(later) => Leftovers { unsent: later.left, returned: 0, ..at_end },
+        Some(later) => Leftovers { unsent: later.left.min(at_end.unsent + at_end.returned), returned: 0, ..at_end },
     };
     Ok(Some(Ending {
-        is_taken_over: at_end.unconfirmed == 0 && later.is_some_and(|later| later.left == 0),
+        is_taken_over: at_end.unconfirmed == 0
+            && !status::has_returned_as_new(replay)
+            && later.is_some_and(|later| later.left == 0),
         live,
         next: next_steps(context, replay, left, later).await?,
-        others: OtherOpen::at_end(replay),
+        others: OtherOpen::at_end(replay, &context.cluster.queue_of(replay)),
     }))
 }
 
@@ -106,9 +108,10 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let mut next = next_steps(&context, &replay, counted.unwrap_or(at_end).without_taken(later), later).await?;
     next.is_resolved = at_end.total() > 0 && counted.is_some_and(|left| left.total() == 0) && later.is_none();
     let open = neighbors.queue.and_then(|queue| queue.open(live.as_ref(), false));
+    let id = context.cluster.queue_of(&replay);
     let others = match (open, counted) {
-        (Some(open), Some(left)) => OtherOpen::current(&replay, &open, left),
-        _ => OtherOpen::at_end(&replay),
+        (Some(open), Some(left)) => OtherOpen::current(&replay, &id, &open, left),
+        _ => OtherOpen::at_end(&replay, &id),
     };
     let mut html = render(&next)?;
     html.0 += &render(&OtherOpen { is_in_fragment: true, ..others })?.0;
@@ -117,7 +120,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
 
 async fn neighbors(context: &RequestContext, replay: &DLQReplay) -> Result<Neighbors, Failure> {
     let (queue, replays) =
-        tokio::join!(context.cluster.queue(&replay.spec.dlq_ref.name), context.cluster.replays(Scope::Namespace));
+        tokio::join!(context.cluster.queue(&replay.spec.dlq_ref), context.cluster.replays(Scope::Namespace));
     let queue = match queue {
         Err(failure) if failure.kind == FailureKind::NotFound => None,
         result => unless_forbidden(result)?,
@@ -139,7 +142,7 @@ async fn count(
     context: &RequestContext,
     replay: &DLQReplay,
 ) -> Result<(Option<Leftovers>, Option<OpenCount>), Failure> {
-    let queue = &replay.spec.dlq_ref.name;
+    let queue = &replay.spec.dlq_ref;
     let at_end = Leftovers::at_end(replay);
     if at_end.total() == 0 {
         return Ok((Some(at_end), context.cluster.live_count(queue).await));
@@ -166,7 +169,7 @@ async fn count(
 /// Returns an empty result without a selection, and `None` if the scan did not finish.
 async fn count_matching(
     context: &RequestContext,
-    queue: &str,
+    queue: &DlqRef,
     selection: Option<Selection>,
 ) -> Result<Option<GroupsAnswer>, Failure> {
     if selection.is_none() {
@@ -182,12 +185,12 @@ async fn next_steps(
     left: Leftovers,
     later: Option<Successor<'_>>,
 ) -> Result<NextSteps, Failure> {
-    let queue = &replay.spec.dlq_ref.name;
+    let queue = &replay.spec.dlq_ref;
     let (preview_denial, dismiss_denial) = tokio::try_join!(
         context.missing_permission(Permission::Preview, queue),
         context.missing_permission(Permission::Dismiss, queue)
     )?;
-    let choices = choices::list(replay, left);
+    let choices = choices::list(replay, &context.cluster.queue_of(replay), left);
     let commands = choices.iter().map(|choice| &choice.command);
     Ok(NextSteps {
         later: later.map(|later| LaterReplay {
@@ -205,18 +208,24 @@ async fn next_steps(
 }
 
 impl OtherOpen {
-    fn at_end(replay: &DLQReplay) -> Self {
-        let queue = &replay.spec.dlq_ref.name;
+    fn at_end(replay: &DLQReplay, queue: &QueueId) -> Self {
         let (headline, note) = match status::progress(replay).other_open {
             Some(count) => (open::others(count), "This is the count from when it ended."),
             None => ("Other messages may be open.".into(), "They were not counted when it ended."),
         };
         let link = view::queue_path(&replay.namespace().unwrap_or_default(), queue);
-        Self { is_in_fragment: false, headline, note, parts: Vec::new(), link_label: format!("Show {queue}"), link }
+        Self {
+            is_in_fragment: false,
+            headline,
+            note,
+            parts: Vec::new(),
+            link_label: format!("Show {}", queue.label()),
+            link,
+        }
     }
 
-    fn current(replay: &DLQReplay, open: &OpenSummary, left: Leftovers) -> Self {
-        let mut panel = Self::at_end(replay);
+    fn current(replay: &DLQReplay, queue: &QueueId, open: &OpenSummary, left: Leftovers) -> Self {
+        let mut panel = Self::at_end(replay, queue);
         let others = (open.messages - left.total()).max(0);
         panel.headline = open::others(others);
         let note = if others > 0 { "Nothing on this page sends or dismisses them." } else { "" };
@@ -229,7 +238,7 @@ impl OtherOpen {
             panel.parts.push((format!("{} lost in all", text::number(open.lost)), panel.link.clone()));
         }
         if open.messages > 0 {
-            panel.link_label = format!("Show all {} open in {}", text::number(open.messages), replay.spec.dlq_ref.name);
+            panel.link_label = format!("Show all {} open in {}", text::number(open.messages), queue.label());
         }
         panel
     }

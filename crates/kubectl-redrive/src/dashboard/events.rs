@@ -2,10 +2,11 @@
 
 use super::context::{RequestContext, VisibleObjects};
 use super::params::Params;
-use crate::api::{Cluster, Scope};
+use crate::api::{Cluster, QueueId, Scope};
+use crate::args::TypedName;
 use axum::response::{IntoResponse, Response, Sse, sse::Event};
 use futures::stream::{self, StreamExt};
-use redrive_api::DLQReplay;
+use redrive_api::{DLQReplay, DlqRef};
 use std::{convert::Infallible, time::Duration};
 use tokio::time::{sleep, timeout};
 
@@ -21,20 +22,22 @@ pub fn url_for_all(visible: &VisibleObjects) -> String {
     Params::default().with("in", visible.namespaces.as_ref().map_or(ALL_NAMESPACES.into(), first)).url("/events")
 }
 
-pub fn url_for_queue(cluster: &Cluster, queue: &str) -> String {
-    Params::default().with("in", &cluster.namespace).with("queue", queue).url("/events")
+pub fn url_for_queue(cluster: &Cluster, queue: &QueueId) -> String {
+    Params::default().with("in", &cluster.namespace).with("queue", queue.for_url()).url("/events")
 }
 
 pub fn url_for_replay(cluster: &Cluster, replay: &DLQReplay) -> String {
-    format!("{}&replay={}", url_for_queue(cluster, &replay.spec.dlq_ref.name), kube::ResourceExt::name_any(replay))
+    format!("{}&replay={}", url_for_queue(cluster, &cluster.queue_of(replay)), kube::ResourceExt::name_any(replay))
 }
 
 pub async fn stream(context: RequestContext) -> Response {
     let mut watches = vec![stream::pending().boxed()];
+    let queue = context.params.get("queue").map(TypedName::from_url);
+    let queue = queue.map(|typed| DlqRef { kind: typed.kind.unwrap_or_default(), name: typed.name });
     for namespace in context.params.text("in").split_terminator(',').take(MAX_WATCHED_NAMESPACES) {
         let cluster = context.cluster.in_namespace(namespace);
         let scope = if namespace == ALL_NAMESPACES { Scope::AllNamespaces } else { Scope::Namespace };
-        watches.push(cluster.queue_changes(scope, context.params.get("queue")));
+        watches.push(cluster.queue_changes(scope, queue.as_ref()));
         watches.push(cluster.replay_changes(scope, context.params.get("replay")));
     }
     let [min_interval, max_interval] = if context.params.has("replay") { REPLAY_INTERVALS } else { LIST_INTERVALS };

@@ -7,6 +7,7 @@ use crate::api::Permission;
 use crate::failure::{Failure, FailureKind};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
+use redrive_api::DlqRef;
 use redrive_api::dlq_query::{Finding, WhyAnswer};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -46,23 +47,23 @@ enum Freshness {
 
 impl RequestContext {
     /// Explains the queue's open messages as they are now.
-    pub async fn explanation(&self, queue: &str) -> Explanation {
+    pub async fn explanation(&self, queue: &DlqRef) -> Explanation {
         self.explain(queue, Freshness::Current).await
     }
 
     /// Returns findings that may be some minutes old. It returns none if they are slow or fail, which the findings'
     /// own fragment reports.
-    pub async fn recent_findings(&self, queue: &str) -> Vec<Finding> {
+    pub async fn recent_findings(&self, queue: &DlqRef) -> Vec<Finding> {
         match timeout(RECENT_TIMEOUT, self.explain(queue, Freshness::Recent)).await {
             Ok(Ok(Some(answer))) => answer.findings.clone(),
             _ => Vec::new(),
         }
     }
 
-    async fn explain(&self, name: &str, freshness: Freshness) -> Explanation {
+    async fn explain(&self, id: &DlqRef, freshness: Freshness) -> Explanation {
         // A cached result must not outlive the permission to read it.
         let (queue, denial) =
-            tokio::try_join!(self.cluster.queue(name), self.missing_permission(Permission::ReadMessages, name))?;
+            tokio::try_join!(self.cluster.queue(id), self.missing_permission(Permission::ReadMessages, id))?;
         if let Some(denial) = denial {
             return Err(FailureKind::Forbidden.with_message(denial));
         }
@@ -73,7 +74,7 @@ impl RequestContext {
         let result = match cached {
             Some(entry) => entry.result.clone(),
             None => {
-                let result = self.start_query(name);
+                let result = self.start_query(id);
                 entries.retain(|entry| entry.queue != queue.uid());
                 if entries.len() == MAX_CACHED_QUEUES {
                     entries.pop_front();
@@ -91,8 +92,8 @@ impl RequestContext {
         result.await
     }
 
-    fn start_query(&self, queue: &str) -> Pending {
-        let (cluster, queue) = (self.cluster.clone(), queue.to_owned());
+    fn start_query(&self, queue: &DlqRef) -> Pending {
+        let (cluster, queue) = (self.cluster.clone(), queue.clone());
         let query = async move { cluster.why(&queue, None).await.map(|answer| answer.map(Arc::new)) };
         let result = query.boxed().shared();
         // The query must finish and delete its object even if every request stops waiting for it.

@@ -20,18 +20,18 @@ pub fn too_large() -> String {
 }
 
 pub async fn download(context: RequestContext) -> Result<Response, Failure> {
-    let RequestContext { cluster, name, params, .. } = &context;
-    let queue = cluster.queue(name).await?;
+    let RequestContext { cluster, queue: id, params, .. } = &context;
+    let queue = cluster.queue(id).await?;
     let filters = actions::selected_filters(params, params)?.without(&["limit"]);
     let selection = queue.resolve(flags::selection(&filters)?)?;
-    let mut pager = QueryPager::new(name, ExportQuestion { selection, ..ExportQuestion::default() });
+    let mut pager = QueryPager::new(id.dlq_ref.clone(), ExportQuestion { selection, ..ExportQuestion::default() });
     let mut file = String::new();
     let mut count = 0;
     let mut has_more = true;
     while has_more {
         has_more = cluster.query_page(&mut pager, |_| ()).await?;
         for message in pager.answer.as_mut().map(std::mem::take).unwrap_or_default().messages {
-            file += &json_lines::line(&whole(&context, message).await?, &[], false);
+            file += &json_lines::line(&whole(&context, message).await?, id.kind, &[], false);
             count += 1;
             if count > MAX_MESSAGES || file.len() > MAX_MEBIBYTES << 20 {
                 return Err(Failure::new(too_large()));
@@ -48,7 +48,7 @@ async fn whole(context: &RequestContext, message: ExportedMessage) -> Result<Mes
         ExportedMessage::Whole(answer) => *answer,
         ExportedMessage::TooLarge { partition, offset } => {
             let question = MessageQuestion { partition, offset, ..MessageQuestion::default() };
-            context.cluster.query(&context.name, question).await?
+            context.cluster.query(&context.queue, question).await?
         }
     };
     if let Some(cause) = payload::schema_failure(&answer.message) {

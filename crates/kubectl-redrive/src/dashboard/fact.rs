@@ -1,7 +1,7 @@
 //! The times that describe a queue, on its page and in the list of queues. No I/O.
 
 use super::{health, view};
-use crate::api::OpenSummary;
+use crate::api::{OpenSummary, QueueView};
 use crate::format::text;
 use jiff::Timestamp;
 
@@ -13,12 +13,22 @@ pub struct Fact {
 }
 
 impl Fact {
-    pub fn past(time: Timestamp, now: Timestamp) -> Self {
-        Self { value: text::ago(time, now), note: format!("{} UTC", view::utc_time(time)), is_urgent: false }
+    pub fn oldest_open(queue: &QueueView, now: Timestamp) -> Option<Self> {
+        queue.oldest_open_time().map(|time| Self::past(queue, time, now))
     }
 
-    pub fn last_failure(time: Timestamp, now: Timestamp) -> Self {
-        Self { is_urgent: now.duration_since(time) < health::FAILING_NOW, ..Self::past(time, now) }
+    pub fn last_failure(queue: &QueueView, now: Timestamp) -> Option<Self> {
+        let time = queue.newest_time()?;
+        Some(Self { is_urgent: now.duration_since(time) < health::FAILING_NOW, ..Self::past(queue, time, now) })
+    }
+
+    fn past(queue: &QueueView, time: Timestamp, now: Timestamp) -> Self {
+        let verb = if queue.has_original_timestamps() { "produced " } else { "" };
+        Self {
+            value: format!("{verb}{}", text::ago(time, now)),
+            note: format!("{} UTC", view::utc_time(time)),
+            is_urgent: false,
+        }
     }
 
     /// Says when retention makes the first open message impossible to replay, and which topic's retention that is.

@@ -93,6 +93,20 @@ fn is_expression(input: &str) -> bool {
 }
 
 impl FilterBar {
+    /// Relabels the time filters for dead letters that have their original's timestamp.
+    pub fn with_original_timestamps(mut self) -> Self {
+        for (name, label, ..) in &mut self.fields {
+            *label = match *name {
+                "since" => "Produced since",
+                "until" => "Produced before",
+                _ => *label,
+            };
+        }
+        self.chips.iter_mut().filter(|chip| chip.group == "time").for_each(|chip| chip.label = "Produced".into());
+        self.error = self.error.map(|error| error.replace("'Failed ", "'Produced "));
+        self
+    }
+
     /// `params` holds the filters and view settings that stay, and `input` is what the user typed into the bar.
     pub fn new(params: &Params, input: &str, path: &str) -> Self {
         // A text field holds one value on one line. Anything else stays in `keep`.

@@ -5,18 +5,21 @@ use super::page::{Fragment, render};
 use super::params::Params;
 use super::syntax::Code;
 use super::view;
-use crate::failure::FailureKind;
-use crate::format::text;
+use crate::failure::{Failure, FailureKind};
+use crate::format::{application, text};
 use askama::Template;
 use jiff::SignedDuration;
-use redrive_api::dlq_query::{Finding, Outage, WhyAnswer};
+use redrive_api::dlq_query::{ExceptionGroup, Finding, Outage, WhyAnswer};
 
 /// More positions than this make a URL too long for some proxies.
 const MAX_LINKED_OFFSETS_BYTES: usize = 1500;
+const MAX_EXCEPTIONS: usize = 5;
 
 #[derive(Default, Template)]
 #[template(path = "queue_findings.html")]
 struct Findings {
+    exceptions: Vec<ExceptionRow>,
+    more_exceptions: usize,
     /// What was compared with what.
     basis: String,
     rows: Vec<Row>,
@@ -42,6 +45,14 @@ struct Row {
     others: Option<Share>,
 }
 
+struct ExceptionRow {
+    class: String,
+    example: String,
+    link: String,
+    is_applied: bool,
+    failed: Share,
+}
+
 enum Subject {
     Finding(FindingView),
     Outage { period: String, hint: Option<Code> },
@@ -53,13 +64,33 @@ struct Share {
 }
 
 pub async fn fragment(context: RequestContext) -> Fragment {
-    let path = view::queue_path(&context.cluster.namespace, &context.name);
-    match context.explanation(&context.name).await {
-        Ok(Some(answer)) => render(&Findings::new(&answer, &context.params, &path)),
+    let path = context.queue_path();
+    match context.explanation(&context.queue).await {
+        Ok(Some(answer)) => {
+            render(&Findings::new(&answer, has_original_timestamps(&context).await?, &context.params, &path))
+        }
         Ok(None) => {
             render(&Findings { verdict: "Upgrade Redrive and its CRDs to see findings.", ..Findings::default() })
         }
         Err(failure) => Err(failure.kind.with_message(format!("No findings. {}", failure.message))),
+    }
+}
+
+async fn has_original_timestamps(context: &RequestContext) -> Result<bool, Failure> {
+    Ok(context.queue.is_consumer_group() && context.cluster.queue(&context.queue).await?.has_original_timestamps())
+}
+
+impl ExceptionRow {
+    fn new(group: &ExceptionGroup, total: u64, params: &Params, path: &str) -> Self {
+        let term = application::search_term(&group.class);
+        let is_applied = params.get("error-contains") == Some(term);
+        Self {
+            class: application::short_class(&group.class).into(),
+            example: application::text(group.example.as_ref()),
+            link: params.with("error-contains", if is_applied { "" } else { term }).url(path),
+            is_applied,
+            failed: Share::new(group.failed, total),
+        }
     }
 }
 
@@ -75,7 +106,7 @@ impl FindingView {
 }
 
 impl Findings {
-    fn new(answer: &WhyAnswer, params: &Params, path: &str) -> Self {
+    fn new(answer: &WhyAnswer, has_original_timestamps: bool, params: &Params, path: &str) -> Self {
         // One finding replaces another, because few messages match both.
         let mut unfiltered = params.clone();
         for finding in &answer.findings {
@@ -103,7 +134,7 @@ impl Findings {
                 if is_applied { unfiltered.clone() } else { unfiltered.with("since", since).with("until", until) };
             let hint = outage.hints.first().map(|hint| Code::colored(&hint.expression));
             Row {
-                subject: Subject::Outage { period: period(outage), hint },
+                subject: Subject::Outage { period: period(outage, has_original_timestamps), hint },
                 link: target.url(path),
                 is_applied,
                 failed: Share::new(outage.failed, answer.failed),
@@ -112,7 +143,12 @@ impl Findings {
         });
         let rows: Vec<_> = findings.chain(outages).collect();
         let has_unexplained = !rows.is_empty() && answer.unexplained > 0;
+        // No filter selects the messages that have no exception.
+        let named = answer.exceptions.iter().filter(|group| !group.class.is_empty());
+        let total = answer.exceptions.iter().map(|group| group.failed).sum();
         Self {
+            more_exceptions: named.clone().count().saturating_sub(MAX_EXCEPTIONS),
+            exceptions: named.take(MAX_EXCEPTIONS).map(|group| ExceptionRow::new(group, total, params, path)).collect(),
             basis: basis(answer),
             verdict: verdict(answer),
             unexplained: has_unexplained.then(|| unexplained(answer, &unfiltered, path)),
@@ -143,9 +179,10 @@ fn is_filtered_to(outage: &Outage, params: &Params) -> bool {
     bounds(outage) == [params.text("since"), params.text("until")]
 }
 
-fn period(outage: &Outage) -> String {
+fn period(outage: &Outage, has_original_timestamps: bool) -> String {
     let [from, until] = [&outage.from, &outage.until].map(|time| view::utc_time(time.0));
-    if from == until { format!("at {from} UTC") } else { format!("from {from} to {until} UTC") }
+    let period = if from == until { format!("at {from} UTC") } else { format!("from {from} to {until} UTC") };
+    if has_original_timestamps { format!("for messages produced {period}") } else { period }
 }
 
 fn basis(answer: &WhyAnswer) -> String {
@@ -185,6 +222,8 @@ fn verdict(answer: &WhyAnswer) -> &'static str {
         "These messages cannot be decoded."
     } else if answer.others == 0 {
         "There are no processed messages to compare these with."
+    } else if !answer.exceptions.is_empty() {
+        "Their contents look like those of the others."
     } else {
         "These messages look like the others."
     }
@@ -212,9 +251,9 @@ struct TopFinding {
     detail: String,
 }
 
-/// Renders the largest finding or outage, for a row in the list of queues.
+/// Renders the largest exception, finding or outage, for a row in the list of queues.
 pub async fn top(context: RequestContext) -> Fragment {
-    let answer = match context.explanation(&context.name).await {
+    let answer = match context.explanation(&context.queue).await {
         Ok(Some(answer)) => answer,
         Ok(None) => return render(&TopFinding::default()),
         Err(failure) if failure.kind == FailureKind::Forbidden => return render(&TopFinding::default()),
@@ -222,6 +261,12 @@ pub async fn top(context: RequestContext) -> Fragment {
     };
     let sample = if answer.sampled { " sampled" } else { "" };
     let share = |failed| format!("{} of {}{sample}", number(failed), number(answer.failed));
+    if let Some(group) = answer.exceptions.first().filter(|group| !group.class.is_empty()) {
+        let headline = application::short_class(&group.class).into();
+        let total = answer.exceptions.iter().map(|group| group.failed).sum::<u64>().max(answer.failed);
+        let detail = format!("{} of {}{sample}", number(group.failed), number(total));
+        return render(&TopFinding { expression: None, headline, detail });
+    }
     let outage = answer.outages.first();
     let finding = answer.findings.first().filter(|finding| outage.is_none_or(|outage| outage.failed <= finding.failed));
     render(&match (finding, outage) {
@@ -232,7 +277,7 @@ pub async fn top(context: RequestContext) -> Fragment {
         },
         (None, Some(outage)) => TopFinding {
             expression: None,
-            headline: format!("Probable outage {}", period(outage)),
+            headline: format!("Probable outage {}", period(outage, has_original_timestamps(&context).await?)),
             detail: share(outage.failed),
         },
         (None, None) => TopFinding { detail: verdict(&answer).into(), ..TopFinding::default() },
@@ -257,7 +302,7 @@ mod tests {
             .expect("outages"),
             ..WhyAnswer::default()
         };
-        let rows = Findings::new(&answer, &Params::parse(query), "").rows;
+        let rows = Findings::new(&answer, false, &Params::parse(query), "").rows;
         rows.into_iter().map(|row| row.link.replace("%3A", ":")).collect()
     }
 

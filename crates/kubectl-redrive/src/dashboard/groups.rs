@@ -1,5 +1,6 @@
 //! The queue page fragment that counts the matching messages: the timeline, the causes and the bulk actions.
 
+use super::causes::{CauseLink, MAX_CAUSES, causes, exceptions};
 use super::context::RequestContext;
 use super::open::OpenHeadline;
 use super::page::{Fragment, render};
@@ -7,17 +8,13 @@ use super::params::Params;
 use super::timeline::{Series, Timeline, Window};
 use super::{export, flags, view};
 use crate::api::{OpenSummary, Permission, QueueView, Scope, status};
-use crate::args::Filters;
 use crate::failure::{Failure, unless_forbidden};
 use crate::format::{open, summary, text, uncertain};
 use askama::Template;
 use jiff::Timestamp;
-use redrive_api::dlq_query::{Bucket, Group, GroupsAnswer, GroupsQuestion};
+use redrive_api::dlq_query::{Bucket, GroupsAnswer, GroupsQuestion};
 use redrive_api::{DLQReplay, Selection};
 
-const MAX_CAUSES: usize = 20;
-/// The filters that identify one cause.
-const CAUSE_FILTERS: [&str; 3] = ["cause", "source-topic", "error-contains"];
 /// The timeline draws the messages that do not match only if the topic has at most this many, because each kind costs
 /// another scan.
 const MAX_BACKGROUND_MESSAGES: i64 = 100_000;
@@ -27,6 +24,7 @@ const MAX_BACKGROUND_MESSAGES: i64 = 100_000;
 struct Groups {
     open: OpenHeadline,
     timeline: Option<Timeline>,
+    is_consumer_group: bool,
     causes: Vec<CauseLink>,
     notes: Vec<String>,
     /// A warning about unconfirmed messages, and the URL that lists them.
@@ -40,16 +38,6 @@ struct Groups {
     bulk: BulkActions,
     preview_denial: Option<String>,
     dismiss_denial: Option<String>,
-}
-
-struct CauseLink {
-    link: String,
-    is_chosen: bool,
-    label: &'static str,
-    /// What distinguishes it from the other causes with this label.
-    detail: String,
-    count: String,
-    returned: Option<String>,
 }
 
 /// The buttons that act on all matching messages.
@@ -76,14 +64,14 @@ struct Background {
 }
 
 pub async fn fragment(context: RequestContext) -> Fragment {
-    let RequestContext { cluster, name, .. } = &context;
+    let RequestContext { cluster, queue: id, .. } = &context;
     let params = context.params.without(&["before"]);
     let now = Timestamp::now();
     let (queue, replays, preview_denial, dismiss_denial) = tokio::try_join!(
-        cluster.queue(name),
+        cluster.queue(id),
         async { unless_forbidden(cluster.replays(Scope::Namespace).await) },
-        context.missing_permission(Permission::Preview, name),
-        context.missing_permission(Permission::Dismiss, name)
+        context.missing_permission(Permission::Preview, id),
+        context.missing_permission(Permission::Dismiss, id)
     )?;
     let selection = queue.resolve(flags::selection(&params)?)?.unwrap_or_default();
     let period = selection.dead_lettered.as_ref();
@@ -92,14 +80,20 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let answer = &counts.answer;
     let open = open_summary(&queue, &selection, &counts);
     let lost = open.as_ref().map_or(0, |open| open.lost);
-    let path = view::queue_path(&cluster.namespace, name);
+    let path = context.queue_path();
     let series = series(&selection, answer, &background, open.as_ref());
     let events = events(&queue, &replays.unwrap_or_default());
     let has_failures = series.iter().any(|series| !series.buckets.is_empty());
+    let title = if queue.has_original_timestamps() { "Failed messages, by time produced" } else { "Failures" };
     render(&Groups {
         open: OpenHeadline::for_fragment(&queue, open.as_ref()),
-        timeline: has_failures.then(|| Timeline::new(window, &series, events, period, &params, &path)),
-        causes: causes(&answer.groups, &flags::parse(&params)?, &params, &path),
+        timeline: has_failures.then(|| Timeline::new(window, &series, events, period, &params, &path).titled(title)),
+        is_consumer_group: id.is_consumer_group(),
+        causes: if id.is_consumer_group() {
+            exceptions(&answer.groups, &params, &path)
+        } else {
+            causes(&answer.groups, &flags::parse(&params)?, &params, &path)
+        },
         notes: notes(&counts, open.is_none()),
         unconfirmed: unconfirmed_warning(&selection, answer, open.as_ref())
             .map(|warning| (warning, Params::default().with("unconfirmed", "on").url(&path))),
@@ -125,7 +119,7 @@ async fn count(context: &RequestContext, selection: &Selection, window: &Window)
         bucket_seconds: Some(window.bucket_seconds()),
         cursor: None,
     };
-    let search = context.search(&context.name, question).await?;
+    let search = context.search(&context.queue, question).await?;
     Ok(Counts { uncounted: search.cursor.map(|_| search.remaining), answer: search.answer.unwrap_or_default() })
 }
 
@@ -244,33 +238,6 @@ fn bulk_actions(counts: &Counts, params: &Params, path: &str) -> BulkActions {
         export_url: filters.url(&format!("{path}/export")),
         export_obstacle: (counts.answer.messages > export::MAX_MESSAGES as u64).then(export::too_large),
     }
-}
-
-/// Builds a link for each cause that filters by it, or removes that filter if it is applied.
-fn causes(groups: &[Group], filters: &Filters, params: &Params, path: &str) -> Vec<CauseLink> {
-    let has_several_topics = groups.iter().any(|group| group.source_topic != groups[0].source_topic);
-    let link = |group: &Group| {
-        let similar =
-            groups.iter().filter(|other| (other.cause, &other.source_topic) == (group.cause, &group.source_topic));
-        let error = if similar.count() > 1 { group.error.trim_end_matches('…') } else { "" };
-        let topic = if has_several_topics { group.source_topic.as_str() } else { "" };
-        let is_chosen = groups.len() == 1 && filters.cause == [group.cause];
-        let mut target = params.with("cause", text::cause(group.cause));
-        for (name, value) in [("source-topic", topic), ("error-contains", error)] {
-            if !value.is_empty() {
-                target = target.with(name, value);
-            }
-        }
-        CauseLink {
-            link: if is_chosen { params.without(&CAUSE_FILTERS) } else { target }.url(path),
-            is_chosen,
-            label: view::cause(group.cause),
-            detail: format!("{topic} {error}").trim().into(),
-            count: text::number(group.count.cast_signed()),
-            returned: (group.returned > 0).then(|| text::number(group.returned.cast_signed())),
-        }
-    };
-    groups.iter().take(MAX_CAUSES).map(link).collect()
 }
 
 fn notes(counts: &Counts, is_open_unknown: bool) -> Vec<String> {

@@ -5,7 +5,7 @@ use crate::api::{diagnose, status};
 use crate::format::summary;
 use crate::format::text::{duration, number};
 use jiff::Timestamp;
-use redrive_api::{Action, DLQReplay, Diagnosis, Progress, Step, outcome::Reason};
+use redrive_api::{Action, DLQReplay, Diagnosis, Progress, SettlementStrength, Step, outcome::Reason};
 
 pub struct Headline {
     pub tone: Tone,
@@ -51,8 +51,9 @@ pub fn explains_ending(replay: &DLQReplay) -> bool {
 impl Headline {
     pub fn new(replay: &DLQReplay, now: Timestamp) -> Self {
         let progress = status::progress(replay);
+        let is_unproven = status::settlement(replay) == Some(SettlementStrength::NoFailureSeen);
         if let Some(diagnosis) = blame(replay) {
-            return Self::advice(diagnosis, &progress);
+            return Self::advice(diagnosis, &progress, is_unproven);
         }
         let plain = |lead: &str, detail: &str| (lead.to_owned(), detail.to_owned());
         let (lead, detail) = match (status::reason(replay), status::steps(replay).last()) {
@@ -62,6 +63,7 @@ impl Headline {
             _ if !status::is_observed(replay) => plain("Waiting for the operator.", ""),
             (Some(Reason::Previewing), _) => plain("Nothing is sent yet.", ""),
             (Some(Reason::Suspended), _) => plain("Paused.", "Nothing more is sent until the replay is resumed."),
+            (Some(Reason::AllSettled), _) if is_unproven => plain("Done.", "No failure seen."),
             (Some(Reason::AllSettled), _) => plain("Done.", "No messages returned."),
             (Some(Reason::WithinTolerance), _) => {
                 let returned = view::messages(progress.returned);
@@ -84,24 +86,25 @@ impl Headline {
         Self { tone: Tone::for_reason(status::reason(replay)), lead, detail }
     }
 
-    fn advice(diagnosis: Diagnosis, progress: &Progress) -> Self {
+    fn advice(diagnosis: Diagnosis, progress: &Progress, is_unproven: bool) -> Self {
+        let processed = if is_unproven { "reported no failure for" } else { "processed" };
         let [settled, returned] = [progress.settled, progress.returned].map(number);
         let these = if progress.returned == 1 { "this message" } else { "these messages" };
         let (lead, detail) = match diagnosis {
             Diagnosis::Messages { .. } => (
                 format!("The problem is probably {these}, not the consumer."),
-                format!("The consumer processed {settled} others."),
+                format!("The consumer {processed} {settled} others."),
             ),
             Diagnosis::Consumer if progress.settled > progress.returned => (
                 "Fix the consumer first.".into(),
-                format!("It processed {settled}, but nearly all messages of the last step returned."),
+                format!("It {processed} {settled}, but nearly all messages of the last step returned."),
             ),
             Diagnosis::Consumer => {
-                ("Fix the consumer first.".into(), format!("{returned} returned, and it processed {settled}."))
+                ("Fix the consumer first.".into(), format!("{returned} returned, and it {processed} {settled}."))
             }
             Diagnosis::Unclear => (
                 format!("The problem may be the consumer or {these}."),
-                format!("{returned} returned, and it processed {settled}. Its log should show why."),
+                format!("{returned} returned, and it {processed} {settled}. Its log should show why."),
             ),
         };
         Self { tone: Tone::Attention, lead, detail }

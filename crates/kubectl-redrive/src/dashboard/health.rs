@@ -25,6 +25,8 @@ pub enum Health {
     Failing,
     Replaying,
     Recovering,
+    /// The dead letters do not say when their messages failed, so it may be right now.
+    Undated,
     Open,
     Empty,
 }
@@ -53,6 +55,7 @@ impl Health {
             (queue.parked_count() > 0, Self::Parked),
             (is_open && has_failed_within(FAILING_NOW), Self::FailingNow),
             (is_open && has_failed_within(RECENT), Self::Failing),
+            (is_open && queue.has_original_timestamps(), Self::Undated),
             (is_open, Self::Open),
         ];
         rules.into_iter().find(|(applies, _)| *applies).map_or(Self::Empty, |(_, health)| health)
@@ -65,6 +68,7 @@ impl Health {
             Self::Failing => (Tone::Attention, "Failed in the last hour"),
             Self::Replaying => (Tone::Running, "Being replayed"),
             Self::Recovering => (Tone::Running, "Recovering automatically"),
+            Self::Undated => (Tone::Attention, "Failed at an unknown time"),
             Self::Open => (Tone::Plain, "Failed earlier"),
             Self::Empty => (Tone::Plain, "Quiet"),
             _ => (Tone::Attention, "Needs attention"),
@@ -94,9 +98,13 @@ impl Health {
             ),
             Self::ReplayFailed => ("The last replay failed.".into(), brief),
             Self::Replaying => (String::new(), brief),
-            Self::Parked | Self::FailingNow | Self::Failing | Self::Recovering | Self::Open | Self::Empty => {
-                (String::new(), sentence(queue.warning()))
-            }
+            Self::Parked
+            | Self::FailingNow
+            | Self::Failing
+            | Self::Recovering
+            | Self::Undated
+            | Self::Open
+            | Self::Empty => (String::new(), sentence(queue.warning())),
         }
     }
 }

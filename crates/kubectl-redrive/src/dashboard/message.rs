@@ -5,25 +5,25 @@ use super::findings::FindingView;
 use super::page::{Fragment, render};
 use super::params::Params;
 use super::value::{self, Highlights, ValueView, View};
-use super::{columns, messages, replace, view};
-use crate::api::Permission;
+use super::{columns, history, messages, replace, view};
+use crate::api::{Permission, QueueView};
 use crate::args::{Address, OffsetRange};
 use crate::failure::{Failure, FailureKind};
 use crate::format::payload::{self, Part};
-use crate::format::uncertain;
+use crate::format::{application, uncertain};
 use askama::Template;
 use axum::response::{IntoResponse, Response};
 use redrive_api::dlq_query::{
-    Attempt, Content, Finding, Message, MessageAnswer, MessageQuestion, MessageState, MessagesQuestion, Origin,
-    QueryPager,
+    Content, Finding, Message, MessageAnswer, MessageQuestion, MessageState, MessagesQuestion, Origin, QueryPager,
 };
-use redrive_api::{Selection, clip};
+use redrive_api::{QueueKind, Selection, clip};
 use redrive_payload::{Column, Filter};
 
 const MAX_HEADERS: usize = 100;
 const MAX_HEADER_NAME_CHARS: usize = 200;
 /// How much of a key or a header value is shown.
 const MAX_LINE_CHARS: usize = 512;
+const MAX_TRACE_CHARS: usize = 32 * 1024;
 
 #[derive(Template)]
 #[template(path = "message.html")]
@@ -42,7 +42,12 @@ struct MessageDetail {
     dismiss_denial: Option<String>,
     value: Option<ValueView>,
     origin: &'static str,
-    cause: &'static str,
+    /// The broker's cause, or the class of the application's exception.
+    cause: String,
+    /// The exception's message. `None` if a broker wrote the dead letter.
+    exception: Option<String>,
+    notes: Vec<&'static str>,
+    trace: String,
     /// The findings that are true for this message.
     findings: Vec<FindingView>,
     /// The time and description of each event, oldest first.
@@ -54,12 +59,13 @@ struct MessageDetail {
 }
 
 pub async fn fragment(context: RequestContext) -> Fragment {
-    let RequestContext { cluster, name, params, .. } = &context;
-    let (candidates, question, preview_denial, dismiss_denial) = tokio::try_join!(
-        async { Ok(context.recent_findings(name).await) },
+    let RequestContext { cluster, queue: id, params, .. } = &context;
+    let (queue, candidates, question, preview_denial, dismiss_denial) = tokio::try_join!(
+        async { if id.is_consumer_group() { context.queue_if_allowed().await } else { Ok(None) } },
+        async { Ok(context.recent_findings(id).await) },
         question(&context),
-        context.missing_permission(Permission::Preview, name),
-        context.missing_permission(Permission::Dismiss, name)
+        context.missing_permission(Permission::Preview, id),
+        context.missing_permission(Permission::Dismiss, id)
     )?;
     // The operator evaluates each finding as a column.
     let as_column = |finding: Finding| Some((Column::parse(&format!("({})", finding.expression)).ok()?, finding));
@@ -68,9 +74,16 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let message = &answer.message;
     let results = candidates.iter().zip(&message.columns);
     let findings: Vec<_> = results.filter(|(_, result)| is_true(result.as_ref())).map(|(finding, _)| finding).collect();
-    let path = view::queue_path(&cluster.namespace, name);
+    let path = context.queue_path();
     let position = payload::position(message);
     let is_closed = matches!(message.state, MessageState::Replayed | MessageState::Dismissed);
+    let origin = match message.origin {
+        Origin::Copy if id.is_consumer_group() => {
+            application::copy_note(queue.as_ref().and_then(QueueView::copy_fidelity))
+        }
+        other => origin(other),
+    };
+    let is_source_known = !queue.is_some_and(|queue| queue.is_unknown_source(&message.source.topic));
     render(&MessageDetail {
         key: clip(&Part::key(message).line(), MAX_LINE_CHARS),
         key_warnings: Part::key(message).warnings(),
@@ -82,21 +95,27 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         preview_denial,
         dismiss_denial: if is_closed { Some("This message is already closed.".into()) } else { dismiss_denial },
         value: ValueView::new(Part::value(message), &highlights(params, &findings), params, &path),
-        origin: origin(message.origin),
-        cause: view::cause(message.cause),
+        origin,
+        cause: match id.kind {
+            QueueKind::ShareGroupDLQ => view::cause(message.cause).into(),
+            QueueKind::ConsumerGroupDLQ => message.error.clone(),
+        },
+        exception: id.is_consumer_group().then(|| application::text(message.error_message.as_ref())),
+        notes: notes(message, id.kind, is_source_known),
+        trace: clip(&application::text(answer.trace.as_ref()), MAX_TRACE_CHARS),
         findings: findings.into_iter().map(FindingView::new).collect(),
-        history: history(&answer),
+        history: history::events(&answer, is_source_known),
         headers: headers(&answer),
         more_headers: answer.headers.len().saturating_sub(MAX_HEADERS),
-        properties: properties(message),
-        commands: [cluster.command(&format!("message {name} {position}"))],
+        properties: properties(message, id.kind, origin, is_source_known),
+        commands: [cluster.command(&format!("message {id} {position}"))],
         position,
     })
 }
 
 /// Returns the value's exact bytes, or with the parameter `text`, all of it as that view shows it.
 pub async fn download(context: RequestContext) -> Result<Response, Failure> {
-    let message = context.cluster.query(&context.name, question(&context).await?).await?.message;
+    let message = context.cluster.query(&context.queue, question(&context).await?).await?.message;
     let part = Part::value(&message);
     let missing =
         || FailureKind::NotFound.with_message(format!("The message has no value. {}", origin(message.origin)));
@@ -119,15 +138,15 @@ pub async fn locate(context: &RequestContext) -> Result<(i32, i64), Failure> {
         |_| Failure::new("Specify a message by its dead letter, such as 0@4711, or its source, such as orders-1@81.");
     let address: Address = context.params.text("open").parse().map_err(invalid)?;
     match address.topic {
-        Some(_) => context.cluster.locate(&context.cluster.queue(&context.name).await?, &address).await,
+        Some(_) => context.cluster.locate(&context.cluster.queue(&context.queue).await?, &address).await,
         None => Ok((address.range.partition, address.range.first)),
     }
 }
 
 /// Reads as much of a message as the page shows.
 async fn read_start(context: &RequestContext, question: MessageQuestion) -> Result<MessageAnswer, Failure> {
-    let RequestContext { cluster, name, .. } = context;
-    let mut pager = QueryPager::new(name, question.clone());
+    let RequestContext { cluster, queue, .. } = context;
+    let mut pager = QueryPager::new(queue.dlq_ref.clone(), question.clone());
     let has_more = cluster.query_page(&mut pager, |_| ()).await?;
     let mut answer = pager.answer.ok_or_else(|| cluster.operator_timeout())?;
     if !has_more {
@@ -143,7 +162,7 @@ async fn read_start(context: &RequestContext, question: MessageQuestion) -> Resu
         columns: question.columns,
         ..MessagesQuestion::default()
     };
-    match cluster.query(name, start).await?.messages.pop() {
+    match cluster.query(queue, start).await?.messages.pop() {
         Some(message) => answer.message = message,
         None => answer.message.decoded_value = None,
     }
@@ -202,53 +221,34 @@ fn headers(answer: &MessageAnswer) -> Vec<(String, String)> {
         .collect()
 }
 
-fn properties(message: &Message) -> Vec<(&'static str, String)> {
+fn notes(message: &Message, kind: QueueKind, is_source_known: bool) -> Vec<&'static str> {
+    if kind == QueueKind::ShareGroupDLQ {
+        return vec!["The broker records no reason. Search the consumer's log for the source offset above."];
+    }
+    let notes = [
+        (!application::has_exception(message), "The dead letter names no exception."),
+        (message.original_timestamp, "The dead letter does not record when the message failed."),
+        (!is_source_known, application::UNKNOWN_SOURCE),
+    ];
+    notes.into_iter().filter(|(applies, _)| *applies).map(|(_, note)| note).collect()
+}
+
+fn properties(message: &Message, kind: QueueKind, origin: &str, is_source_known: bool) -> Vec<(&'static str, String)> {
     let state = match message.state {
-        MessageState::Uncertain => format!("Unconfirmed. {}", uncertain::cause(message.unconfirmed)),
+        MessageState::Uncertain => format!("Unconfirmed. {}", uncertain::cause(message.unconfirmed, kind)),
         other => format!("{other:?}"),
     };
     vec![
         ("State", state),
-        ("Source", message.first_source.as_ref().unwrap_or(&message.source).to_string()),
+        (
+            "Source",
+            if is_source_known {
+                message.first_source.as_ref().unwrap_or(&message.source).to_string()
+            } else {
+                "Unknown".into()
+            },
+        ),
         ("Dead letter", payload::position(message)),
-        ("Payload", if message.value.is_some() { origin(message.origin) } else { "" }.into()),
+        ("Payload", if message.value.is_some() { origin } else { "" }.into()),
     ]
-}
-
-fn history(answer: &MessageAnswer) -> Vec<(String, String)> {
-    let message = &answer.message;
-    let delivery = message.deliveries.map(|count| format!(", on delivery {count}")).unwrap_or_default();
-    let mut events = Vec::new();
-    // A replayed record has the time of its replay, which the attempts show.
-    if let Some(time) = answer.produced_at.as_ref().filter(|_| message.returns == 0) {
-        events.push((time.0, format!("Produced to {}", message.source.topic)));
-    }
-    events.extend(message.first_failed_at.as_ref().map(|time| (time.0, "First failed".into())));
-    let (earlier, later): (Vec<_>, Vec<_>) = answer.attempts.iter().partition(|attempt| attempt.came_back);
-    let event = |attempt: &Attempt| (attempt.at.0, describe_attempt(attempt));
-    events.extend(earlier.into_iter().map(event));
-    events.push((
-        message.dead_lettered_at.0,
-        format!("Failed{}{delivery}", if message.returns > 0 { " again" } else { "" }),
-    ));
-    events.extend(later.into_iter().map(event));
-    events.into_iter().map(|(time, text)| (view::utc_time(time), text)).collect()
-}
-
-fn describe_attempt(attempt: &Attempt) -> String {
-    let action = match &attempt.target {
-        Some(target) if attempt.cut_off => format!("Interrupted replay to {}", target.topic),
-        Some(target) if attempt.edited => format!("Replayed with an edit to {}", target.topic),
-        Some(target) => format!("Replayed to {}", target.topic),
-        None => "Dismissed".into(),
-    };
-    let reason = attempt.reason.as_ref().map(|reason| format!(": “{reason}”")).unwrap_or_default();
-    let outcome = if attempt.came_back {
-        ". It returned."
-    } else if attempt.target.is_some() && !attempt.cut_off {
-        ". If it returned, it has a newer dead letter."
-    } else {
-        ""
-    };
-    format!("{action}{}{reason}{outcome}", view::by_user(attempt.by.as_deref()))
 }

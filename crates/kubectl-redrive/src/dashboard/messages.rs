@@ -5,10 +5,10 @@ use super::page::{Fragment, render};
 use super::params::Params;
 use super::syntax::Code;
 use super::{columns, flags, view};
-use crate::api::Permission;
+use crate::api::{Permission, QueueId};
 use crate::failure::Failure;
 use crate::format::payload::{self, Part};
-use crate::format::text;
+use crate::format::{application, text};
 use askama::Template;
 use redrive_api::dlq_query::{
     Content, Message, MessageState, MessagesAnswer, MessagesQuestion, Order, Origin, QueryPager,
@@ -42,6 +42,10 @@ struct Table {
     excerpt_heading: Option<&'static str>,
     rows: Vec<Row>,
     has_checkboxes: bool,
+    /// Whether the rows show the application's exceptions in place of the broker's causes.
+    has_exceptions: bool,
+    has_causes: bool,
+    time_heading: &'static str,
 }
 
 struct Row {
@@ -55,28 +59,29 @@ struct Row {
     error: Option<String>,
     source: String,
     cause: &'static str,
+    exception: String,
     failed: String,
 }
 
 pub async fn fragment(context: RequestContext) -> Fragment {
-    let RequestContext { cluster, name, params, .. } = &context;
+    let RequestContext { queue, params, .. } = &context;
     let named = columns::named_by(&naming_expressions(&context).await);
     let chosen = columns::chosen(params)?;
     let question =
         MessagesQuestion { columns: columns::names(named.iter().chain(&chosen)), ..question(&context).await? };
     let is_filtered = question.selection.is_some();
     let (search, preview_denial, dismiss_denial) = tokio::try_join!(
-        context.search(name, question),
-        context.missing_permission(Permission::Preview, name),
-        context.missing_permission(Permission::Dismiss, name)
+        context.search(queue, question),
+        context.missing_permission(Permission::Preview, queue),
+        context.missing_permission(Permission::Dismiss, queue)
     )?;
     let notes = notes(&search);
     let answer = search.answer.unwrap_or_default();
-    let path = view::queue_path(&cluster.namespace, name);
+    let path = context.queue_path();
     // The selected rows replace the filters, except for those that decide which states can be selected.
     let ticked = params.only(&["include-replayed", "unconfirmed"]).with("ticked", "on");
     render(&Messages {
-        table: Table { has_checkboxes: true, ..Table::new(&answer, &columns::names(&named), params, &path) },
+        table: Table { has_checkboxes: true, ..Table::new(&answer, queue, &columns::names(&named), params, &path) },
         is_filtered,
         notes,
         newest: params.has("before").then(|| params.without(&["before"]).url(&path)),
@@ -93,7 +98,7 @@ async fn naming_expressions(context: &RequestContext) -> Vec<String> {
     if ["where", "contains", "columns"].iter().any(|name| context.params.has(name)) {
         return context.params.all("where");
     }
-    context.recent_findings(&context.name).await.into_iter().take(1).map(|finding| finding.expression).collect()
+    context.recent_findings(&context.queue).await.into_iter().take(1).map(|finding| finding.expression).collect()
 }
 
 fn notes(search: &QueryPager<MessagesQuestion>) -> Vec<String> {
@@ -129,9 +134,9 @@ pub fn sample_url(
 pub async fn sample(context: RequestContext) -> Fragment {
     let columns = columns::names(&columns::chosen(&context.params)?);
     let question = MessagesQuestion { order: Order::Oldest, columns, ..question(&context).await? };
-    let answer = context.search(&context.name, question).await?.answer.unwrap_or_default();
-    let path = view::queue_path(&context.cluster.namespace, &context.name);
-    let mut table = Table::new(&answer, &answer.columns, &Params::default(), &path);
+    let answer = context.search(&context.queue, question).await?.answer.unwrap_or_default();
+    let path = context.queue_path();
+    let mut table = Table::new(&answer, &context.queue, &answer.columns, &Params::default(), &path);
     let order = |row: &Row| context.params.text("message").split(',').position(|position| position == row.position);
     table.rows.sort_by_key(order);
     render(&table)
@@ -142,14 +147,14 @@ async fn question(context: &RequestContext) -> Result<MessagesQuestion, Failure>
     let names_topics =
         |selection: &Selection| !selection.source_offsets.is_empty() || !selection.exclude_source_offsets.is_empty();
     if selection.as_ref().is_some_and(names_topics) {
-        selection = context.cluster.queue(&context.name).await?.resolve(selection)?;
+        selection = context.cluster.queue(&context.queue).await?.resolve(selection)?;
     }
     let cursor = context.params.get("before").map(String::from);
     Ok(MessagesQuestion { selection, cursor, limit: Some(MAX_ROWS), ..MessagesQuestion::default() })
 }
 
 impl Table {
-    fn new(answer: &MessagesAnswer, named: &[String], params: &Params, path: &str) -> Self {
+    fn new(answer: &MessagesAnswer, queue: &QueueId, named: &[String], params: &Params, path: &str) -> Self {
         let has_matches = answer.messages.iter().any(|message| !message.matches.is_empty());
         let shows_value = answer.columns.is_empty() || !params.has("columns");
         Self {
@@ -157,6 +162,13 @@ impl Table {
             excerpt_heading: if has_matches { Some("Match") } else { shows_value.then_some("Value") },
             rows: answer.messages.iter().map(|message| row(message, answer.columns.len(), params, path)).collect(),
             has_checkboxes: false,
+            has_exceptions: queue.is_consumer_group() && answer.messages.iter().any(application::has_exception),
+            has_causes: !queue.is_consumer_group(),
+            time_heading: if answer.messages.iter().any(|message| message.original_timestamp) {
+                "Produced"
+            } else {
+                "First failed"
+            },
         }
     }
 }
@@ -178,6 +190,7 @@ fn row(message: &Message, columns: usize, params: &Params, path: &str) -> Row {
             Cause::DeliveryLimit => "Delivery limit",
             Cause::Other => "Other",
         },
+        exception: application::exception_line(message),
         failed: view::utc_time(message.first_failed_at.as_ref().unwrap_or(&message.dead_lettered_at).0),
     }
 }

@@ -27,7 +27,7 @@ impl OpenHeadline {
     }
 
     pub fn new(queue: &QueueView, open: Option<&OpenSummary>) -> Self {
-        let path = view::queue_path(queue.namespace(), queue.name());
+        let path = view::queue_path(queue.namespace(), queue.id());
         let (unconfirmed, lost) = open.map_or((0, 0), |open| (open.unconfirmed, open.lost));
         let parked = open.map_or(0, |open| queue.parked_count().min(open.messages));
         let parts = [

@@ -2,7 +2,7 @@
 
 use super::context::{MAX_CONCURRENT_REQUESTS, RequestContext};
 use super::params::Params;
-use crate::api::{Permission, check::PING_QUEUE};
+use crate::api::{Permission, ping_queues};
 use crate::failure::{Failure, FailureKind};
 use futures::future::join_all;
 use http::StatusCode;
@@ -35,11 +35,13 @@ pub async fn status(context: RequestContext) -> Result<StatusCode, Failure> {
 async fn operator_responds(context: &RequestContext, namespace: &str) -> Result<bool, Failure> {
     let cluster = context.cluster.in_namespace(namespace);
     // Check the permission first, so that an open page does not fill the audit log with denied requests.
-    if cluster.missing_permission(Permission::ReadMessages, PING_QUEUE).await?.is_some() {
-        return Ok(false);
+    for queue in ping_queues() {
+        if cluster.missing_permission(Permission::ReadMessages, &queue).await?.is_none() {
+            return match cluster.ping(&queue).await {
+                Err(failure) if failure.kind != FailureKind::NotFound => Err(failure),
+                _ => Ok(true),
+            };
+        }
     }
-    match cluster.ping(PING_QUEUE).await {
-        Err(failure) if failure.kind != FailureKind::NotFound => Err(failure),
-        _ => Ok(true),
-    }
+    Ok(false)
 }

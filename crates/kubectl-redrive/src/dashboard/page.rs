@@ -4,13 +4,15 @@ use super::assets::url;
 use super::auth::{Auth, Login};
 use super::operator;
 use super::params::Params;
+use crate::args::{QUEUE_KINDS, short_name};
 use crate::failure::{Failure, FailureKind};
 use crate::format::text;
 use askama::Template;
 use axum::Extension;
 use axum::extract::Request;
 use axum::response::{Html, IntoResponse, Response};
-use http::StatusCode;
+use http::{StatusCode, Uri};
+use redrive_api::QueueKind;
 use std::sync::Arc;
 
 pub type Fragment = Result<Html<String>, Failure>;
@@ -70,7 +72,8 @@ fn without_connection_flags(message: &str) -> String {
 
 fn status_and_title(kind: FailureKind) -> (StatusCode, &'static str) {
     match kind {
-        FailureKind::Rejected => (StatusCode::BAD_REQUEST, "Request failed"),
+        FailureKind::Rejected | FailureKind::NotInstalled => (StatusCode::BAD_REQUEST, "Request failed"),
+        FailureKind::Ambiguous => (StatusCode::CONFLICT, "Which queue?"),
         FailureKind::Unauthenticated => (StatusCode::UNAUTHORIZED, "Sign in"),
         FailureKind::Forbidden => (StatusCode::FORBIDDEN, "Permission denied"),
         FailureKind::NotFound => (StatusCode::NOT_FOUND, "Not found"),
@@ -85,6 +88,7 @@ pub struct Layout {
     sections: [(&'static str, String, bool); 3],
     /// The URL that reports whether an operator responds.
     operator: String,
+    uri: Uri,
     handles_sign_in: bool,
     is_shared: bool,
     /// Errors of htmx requests get no error page, because the script shows them in place.
@@ -102,6 +106,7 @@ impl Layout {
             cluster: options.cluster_name.clone().or(options.context_name.clone()).unwrap_or_default(),
             sections: sections.map(|(name, path)| (name, params.url(path), path == current)),
             operator: operator::url(path, &params),
+            uri: request.uri().clone(),
             handles_sign_in: auth.handles_sign_in(request.headers()),
             is_shared: options.shared,
             is_htmx_request: request.headers().contains_key("hx-request"),
@@ -123,6 +128,8 @@ struct ErrorPage<'a> {
     title: &'a str,
     message: &'a str,
     is_login: bool,
+    /// The same URL for each kind of queue, if it was ambiguous.
+    choices: Vec<(QueueKind, String)>,
     layout: &'a Layout,
 }
 
@@ -140,5 +147,14 @@ fn error_page(failure: &Failure, layout: &Layout) -> Result<Page, Failure> {
     let title = status_and_title(failure.kind).1;
     let is_login = failure.kind == FailureKind::Unauthenticated;
     let events = if failure.kind == FailureKind::Unavailable { "/events" } else { "" };
-    Page::new(title, events.into(), &ErrorPage { title, message: &failure.message, is_login, layout })
+    let choices = if failure.kind == FailureKind::Ambiguous { with_each_kind(&layout.uri) } else { Vec::new() };
+    Page::new(title, events.into(), &ErrorPage { title, message: &failure.message, is_login, choices, layout })
+}
+
+fn with_each_kind(uri: &Uri) -> Vec<(QueueKind, String)> {
+    let url = uri.path_and_query().map_or("", |url| url.as_str());
+    let Some((namespace, rest)) = url.strip_prefix("/queues/").and_then(|url| url.split_once('/')) else {
+        return Vec::new();
+    };
+    QUEUE_KINDS.map(|kind| (kind, format!("/queues/{namespace}/{}:{rest}", short_name(kind)))).into()
 }

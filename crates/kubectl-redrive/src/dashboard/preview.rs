@@ -8,7 +8,7 @@ use super::{actions, events, messages, view};
 use crate::api::{Permission, QueueView, status};
 use crate::args::OffsetRange;
 use crate::failure::{Failure, unless_forbidden};
-use crate::format::{open, text};
+use crate::format::{open, settlement, text, uncertain};
 use askama::Template;
 use jiff::SignedDuration;
 use redrive_api::dlq_query::GroupsQuestion;
@@ -74,7 +74,7 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
     let cluster = &context.cluster;
     let spec = &replay.spec;
     let intent = actions::intent(&context.params);
-    let name = &spec.dlq_ref.name;
+    let name = &spec.dlq_ref;
     let is_dismissal = intent == Action::Dismiss;
     let (start_denial, preview_denial, dismiss_denial, read_denial, queue) = tokio::try_join!(
         start_denial(context, spec, intent),
@@ -98,7 +98,7 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
         context,
         replay,
         token: &preview.token,
-        action_label: action_label(replay, preview, is_dismissal),
+        action_label: action_label(replay, &cluster.queue_of(replay).label(), preview, is_dismissal),
         is_dismissal,
         disabled_reason: start_denial.or(outdated).or_else(|| disabled_reason(preview, &problems).map(String::from)),
         commands: [cluster.command(&start_command(&context.name, preview, &problems, is_dismissal))],
@@ -113,8 +113,8 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
         filter_notes: view::filter_notes(preview.filters.as_ref()),
         received: if is_dismissal { None } else { received(replay, preview, dismiss_denial) },
         resends_unconfirmed: !is_dismissal && spec.selection.as_ref().is_some_and(|selection| selection.unconfirmed),
-        others: others(preview).map(|sentence| (sentence, view::queue_path(&cluster.namespace, name))),
-        sample: sample(&cluster.namespace, spec, preview, can_read),
+        others: others(preview).map(|sentence| (sentence, context.queue_path_of(replay))),
+        sample: sample(&context.queue_path_of(replay), spec, preview, can_read),
         newer_version: if can_read { newer_version(queue.as_ref(), preview) } else { None },
         start_url: actions::url(replay, "start", intent),
         preview_again_url,
@@ -128,7 +128,7 @@ async fn start_denial(
     spec: &DLQReplaySpec,
     intent: Action,
 ) -> Result<Option<String>, Failure> {
-    let queue = &spec.dlq_ref.name;
+    let queue = &spec.dlq_ref;
     if intent == Action::Replay
         && spec.edit.is_some()
         && let Some(denial) = context.missing_permission(Permission::Edit, queue).await?
@@ -138,9 +138,9 @@ async fn start_denial(
     context.missing_permission(Permission::for_action(intent, spec), queue).await
 }
 
-fn action_label(replay: &DLQReplay, preview: &Preview, is_dismissal: bool) -> String {
+fn action_label(replay: &DLQReplay, queue: &str, preview: &Preview, is_dismissal: bool) -> String {
     if is_dismissal {
-        return format!("Dismiss {} of {}", view::messages(preview.messages), replay.spec.dlq_ref.name);
+        return format!("Dismiss {} of {queue}", view::messages(preview.messages));
     }
     let edited = preview.edit.as_ref().map(|edit| format!(", {} edited", text::number(edit.changed)));
     let sendable = problems::sendable(&replay.spec, preview);
@@ -162,19 +162,22 @@ fn received(replay: &DLQReplay, preview: &Preview, denial: Option<String>) -> Op
     })
 }
 
-fn sample<'a>(namespace: &str, spec: &DLQReplaySpec, preview: &'a Preview, can_read: bool) -> Sample<'a> {
+fn sample<'a>(queue_path: &str, spec: &DLQReplaySpec, preview: &'a Preview, can_read: bool) -> Sample<'a> {
     let is_complete = preview.messages <= MAX_LISTED.min(preview.sample.len()) as i64;
     let entries = preview.sample.iter().take(if is_complete { MAX_LISTED } else { SAMPLE_SIZE });
     let dead_letters = entries.clone().map(|entry| (entry.partition, entry.offset));
-    let queue_path = view::queue_path(namespace, &spec.dlq_ref.name);
     Sample {
         heading: if is_complete { "Selected messages" } else { "First messages" },
         sources: entries.filter_map(|entry| entry.origin.as_deref().or(entry.source.as_deref())).collect(),
-        url: if can_read { messages::sample_url(&queue_path, dead_letters, spec.selection.as_ref()) } else { None },
+        url: if can_read { messages::sample_url(queue_path, dead_letters, spec.selection.as_ref()) } else { None },
     }
 }
 
 fn newer_version(queue: Option<&QueueView>, preview: &Preview) -> Option<String> {
+    // A new dead letter can have an old timestamp then.
+    if queue?.has_original_timestamps() {
+        return Some(format!("{} {:?}", queue?.backlog()?.messages, queue?.open_count()));
+    }
     let newest = queue?.newest_time()?;
     (newest >= preview.evaluation_time.0).then(|| newest.to_string())
 }
@@ -226,6 +229,7 @@ fn properties(spec: &DLQReplaySpec, preview: &Preview, is_dismissal: bool) -> Ve
         .map(|target| format!("{} reading {}", target.live_consumers, target.topic));
     let sending = [
         ("Steps", steps(spec, preview.messages)),
+        ("Result", preview.settlement.map(settlement::in_preview).unwrap_or_default().into()),
         ("Tolerance", view::tolerance(spec)),
         ("Partitioning", partitioning(spec)),
         ("Rate", format!("Up to {} per second, so about {min_duration} or longer", text::number(rate))),
@@ -268,7 +272,11 @@ fn settings(spec: &DLQReplaySpec) -> [(&'static str, &'static str, String); 8] {
     [
         ("tolerate", "Tolerate", spec.canary.max_returned.to_string()),
         ("to", "Target topic", target.topic.unwrap_or_default()),
-        ("group", "Target share group", target.group_id.unwrap_or_default()),
+        (
+            "group",
+            if spec.dlq_ref.kind.is_default() { "Target share group" } else { "Target group" },
+            target.group_id.unwrap_or_default(),
+        ),
         ("limit", "Message limit", limit.map(|limit| limit.to_string()).unwrap_or_default()),
         ("pace", "Messages per second", spec.messages_per_second.to_string()),
         ("first-step", "First step", spec.canary.initial_step_size.to_string()),
@@ -297,7 +305,7 @@ pub async fn newer(context: RequestContext) -> Fragment {
     let selection =
         Selection { exclude_offsets: scanned, limit: None, ..replay.spec.selection.clone().unwrap_or_default() };
     let question = GroupsQuestion { selection: Some(selection), ..GroupsQuestion::default() };
-    let result = context.cluster.query_pages(&replay.spec.dlq_ref.name, question).await?;
+    let result = context.cluster.query_pages(&replay.spec.dlq_ref, question).await?;
     let count = result.answer.unwrap_or_default().messages;
     let more = result.cursor.map_or("", |_| " or more");
     render(&Newer { count: (count > 0).then(|| text::number(count.cast_signed()) + more) })

@@ -1,7 +1,7 @@
 //! The problems of a preview, each with the checkboxes that override it, if any. No I/O.
 
 use super::view;
-use crate::api::status;
+use crate::api::status::{self, Subtype};
 use crate::format::text;
 use redrive_api::{DLQReplaySpec, KeyHash, Preview, Problem, ProblemType};
 use std::collections::BTreeSet;
@@ -17,11 +17,13 @@ pub struct ProblemView {
 }
 
 /// A button that previews again with changed settings.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub struct Fix {
     pub label: String,
     /// The name and value of each form field.
     pub fields: Vec<(&'static str, String)>,
+    /// The name and label of a field for the user to fill in.
+    pub input: Option<(&'static str, &'static str)>,
 }
 
 /// A checkbox that the user must check before starting.
@@ -65,12 +67,48 @@ fn title(problem: &Problem) -> String {
 
 /// Returns the operator's message, without a remedy in YAML that a button replaces.
 fn message(problem: &Problem) -> String {
+    if let Some(cause) = without_remedy(problem) {
+        return cause;
+    }
     match problem.message.rsplit_once("; ") {
         Some((cause, remedy)) if remedy.contains("target.") && !partitioning_fixes(problem).is_empty() => {
             format!("{}.", view::sentence(cause))
         }
         _ => view::sentence(&problem.message),
     }
+}
+
+/// Returns `None` unless the page has a control for the subtype's remedy.
+fn without_remedy(problem: &Problem) -> Option<String> {
+    let text = &problem.message;
+    let (cause, addition) = match Subtype::of(problem)? {
+        Subtype::InexactCopy => (text.split_once(". Inspect")?.0, "Inspect the copies before you send them.".into()),
+        Subtype::NotCommitted => (text.split_once(", or leave")?.0, "Then refresh the preview.".into()),
+        Subtype::BelowCommitInterval => (text.split_once("; ")?.0, String::new()),
+        Subtype::NoCoordinates => {
+            let topics = text.split_once(" (").map(|(_, topics)| view::capitalize(&topics.replace(')', ".")));
+            (text.split_once("; ")?.0, topics.unwrap_or_default())
+        }
+        Subtype::InternalTopic | Subtype::RetryTopicsUnknown => return None,
+    };
+    Some(format!("{}. {addition}", view::sentence(cause)).trim_end().into())
+}
+
+fn subtype_fix(subtype: Subtype, problem: &Problem) -> Option<Fix> {
+    let (label, fields, input) = match subtype {
+        Subtype::InexactCopy if problem.blocking => {
+            ("Send the copies anyway: preview again".into(), vec![("allow-inexact-copies", "on".into())], None)
+        }
+        Subtype::NoCoordinates => ("Preview with this target".into(), Vec::new(), Some(("to", "Send to topic"))),
+        Subtype::BelowCommitInterval => {
+            // The operator names the queue's default, which a user who may not get the queue cannot work out.
+            let (_, suggested) = problem.message.split_once("canary.stepTimeoutSeconds: ")?;
+            let seconds = suggested.split(|c: char| !c.is_ascii_digit()).next()?;
+            (format!("Wait {seconds} s for each step: preview again"), vec![("step-timeout", seconds.into())], None)
+        }
+        _ => return None,
+    };
+    Some(Fix { label, fields, input })
 }
 
 /// The page builds that warning from `preview.received`, with a button.
@@ -81,12 +119,16 @@ fn is_about_received(problem: &Problem, preview: &Preview) -> bool {
 }
 
 fn fixes(problem: &Problem, spec: &DLQReplaySpec) -> Vec<Fix> {
+    if let Some(subtype) = Subtype::of(problem) {
+        return Vec::from_iter(subtype_fix(subtype, problem));
+    }
     let skips_superseded = spec.selection.as_ref().is_some_and(|selection| selection.skip_superseded);
     match problem.type_ {
         ProblemType::SourceRecreated => Vec::from_iter(trust_fix(problem)),
         ProblemType::NewerRecordSameKey if !skips_superseded => vec![Fix {
             label: "Leave out superseded messages: preview again".into(),
             fields: vec![("skip-superseded", "on".into())],
+            input: None,
         }],
         _ => partitioning_fixes(problem),
     }
@@ -97,6 +139,7 @@ fn trust_fix(problem: &Problem) -> Option<Fix> {
     Some(Fix {
         label: format!("{topic} is the same topic: preview again"),
         fields: vec![("trust-source", topic.into())],
+        input: None,
     })
 }
 
@@ -116,7 +159,7 @@ fn partitioning_fixes(problem: &Problem) -> Vec<Fix> {
             KeyHash::Crc32 => "librdkafka",
             KeyHash::Fnv1a => "Sarama",
         };
-        Fix { label: format!("Partition by key with {hash:?} ({clients})…"), fields }
+        Fix { label: format!("Partition by key with {hash:?} ({clients})…"), fields, input: None }
     };
     match KEY_HASHES.into_iter().find(|hash| problem.message.contains(&format!("target.keyHash: {hash:?}"))) {
         Some(hash) => vec![fix(hash)],
@@ -197,6 +240,15 @@ mod tests {
     fn ambiguous_hash_is_left_to_the_user() {
         let fields = fields(ProblemType::PartitionsDiffer, "keys would move; use the target.keyHash of its producers");
         assert_eq!(fields, ["key-hash=Murmur2", "key-hash=Crc32", "key-hash=Fnv1a"]);
+    }
+
+    #[test]
+    fn short_step_timeout_offers_the_default_instead_of_yaml() {
+        let text = "a step would time out; create a DLQReplay with canary.stepTimeoutSeconds: 150";
+        let subtype = Some("BelowCommitInterval".into());
+        let problem = Problem { subtype, ..Problem::new(ProblemType::StepTimeoutShort, 12, text) };
+        assert_eq!(message(&problem), "A step would time out.");
+        assert_eq!(fixes(&problem, &DLQReplaySpec::preview_of("orders"))[0].fields, [("step-timeout", "150".into())]);
     }
 
     #[test]

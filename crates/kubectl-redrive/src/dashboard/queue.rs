@@ -28,11 +28,12 @@ const VIEW_PARAMS: [&str; 6] = ["open", "as", "before", "columns", "range", "q"]
 struct QueuePage<'a> {
     context: &'a RequestContext,
     path: String,
-    /// The share group and the dead-letter topic.
+    /// The group and the dead-letter topic.
     subtitle: String,
     open: OpenHeadline,
     /// These are ages, so they belong to the page, which refreshes even when no message changes.
     last_failure: Option<Fact>,
+    last_failure_label: &'static str,
     oldest: Option<Fact>,
     deadline: Option<Fact>,
     auto_replay: AutoReplayFact,
@@ -65,11 +66,11 @@ struct LatestReplay {
 }
 
 pub async fn page(context: RequestContext) -> Result<Response, Failure> {
-    let RequestContext { cluster, name, params, .. } = &context;
+    let RequestContext { cluster, queue: id, params, .. } = &context;
     let replays = async { unless_forbidden(cluster.replays(Scope::Namespace).await) };
     let (queue, replays, denial) =
-        tokio::try_join!(cluster.queue(name), replays, context.missing_permission(Permission::ReadMessages, name))?;
-    let path = view::queue_path(queue.namespace(), queue.name());
+        tokio::try_join!(cluster.queue(id), replays, context.missing_permission(Permission::ReadMessages, id))?;
+    let path = context.queue_path();
     if let Some(params) = filter_bar::submitted(params) {
         return Ok(Redirect::to(&params.url(&path)).into_response());
     }
@@ -80,12 +81,14 @@ pub async fn page(context: RequestContext) -> Result<Response, Failure> {
     let overview_params = list_params.without(&["before"]);
     let open = queue.open(None, false);
     let now = Timestamp::now();
+    let filter = FilterBar::new(&overview_params, params.text("q"), &path);
     let page = QueuePage {
         context: &context,
         subtitle: subtitle(&queue),
         open: OpenHeadline::new(&queue, open.as_ref()),
-        last_failure: queue.newest_time().map(|time| Fact::last_failure(time, now)),
-        oldest: queue.oldest_open_time().map(|time| Fact::past(time, now)),
+        last_failure: Fact::last_failure(&queue, now),
+        last_failure_label: if queue.has_original_timestamps() { "Newest message" } else { "Last failure" },
+        oldest: Fact::oldest_open(&queue, now),
         deadline: open.as_ref().and_then(|open| Fact::deadline(open, now)),
         auto_replay: AutoReplayFact::new(&queue, now),
         parked: auto_replay::parked_note(&queue, params),
@@ -93,7 +96,7 @@ pub async fn page(context: RequestContext) -> Result<Response, Failure> {
         problem: problem.map(|message| (health::problem_title(&queue), sentence(message))),
         warning: warning(&queue, denial.is_none()).map(|warning| sentence(&warning)),
         denial,
-        filter: FilterBar::new(&overview_params, params.text("q"), &path),
+        filter: if queue.has_original_timestamps() { filter.with_original_timestamps() } else { filter },
         ignored: flags::unknown::<Filters>(&params.without(&VIEW_PARAMS)).join(", "),
         without_columns: list_params.without(&["columns"]).encode(),
         version: version(&queue, &replays),
@@ -102,7 +105,7 @@ pub async fn page(context: RequestContext) -> Result<Response, Failure> {
         list_params,
         overview_params,
     };
-    Ok(Page::new(name, events::url_for_queue(cluster, name), &page)?.into_response())
+    Ok(Page::new(&id.label(), events::url_for_queue(cluster, id), &page)?.into_response())
 }
 
 /// Returns a value that changes whenever the messages may have changed.
@@ -122,7 +125,10 @@ fn warning(queue: &QueueView, shows_counts: bool) -> Option<String> {
 
 fn subtitle(queue: &QueueView) -> String {
     let topic = queue.topic().map(|topic| format!(" · {topic}")).unwrap_or_default();
-    format!("Share group {}{topic}", queue.group_id())
+    match queue.format() {
+        Some(format) => format!("Consumer group {}{topic} · {format} format", queue.group_id()),
+        None => format!("Share group {}{topic}", queue.group_id()),
+    }
 }
 
 fn latest_replay(replay: &DLQReplay) -> LatestReplay {
@@ -138,7 +144,7 @@ fn latest_replay(replay: &DLQReplay) -> LatestReplay {
 fn commands(context: &RequestContext, params: &Params) -> Vec<String> {
     let filters = flags::to_shell_args::<Filters>(params);
     let command =
-        |verb: &str, options: &str| context.cluster.command(&format!("{verb} {}{filters}{options}", context.name));
+        |verb: &str, options: &str| context.cluster.command(&format!("{verb} {}{filters}{options}", context.queue));
     let columns =
         params.has("columns").then(|| format!(" --columns {}", shell_quote(&params.all("columns").join(","))));
     let listing = command("messages", &columns.unwrap_or_default());

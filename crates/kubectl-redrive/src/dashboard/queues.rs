@@ -42,7 +42,8 @@ struct Row {
     id: String,
     link: String,
     name: String,
-    namespace: String,
+    /// The namespace, and the kind of group unless it is a share group with a name of its own.
+    place: String,
     headline: String,
     detail: String,
     bar: Option<Bar>,
@@ -137,9 +138,10 @@ fn row((health, queue, replay): RankedQueue<'_>, now: Timestamp) -> Row {
     let running = if matches!(health, Health::Replaying | Health::ReplayStalled) { replay } else { None };
     let new = backlog.and_then(|backlog| backlog.last_hour).filter(|count| *count > 0);
     let open = queue.open(None, false);
-    let path = view::queue_path(queue.namespace(), queue.name());
+    let path = view::queue_path(queue.namespace(), queue.id());
     let shows_finding = detail.is_empty() && queue.open_count().is_some_and(|count| count > 0);
     let with_rate = |fact: Fact| match new {
+        _ if queue.has_original_timestamps() => Fact { note: "failure time unknown".into(), ..fact },
         Some(count) => Fact { note: format!("{} in the last hour", text::number(count)), ..fact },
         None => fact,
     };
@@ -148,7 +150,7 @@ fn row((health, queue, replay): RankedQueue<'_>, now: Timestamp) -> Row {
         id: queue.uid().into(),
         link: running.map_or(path, view::replay_path),
         name: queue.name().into(),
-        namespace: queue.namespace().into(),
+        place: place(queue),
         headline,
         detail: clip(&detail, MAX_DETAIL_LENGTH),
         bar: running.map(status::progress).map(|progress| {
@@ -156,12 +158,20 @@ fn row((health, queue, replay): RankedQueue<'_>, now: Timestamp) -> Row {
         }),
         open: open.as_ref().map_or("?".into(), |open| text::number(open.messages)),
         open_notes: open.as_ref().map(|open| open_notes(open, queue.parked_count())).unwrap_or_default(),
-        last_failure: queue.newest_time().map(|time| with_rate(Fact::last_failure(time, now))),
+        last_failure: Fact::last_failure(queue, now).map(with_rate),
         trend: backlog
             .filter(|backlog| backlog.not_replayed.is_some())
             .and_then(|backlog| Trend::new(&backlog.trend, now)),
         deadline: open.as_ref().and_then(|open| Fact::deadline(open, now)),
         auto_replay: AutoReplayFact::new(queue, now),
+    }
+}
+
+fn place(queue: &QueueView) -> String {
+    match queue.id() {
+        id if id.is_consumer_group() => format!("{} · consumer group", queue.namespace()),
+        id if id.is_ambiguous => format!("{} · share group", queue.namespace()),
+        _ => queue.namespace().into(),
     }
 }
 

@@ -3,7 +3,7 @@
 use super::context::RequestContext;
 use super::page::Page;
 use super::params::Params;
-use super::{actions, message, view};
+use super::{actions, message};
 use crate::api::{Checked, MessageToEdit};
 use crate::failure::Failure;
 use crate::format::payload::{Part, position};
@@ -33,17 +33,17 @@ pub fn url(queue_path: &str, position: &str) -> String {
 }
 
 async fn open_message(context: &RequestContext) -> Result<MessageToEdit, Failure> {
-    let message = context.cluster.message_to_edit(&context.name, message::locate(context).await?).await?;
+    let message = context.cluster.message_to_edit(&context.queue, message::locate(context).await?).await?;
     message.ensure_open()?;
     Ok(message)
 }
 
 pub async fn page(context: RequestContext) -> Result<Page, Failure> {
-    let RequestContext { cluster, name, .. } = &context;
-    let (message, denial) = tokio::try_join!(open_message(&context), cluster.missing_edit_permission(name))?;
+    let RequestContext { cluster, queue, .. } = &context;
+    let (message, denial) = tokio::try_join!(open_message(&context), cluster.missing_edit_permission(queue))?;
     let row = &message.answer.message;
     let unconfirmed = if message.is_unconfirmed() { " --unconfirmed" } else { "" };
-    let command = cluster.command(&format!("edit {name} {}{unconfirmed}", position(row)));
+    let command = cluster.command(&format!("edit {queue} {}{unconfirmed}", position(row)));
     let document =
         message.document().map_err(|cause| Failure::new(format!("This value cannot be edited here: {cause}.")))?;
     // A browser would change these characters, and pages escape them.
@@ -51,7 +51,7 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
         let cause = "This value contains control characters, which a browser cannot edit";
         return Err(Failure::new(format!("{cause}. Use a terminal:\n  {command}")));
     }
-    let queue_path = view::queue_path(&cluster.namespace, name);
+    let queue_path = context.queue_path();
     let page = ReplacePage {
         context: &context,
         key: Part::key(row).line(),

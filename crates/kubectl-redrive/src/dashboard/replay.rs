@@ -10,6 +10,7 @@ use super::view::{self, Tone};
 use super::{actions, events, messages, preview};
 use crate::api::{OPERATOR_TIMEOUT, Permission, status};
 use crate::failure::Failure;
+use crate::format::settlement;
 use crate::format::text::{duration, number};
 use askama::Template;
 use jiff::Timestamp;
@@ -31,6 +32,8 @@ struct ReplayPage<'a> {
     message: Option<String>,
     /// Whether the message explains a problem, and so comes first.
     is_message_urgent: bool,
+    /// What it means that messages have settled in a consumer group.
+    strength: Option<&'static str>,
     returned: Option<Returned>,
     ending: Option<Ending>,
     counts: Vec<(Tone, &'static str, String)>,
@@ -51,6 +54,8 @@ struct Returned {
     sample: Option<String>,
     /// The URL of the list of those that are still open.
     list: String,
+    /// Whether they are new messages, which the remainder does not include.
+    are_new: bool,
 }
 
 struct Controls {
@@ -72,7 +77,7 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
 
 async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<Page, Failure> {
     let spec = &replay.spec;
-    let queue = &spec.dlq_ref.name;
+    let queue = &spec.dlq_ref;
     let now = Timestamp::now();
     let (denial, read_denial, ending) = tokio::try_join!(
         context.missing_permission(Permission::for_action(spec.action, spec), queue),
@@ -92,7 +97,10 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
             && !spec.suspend
             && Tone::for_reason(status::reason(replay)) == Tone::Attention,
         headline,
-        returned: returned(replay, read_denial.is_none()),
+        strength: status::settlement(replay)
+            .filter(|_| status::progress(replay).settled > 0)
+            .map(settlement::in_result),
+        returned: returned(replay, &context.queue_path_of(replay), read_denial.is_none()),
         ending,
         counts: progress::counts(replay),
         stopped_step: stopped_step(replay),
@@ -122,20 +130,30 @@ fn is_operator_late(replay: &DLQReplay, now: Timestamp) -> bool {
     !status::is_observed(replay) && status::idle_time(replay, now) > OPERATOR_TIMEOUT
 }
 
-fn returned(replay: &DLQReplay, can_read: bool) -> Option<Returned> {
+fn returned(replay: &DLQReplay, queue_path: &str, can_read: bool) -> Option<Returned> {
     let entries = replay.status.as_ref().map(|status| &status.returned).filter(|entries| !entries.is_empty())?;
     let dead_letters = entries.iter().take(MAX_RETURNED).map(|entry| status::returned_dead_letter(replay, entry));
     let causes: BTreeSet<_> = entries.iter().map(|entry| view::cause(entry.cause)).collect();
-    let queue_path = view::queue_path(&replay.namespace().unwrap_or_default(), &replay.spec.dlq_ref.name);
+    let are_new = status::has_returned_as_new(replay);
+    let addresses = status::returned_addresses(replay);
+    let filters = if !are_new {
+        Params::default().with("remainder-of", replay.name_any()).with("returned", "on")
+    } else if addresses.len() as i64 == status::progress(replay).returned {
+        Params::default().with("message", addresses.join(","))
+    } else {
+        Params::default()
+    };
     Some(Returned {
         count: status::progress(replay).returned,
-        causes: Vec::from_iter(causes).join(". "),
+        // The list shows the exceptions, which a status does not have.
+        causes: if replay.spec.dlq_ref.kind.is_default() { Vec::from_iter(causes).join(". ") } else { String::new() },
         sample: if can_read {
-            messages::sample_url(&queue_path, dead_letters, replay.spec.selection.as_ref())
+            messages::sample_url(queue_path, dead_letters, replay.spec.selection.as_ref())
         } else {
             None
         },
-        list: Params::default().with("remainder-of", replay.name_any()).with("returned", "on").url(&queue_path),
+        list: filters.url(queue_path),
+        are_new,
     })
 }
 

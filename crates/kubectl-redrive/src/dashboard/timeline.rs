@@ -22,6 +22,7 @@ const MARKER_LABEL_WIDTH: f64 = 22.0;
 #[derive(Template)]
 #[template(path = "timeline.html")]
 pub struct Timeline {
+    title: &'static str,
     window: Window,
     /// The label and URL of each time range, and whether it is the current one.
     ranges: Vec<(&'static str, String, bool)>,
@@ -82,6 +83,7 @@ impl Timeline {
         let legend = series.iter().enumerate().filter(|(index, _)| shown(*index) > 0);
         let columns = counts.iter().enumerate().filter(|(_, counts)| counts.iter().any(|count| *count > 0));
         Self {
+            title: "Failures",
             ranges: window.ranges(period).into_iter().map(range_link).collect(),
             legend: legend.map(|(_, series)| (series.class, series.label)).collect(),
             columns: columns.map(|(index, counts)| column(&window, index, series, counts, scale)).collect(),
@@ -98,6 +100,10 @@ impl Timeline {
             link: params.without(&["since", "until"]).url(path),
             window,
         }
+    }
+
+    pub fn titled(self, title: &'static str) -> Self {
+        Self { title, ..self }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Presentation helpers shared by several pages.
 
 use super::params::Params;
-use crate::api::status;
+use crate::api::{QueueId, status};
 use crate::format::{edit, text};
 use jiff::Timestamp;
 use kube::ResourceExt;
@@ -38,8 +38,8 @@ impl Tone {
     }
 }
 
-pub fn queue_path(namespace: &str, name: &str) -> String {
-    format!("/queues/{namespace}/{name}")
+pub fn queue_path(namespace: &str, queue: &QueueId) -> String {
+    format!("/queues/{namespace}/{}", queue.for_url())
 }
 
 pub fn replay_path(replay: &DLQReplay) -> String {

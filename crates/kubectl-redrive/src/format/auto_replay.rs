@@ -87,7 +87,7 @@ mod tests {
         status["stoppedRuns"] = json!(0);
         let policy = serde_json::from_value(json!({})).expect("a policy");
         let status = serde_json::from_value(status).expect("a status");
-        let view = AutoReplayView { policy: &policy, status: Some(&status) };
+        let view = AutoReplayView { policy: &policy, status: Some(&status), has_causes: true };
         let (value, note) = brief(view, Timestamp::UNIX_EPOCH);
         (format!("{value}: {note}"), blocked(view).is_some())
     }

@@ -4,8 +4,8 @@ use super::text::shell_quote;
 use redrive_api::Target;
 use serde_json::{Value, json};
 
-/// The DLQReplay fields that have a flag. Fields of a ShareGroupDLQ have none, so they stay as they are.
-const FLAGS: [(&str, &str); 41] = [
+/// The DLQReplay fields that have a flag. Fields of a queue have none, so they stay as they are.
+const FLAGS: [(&str, &str); 42] = [
     ("selection.offsets", "--message"),
     ("selection.sourceOffsets", "--message"),
     ("selection.excludeOffsets", "--exclude"),
@@ -41,6 +41,7 @@ const FLAGS: [(&str, &str); 41] = [
     ("canary.stepTimeoutSeconds", "--step-timeout"),
     ("canary.maxReturned", "--tolerate"),
     ("allowOtherReaders", "--allow-reader"),
+    ("allowInexactCopies", "--allow-inexact-copies"),
     ("trustSources", "--trust-source"),
     ("onUnsendable", "--skip-unsendable"),
     ("messagesPerSecond", "--rate"),

@@ -1,16 +1,18 @@
 //! Formats a message as one line of JSON. Decoded values are copied as text, because parsing them would round numbers.
 
+use super::application;
 use super::payload::{Part, position};
 use super::text::escape_json;
 use base64::{Engine, prelude::BASE64_STANDARD};
-use redrive_api::dlq_query::{Content, MessageAnswer, MessageHeader};
+use redrive_api::QueueKind;
+use redrive_api::dlq_query::{Content, Message, MessageAnswer, MessageHeader};
 use redrive_payload::DecodedMessage;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// With `columns`, their results take the place of the value and the headers. With `raw`, the line has all exact bytes;
 /// without it, only those that the decoded form cannot represent.
-pub fn line(answer: &MessageAnswer, columns: &[String], raw: bool) -> String {
+pub fn line(answer: &MessageAnswer, kind: QueueKind, columns: &[String], raw: bool) -> String {
     let message = &answer.message;
     let mut line = Object::default();
     line.add("message", &json!(position(message)));
@@ -27,15 +29,9 @@ pub fn line(answer: &MessageAnswer, columns: &[String], raw: bool) -> String {
         }
         line.add_json("columns", &results.finish());
     }
-    line.add("producedAt", &json!(answer.produced_at));
-    let failure = json!({
-        "cause": message.cause,
-        "error": message.error,
-        "deliveries": message.deliveries,
-        "returns": message.returns,
-        "deadLetteredAt": message.dead_lettered_at,
-    });
-    line.add("failure", &failure);
+    let own_timestamp = message.original_timestamp.then_some(&message.dead_lettered_at);
+    line.add("producedAt", &json!(answer.produced_at.as_ref().or(own_timestamp)));
+    line.add("failure", &failure(message, kind));
     line.add("state", &json!(message.state));
     line.add("origin", &json!(message.origin));
     add_details(&mut line, "key", Part::key(message), raw);
@@ -45,6 +41,24 @@ pub fn line(answer: &MessageAnswer, columns: &[String], raw: bool) -> String {
         line.add("headersBase64", &answer.headers.iter().map(header).collect());
     }
     escape_json(&line.finish()) + "\n"
+}
+
+fn failure(message: &Message, kind: QueueKind) -> Value {
+    match kind {
+        QueueKind::ShareGroupDLQ => json!({
+            "cause": message.cause,
+            "error": message.error,
+            "deliveries": message.deliveries,
+            "returns": message.returns,
+            "deadLetteredAt": message.dead_lettered_at,
+        }),
+        QueueKind::ConsumerGroupDLQ => json!({
+            "error": message.error,
+            "errorMessage": message.error_message.as_ref().map(|text| application::text(Some(text))),
+            "returns": message.returns,
+            "deadLetteredAt": (!message.original_timestamp).then_some(&message.dead_lettered_at),
+        }),
+    }
 }
 
 fn add_details(line: &mut Object, prefix: &str, part: Part<'_>, raw: bool) {
@@ -117,7 +131,7 @@ mod tests {
     }
 
     fn parsed(fields: Value, columns: &[String], raw: bool) -> Value {
-        serde_json::from_str(&line(&fixtures::message(fields), columns, raw)).expect("JSON")
+        serde_json::from_str(&line(&fixtures::message(fields), QueueKind::ShareGroupDLQ, columns, raw)).expect("JSON")
     }
 
     #[test]
@@ -126,7 +140,7 @@ mod tests {
         let answer = fixtures::message(
             json!({"value": content(value), "decodedValue": {"format": "JSON", "json": content(value)}}),
         );
-        let line = line(&answer, &[], false);
+        let line = line(&answer, QueueKind::ShareGroupDLQ, &[], false);
         assert!(line.contains(r#""value":{"z":12.50,"a":123456789012345678901234,"s":"\u009b"},"#), "{line}");
         assert!(!line.contains("Base64") && line.lines().count() == 1, "{line}");
     }

@@ -1,10 +1,10 @@
 //! One-line summaries of a replay.
 
 use super::text::{number, plural};
-use crate::api::status::{conditions, is_observed, progress};
+use crate::api::status::{conditions, is_observed, progress, settlement};
 use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::Reason;
-use redrive_api::{DLQReplay, Progress, conditions};
+use redrive_api::{DLQReplay, Progress, SettlementStrength, conditions};
 
 /// Formats progress as `70 of 408 sent, 54 settled, none returned`, followed by any other nonzero counts.
 pub fn counts(progress: &Progress) -> String {
@@ -29,7 +29,11 @@ pub fn dismissed(progress: &Progress) -> String {
 /// Summarizes a replay in a few words, for a table cell.
 pub fn brief(replay: &DLQReplay) -> String {
     match conditions::find(conditions(replay), conditions::SUCCEEDED) {
-        Some(condition) if is_observed(replay) => describe(&condition.reason, &progress(replay)),
+        Some(condition) if is_observed(replay) => {
+            let brief = describe(&condition.reason, &progress(replay));
+            let is_unproven = settlement(replay) == Some(SettlementStrength::NoFailureSeen);
+            if is_unproven { brief.replace(" settled", " with no failure seen") } else { brief }
+        }
         _ => "waiting for the operator".into(),
     }
 }

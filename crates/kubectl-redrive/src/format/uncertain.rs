@@ -2,8 +2,12 @@
 //! replays skip them by default, so they have to be reported separately.
 
 use super::text::plural;
-use redrive_api::PartitionRanges;
 use redrive_api::dlq_query::{Uncertain, UnconfirmedCause};
+use redrive_api::{PartitionRanges, QueueKind};
+
+/// Added to the advice for a consumer group, where sending a message again is the greater risk.
+pub const USUALLY_ARRIVED: &str =
+    "Those of an interrupted replay usually did arrive, because most consumers read uncommitted records.";
 
 pub fn warning(uncertain: &Uncertain) -> String {
     describe(uncertain.count.cast_signed())
@@ -18,9 +22,12 @@ pub fn describe(count: i64) -> String {
 }
 
 /// Explains the state `Uncertain` of one message.
-pub fn cause(cause: Option<UnconfirmedCause>) -> &'static str {
+pub fn cause(cause: Option<UnconfirmedCause>, kind: QueueKind) -> &'static str {
     match cause {
         None => "A replay is sending this message, or was interrupted while sending it.",
+        Some(UnconfirmedCause::Interrupted) if kind == QueueKind::ConsumerGroupDLQ => {
+            "A replay was interrupted while sending this message. If it was written, it probably did arrive, because most consumers read uncommitted records."
+        }
         Some(UnconfirmedCause::Interrupted) => {
             "A replay was interrupted while sending this message. Consumers with read_committed did not receive it; others may have."
         }

@@ -1,28 +1,53 @@
 //! Formats messages as CSV that a spreadsheet can open safely.
 
+use crate::api::QueueView;
 use crate::failure::Failure;
 use crate::format::payload::{self, Part};
-use crate::format::text;
+use crate::format::{application, text};
 use redrive_api::dlq_query::{Content, Message};
 use redrive_payload::to_hex;
 
-const FIXED_COLUMNS: [&str; 5] = ["message", "source", "deadLetteredAt", "cause", "key"];
 /// A spreadsheet reads a cell that starts with one of these as a formula. Some also accept the full-width forms.
 const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 
-pub fn header(columns: &[String]) -> Result<String, Failure> {
-    let value = columns.is_empty().then_some("value");
-    record(FIXED_COLUMNS.into_iter().chain(value).chain(columns.iter().map(String::as_str)).map(String::from))
+/// Decides which columns describe the failure.
+#[derive(Clone, Copy)]
+pub enum Layout {
+    Broker,
+    Application,
+    OriginalTimestamps,
 }
 
-pub fn row(message: &Message, columns: &[String]) -> Result<String, Failure> {
-    let fixed: [String; FIXED_COLUMNS.len()] = [
-        payload::position(message),
-        message.source.to_string(),
-        format!("{:.0}", message.dead_lettered_at.0),
-        text::cause(message.cause).into(),
-        part_cell(Part::key(message)),
-    ];
+impl Layout {
+    pub fn of(queue: &QueueView) -> Self {
+        if queue.has_original_timestamps() {
+            Self::OriginalTimestamps
+        } else if queue.id().is_consumer_group() {
+            Self::Application
+        } else {
+            Self::Broker
+        }
+    }
+}
+
+pub fn header(layout: Layout, columns: &[String]) -> Result<String, Failure> {
+    let fixed: &[&str] = match layout {
+        Layout::Broker => &["message", "source", "deadLetteredAt", "cause", "key"],
+        Layout::Application => &["message", "source", "deadLetteredAt", "error", "errorMessage", "key"],
+        Layout::OriginalTimestamps => &["message", "source", "producedAt", "error", "errorMessage", "key"],
+    };
+    let value = columns.is_empty().then_some("value");
+    record(fixed.iter().copied().chain(value).chain(columns.iter().map(String::as_str)).map(String::from))
+}
+
+pub fn row(message: &Message, layout: Layout, columns: &[String]) -> Result<String, Failure> {
+    let mut fixed =
+        vec![payload::position(message), message.source.to_string(), format!("{:.0}", message.dead_lettered_at.0)];
+    match layout {
+        Layout::Broker => fixed.push(text::cause(message.cause).into()),
+        _ => fixed.extend([message.error.clone(), application::text(message.error_message.as_ref())]),
+    }
+    fixed.push(part_cell(Part::key(message)));
     let value = columns.is_empty().then(|| part_cell(Part::value(message)));
     let results = message.columns.iter().map(|json| json.as_ref().map(json_cell).unwrap_or_default());
     record(fixed.into_iter().chain(value).chain(results))
@@ -79,9 +104,12 @@ mod tests {
         let results = results.map(|text| json!({"size": text.len(), "text": text}));
         let columns = [".a", ".b", ".c", ".d[]", ".e"].map(String::from);
         let message = fixtures::message(json!({"columns": results})).message;
-        assert_eq!(header(&columns).unwrap(), "message,source,deadLetteredAt,cause,key,.a,.b,.c,.d[],.e\n");
         assert_eq!(
-            row(&message, &columns).unwrap(),
+            header(Layout::Broker, &columns).unwrap(),
+            "message,source,deadLetteredAt,cause,key,.a,.b,.c,.d[],.e\n"
+        );
+        assert_eq!(
+            row(&message, Layout::Broker, &columns).unwrap(),
             "0@7,orders-1@81,2026-12-24T12:00:00Z,rejected,,\"a,\"\"b\"\"\nc\",-12.50,,\"[1,2]\",'=A1\n"
         );
     }
