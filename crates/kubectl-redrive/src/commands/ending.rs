@@ -60,9 +60,11 @@ async fn read_open(cluster: &Cluster, queue: &DlqRef) -> Option<OpenSummary> {
 
 pub fn add(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, aftermath: &Aftermath) {
     let (tone, headline) = headline(cluster, replay);
+    // The operator's own message may already say it.
+    let strength = status::settlement(replay).filter(|strength| !headline.contains(strength.explanation()));
     page.colored(tone, headline);
     add_returned(page, replay);
-    if let Some(strength) = status::settlement(replay).filter(|_| status::progress(replay).settled > 0) {
+    if let Some(strength) = strength.filter(|_| status::progress(replay).settled > 0) {
         page.text(settlement::in_result(strength));
     }
     let is_queue_empty = aftermath.live().is_some_and(|open| open.messages == 0);

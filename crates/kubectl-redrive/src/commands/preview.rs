@@ -10,6 +10,7 @@ use kube::ResourceExt;
 use redrive_api::dlq_query::Message;
 use redrive_api::{
     Action, DLQReplay, DLQReplaySpec, FilterReport, OnUnsendable, Preview, Problem, ProblemType, Received,
+    SettlementStrength,
 };
 
 /// Older previews are shown with their age, because their problems may have been fixed since.
@@ -132,11 +133,12 @@ fn add_problem(page: &mut Page, cluster: &Cluster, problem: &Problem, preview: &
     page.verbatim(remedies::remedy(problem, preview));
 }
 
-/// Returns the operator's summary without the problem messages: how many messages go where, and which are skipped.
+/// Returns the operator's summary without what has its own lines: how many messages go where, and which are skipped.
 fn scope_summary(preview: &Preview) -> String {
     let rest =
         preview.problems.iter().fold(preview.summary.clone(), |rest, problem| rest.replacen(&problem.message, "", 1));
-    without_own_lines(&rest)
+    let strength = preview.settlement.map(SettlementStrength::explanation);
+    without_own_lines(&strength.map_or(rest.clone(), |clause| rest.replace(&format!("; {clause}"), "")))
 }
 
 /// Removes what [`add_others`] and [`filter_notes::add`] show on lines of their own.
