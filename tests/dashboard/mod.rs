@@ -40,6 +40,11 @@ async fn messages_are_edited_by_a_rule_or_replaced() {
     BrowserHarness::with_chart("dashboard-editing").await.run("editing").await;
 }
 
+#[tokio::test]
+async fn consumer_group_queues_show_exceptions_and_are_replayed() {
+    BrowserHarness::with_chart("dashboard-apps").await.run("applications").await;
+}
+
 // tests/run.sh skips the dashboard tests with "shared" in their name if nginx is missing.
 #[tokio::test]
 async fn shared_mode_uses_user_permissions_and_escapes_messages() {

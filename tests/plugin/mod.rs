@@ -2,6 +2,7 @@
 
 mod access;
 mod auto_replay;
+mod consumer_groups;
 mod editing;
 mod explaining;
 mod exporting;
