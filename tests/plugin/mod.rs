@@ -3,6 +3,7 @@
 mod access;
 mod auto_replay;
 mod consumer_groups;
+mod credentials;
 mod editing;
 mod explaining;
 mod exporting;

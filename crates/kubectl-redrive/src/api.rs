@@ -3,6 +3,7 @@
 mod auto_replay;
 pub mod check;
 mod cluster;
+pub mod credentials;
 mod diagnosis;
 mod edit;
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! The error type of the plugin and the dashboard.
 
+use kube::client::AuthError;
 use std::error::Error;
 
 /// An error for the user. The message gives the cause, then the remedy.
@@ -63,11 +64,15 @@ impl Failure {
 
     /// `operation` completes the sentence "Could not ...", as in "replay payments".
     pub fn from_kube(operation: &str, error: &kube::Error) -> Self {
+        // Renewing the credentials fails inside a request.
+        if let kube::Error::Service(inner) = error
+            && let Some(failure) = inner.downcast_ref().cloned().or_else(|| inner.downcast_ref().map(Self::from_auth))
+        {
+            return failure;
+        }
         match error {
             kube::Error::Api(status) => Self::from_status(operation, status.code, &status.message),
-            kube::Error::Auth(error) => {
-                FailureKind::Unauthenticated.with_message(format!("Authentication failed: {}", root_cause(error)))
-            }
+            kube::Error::Auth(error) => Self::from_auth(error),
             kube::Error::SerdeError(error) => Self::new(format!(
                 "Could not {operation}: invalid response ({error}). Use the plugin version that matches the operator."
             )),
@@ -75,6 +80,21 @@ impl Failure {
             kube::Error::BuildRequest(error) => Self::new(format!("Could not {operation}: {error}")),
             _ => FailureKind::Unavailable.with_message(format!("The cluster is not responding: {}", root_cause(error))),
         }
+    }
+
+    fn from_auth(error: &AuthError) -> Self {
+        let cause = match error {
+            // The error itself has the command's arguments and its output.
+            AuthError::AuthExecRun { out, .. } => {
+                format!(
+                    "the auth-provider's command failed ({}).\n{}",
+                    out.status,
+                    String::from_utf8_lossy(&out.stderr)
+                )
+            }
+            _ => root_cause(error),
+        };
+        FailureKind::Unauthenticated.with_message(format!("Authentication failed: {cause}"))
     }
 
     fn from_status(operation: &str, code: u16, message: &str) -> Self {

@@ -1,8 +1,8 @@
 //! A Kubernetes client bound to one namespace.
 
 use super::lookup::AmbiguousNames;
-use super::status;
-use crate::args::{ConnectionFlags, invalid_kubeconfig};
+use super::{credentials, status};
+use crate::args::ConnectionFlags;
 use crate::failure::{Failure, FailureKind};
 use crate::format::text::{closest_match, sanitize, shell_quote};
 use futures::StreamExt;
@@ -81,10 +81,7 @@ impl Cluster {
     pub async fn connect(connection: &ConnectionFlags) -> Result<Cluster, Failure> {
         let config = connection.config().await?;
         let namespace = config.default_namespace.clone();
-        let client = Client::try_from(config).map_err(|error| match error {
-            kube::Error::Auth(_) => Failure::from_kube("log in", &error),
-            _ => invalid_kubeconfig(error),
-        })?;
+        let client = credentials::client(config).await?;
         let implied_namespace = connection.namespace.is_none().then(|| namespace.clone());
         Ok(Cluster { implied_namespace, ..Cluster::new(client, namespace, connection.flags()) })
     }

@@ -98,5 +98,6 @@ impl ConnectionFlags {
 }
 
 pub fn invalid_kubeconfig(error: impl Display) -> Failure {
-    Failure::new(format!("Invalid kubeconfig: {error}"))
+    // The other lines of a syntax error quote the file, which holds credentials.
+    Failure::new(format!("Invalid kubeconfig: {}", error.to_string().lines().next().unwrap_or_default()))
 }

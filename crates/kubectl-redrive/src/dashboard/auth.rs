@@ -4,14 +4,14 @@
 use super::explanations::Explanations;
 use super::params::Params;
 use super::security::header;
-use crate::api::Cluster;
+use crate::api::{Cluster, credentials};
 use crate::args::DashboardOptions;
 use crate::failure::{Failure, FailureKind};
 use axum::extract::{RawQuery, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum_extra::extract::cookie::{Cookie, SameSite};
 use http::HeaderMap;
-use kube::{Client, Config, config::AuthInfo};
+use kube::{Config, config::AuthInfo};
 use std::collections::HashMap;
 use std::io::{Write, stdout};
 use std::{sync::Arc, time::Instant};
@@ -109,7 +109,7 @@ impl Auth {
         if let Some(token) = token {
             config.auth_info.token = Some(token.into());
         }
-        let client = Client::try_from(config).map_err(|error| Failure::from_kube("log in", &error))?;
+        let client = credentials::client(config).await?;
         let cluster = Cluster::new(client, &self.config.default_namespace, &self.options.flags);
         Ok(Login {
             user: cluster.whoami().await?,

@@ -1,0 +1,43 @@
+//! Kubeconfigs with a credential plugin.
+
+use super::user::{User, assert_contains};
+use crate::support::Cluster;
+use serde_json::{Value, json};
+
+/// Returns a user whose kubeconfig `exec.json` runs the shell script `login.sh` to authenticate.
+async fn user_with_plugin(namespace: &str) -> (User, Value) {
+    Cluster::shared().await.create_namespace(namespace).await;
+    let user = User::in_namespace(namespace).await;
+    let mut config: Value = user.shell("kubectl config view --raw --minify -o json", 0).await.parse().expect("JSON");
+    config["users"][0]["user"] = json!({"exec": {
+        "apiVersion": "client.authentication.k8s.io/v1", "interactiveMode": "IfAvailable", "command": "sh",
+        "args": ["login.sh", "--password=hunter2"], "env": [{"name": "CLIENT_SECRET", "value": "hunter2"}],
+    }});
+    user.write("exec.json", &config.to_string());
+    (user, config)
+}
+
+#[tokio::test]
+async fn failures_never_print_secrets() {
+    let (user, _) = user_with_plugin("kr-exec-fails").await;
+    let expired = r#"{"status": {"token": "hunter2", "expirationTimestamp": "2020-01-01T00:00:00Z"}}"#;
+    let fails_on_renewal = format!("if [ -e ran ]; then echo $CLIENT_SECRET; exit 4; fi; touch ran; echo '{expired}'");
+    for (script, expected) in [
+        (
+            "echo $CLIENT_SECRET; echo 'Your session has ended' >&2; exit 3",
+            "Your session has ended Authentication failed: the credential plugin sh failed (exit status: 3).",
+        ),
+        (r#"echo '{"status": {"token": "hunter2'"#, "did not print an ExecCredential"),
+        (&fails_on_renewal, "the credential plugin sh failed (exit status: 4)."),
+    ] {
+        user.write("login.sh", script);
+        for command in ["queues", "dashboard"] {
+            let output = user.shell(&format!("rm -f ran; kubectl redrive {command} --kubeconfig exec.json"), 1).await;
+            assert_contains(&output, &[expected]);
+            assert!(!output.contains("hunter2"), "{output}");
+        }
+    }
+    user.write("broken", "users:\n- name: a\n  user: {token: hunter2\n- name: b\n");
+    let output = user.run("--kubeconfig broken", 1).await;
+    assert!(output.contains("Invalid kubeconfig") && !output.contains("hunter2"), "{output}");
+}
