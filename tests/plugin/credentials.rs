@@ -41,3 +41,23 @@ async fn failures_never_print_secrets() {
     let output = user.run("--kubeconfig broken", 1).await;
     assert!(output.contains("Invalid kubeconfig") && !output.contains("hunter2"), "{output}");
 }
+
+#[tokio::test]
+async fn plugin_prompts_once_and_a_missing_one_is_named() {
+    let (user, mut config) = user_with_plugin("kr-exec").await;
+    user.shell("kubectl create serviceaccount ana; kubectl create token ana >token", 0).await;
+    let expiry = jiff::Timestamp::now() + jiff::SignedDuration::from_mins(10);
+    let print =
+        format!(r#"printf '{{"status": {{"token": "%s", "expirationTimestamp": "{expiry:.0}"}}}}' "$(cat token)""#);
+    user.write("login.sh", &format!("echo run >>runs; printf 'Code: ' >&2; read code; {print}"));
+    let mut terminal = user.run_on_terminal("check --kubeconfig exec.json");
+    terminal.wait_for("Code:").await;
+    terminal.press("1234\n");
+    assert_contains(&terminal.wait_for_exit(0).await, &["system:serviceaccount:kr-exec:ana"]);
+    assert_eq!(user.shell("cat runs", 0).await, "run\n");
+
+    config["users"][0]["user"]["exec"]["command"] = json!("corp-login");
+    config["users"][0]["user"]["exec"]["installHint"] = json!("Get it from the wiki.");
+    user.write("exec.json", &config.to_string());
+    user.expect_output("--kubeconfig exec.json", 1, &["corp-login was not found. Get it from the wiki."]).await;
+}

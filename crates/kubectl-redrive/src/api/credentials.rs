@@ -10,7 +10,7 @@ use kube::config::{ExecConfig, ExecInteractiveMode};
 use kube::{Client, Config};
 use serde::Deserialize;
 use serde_json::json;
-use std::io::{IsTerminal, stdin};
+use std::io::{ErrorKind, IsTerminal, stdin};
 use std::process::Stdio;
 use std::sync::Arc;
 use tokio::process::Command;
@@ -95,7 +95,13 @@ async fn run(exec: &ExecConfig) -> Result<Credentials, Failure> {
             .with_message(format!("Authentication failed: the credential plugin {program} {cause}"))
     };
     // `Command::output` would capture stderr, which is where a plugin prompts.
-    let child = command(program, exec).spawn().map_err(|error| failure(format!("could not be run: {error}")))?;
+    let child = command(program, exec).spawn().map_err(|error| match error.kind() {
+        ErrorKind::NotFound => {
+            let hint = exec.install_hint.as_deref().unwrap_or("Install it, or add it to your PATH.");
+            failure(format!("was not found.\n{hint}"))
+        }
+        _ => failure(format!("could not be run: {error}")),
+    })?;
     let output = child.wait_with_output().await.map_err(|error| failure(format!("could not be read: {error}")))?;
     if !output.status.success() {
         return Err(failure(format!("failed ({}).", output.status)));
