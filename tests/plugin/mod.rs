@@ -13,4 +13,5 @@ mod inspecting;
 mod install;
 pub mod manual;
 mod replaying;
+mod typing;
 pub mod user;

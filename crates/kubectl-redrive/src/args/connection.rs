@@ -43,12 +43,18 @@ impl ConnectionFlags {
         let Self { context, cluster, user, .. } = self.clone();
         let options = KubeConfigOptions { context, cluster, user };
         let mut config = match self.read()? {
-            Some(file) => Config::from_custom_kubeconfig(file, &options).await.map_err(invalid_kubeconfig)?,
+            Some(file) => {
+                Config::from_custom_kubeconfig(with_schemes(file), &options).await.map_err(invalid_kubeconfig)?
+            }
             None => match Config::incluster() {
                 Ok(config) if self.context.is_none() => config,
                 _ => return Err(Failure::new("No kubeconfig found. Specify one with --kubeconfig or $KUBECONFIG.")),
             },
         };
+        // kube panics on a URL that lacks one of these.
+        if config.cluster_url.scheme().is_none() || config.cluster_url.authority().is_none() {
+            return Err(invalid_kubeconfig("the cluster's server must be a URL, such as https://HOST:6443"));
+        }
         config.connect_timeout = Some(CONNECT_TIMEOUT);
         config.default_namespace = self.namespace.clone().unwrap_or(config.default_namespace);
         if self.as_user.is_some() {
@@ -95,6 +101,15 @@ impl ConnectionFlags {
         };
         listed.into_iter().filter(|path| path.exists()).collect()
     }
+}
+
+/// A server may be `HOST:PORT`. It gets TLS, so that credentials are never sent in plain text by accident.
+fn with_schemes(mut file: Kubeconfig) -> Kubeconfig {
+    let servers = file.clusters.iter_mut().filter_map(|named| named.cluster.as_mut()?.server.as_mut());
+    for server in servers.filter(|server| !server.contains("://")) {
+        server.insert_str(0, "https://");
+    }
+    file
 }
 
 pub fn invalid_kubeconfig(error: impl Display) -> Failure {
