@@ -1,7 +1,8 @@
 //! Input as people type it: it either works, or the error says what does.
 
 use super::user::User;
-use crate::support::Cluster;
+use crate::support::{Cluster, Scenario, base64};
+use serde_json::json;
 
 #[tokio::test]
 async fn server_without_a_scheme_and_a_closed_pipe_cause_no_panic() {
@@ -11,4 +12,28 @@ async fn server_without_a_scheme_and_a_closed_pipe_cause_no_panic() {
     user.expect_output("--kubeconfig bare", 0, &["No queues in namespace kr-scheme."]).await;
     user.expect_output("--kubeconfig path", 1, &["Invalid kubeconfig"]).await;
     assert_eq!(user.shell("set -o pipefail; kubectl redrive version | true", 0).await, "");
+}
+
+#[tokio::test]
+async fn flags_and_names_are_understood_or_corrected() {
+    let scenario = Scenario::with_one_partition("kr-typing", 1).await;
+    let user = User::in_namespace("kr-typing").await;
+    let microseconds = jiff::Timestamp::now().as_microsecond();
+    let record = json!({"value": base64(r#"{"total":-12.50,"city":"Bern"}"#), "timestamp": microseconds});
+    let any_timestamp = json!({"message.timestamp.after.max.ms": i64::MAX.to_string()});
+    scenario
+        .clients
+        .request("alterConfigs", json!({"resource": "TOPIC", "name": "kr-typing", "set": any_timestamp}))
+        .await;
+    scenario.clients.request("produce", json!({"topic": "kr-typing", "records": [record]})).await;
+    scenario.reject_until(2).await;
+    for filter in ["--contains -12.50 --since 2H", "--contains 'Bern ' --since 'yesterday 08:00 UTC'"] {
+        assert_eq!(user.run(&format!("messages kr-typing {filter} -o name"), 0).await, "0@1\n");
+    }
+    for (rate, expected) in [("10/s", 10), ("1k", 1000)] {
+        assert_eq!(
+            user.json(&format!("preview kr-typing --pace {rate}"), 0).await["spec"]["messagesPerSecond"],
+            expected
+        );
+    }
 }

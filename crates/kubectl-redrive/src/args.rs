@@ -8,6 +8,7 @@ mod edit;
 mod filters;
 mod name;
 mod replay;
+pub mod time;
 mod values;
 mod why;
 
@@ -25,7 +26,7 @@ pub use why::{TypedFilters, WhyArgs};
 use clap::{Args, Parser, Subcommand, ValueEnum, value_parser};
 use name::replay_name;
 use std::path::PathBuf;
-use values::seconds;
+use values::{rate, seconds};
 
 const AFTER_HELP: &str = "\
 Examples:
@@ -115,7 +116,7 @@ pub enum Command {
         #[command(flatten)]
         replay: ReplayArg,
         /// Maximum messages per second
-        #[arg(value_parser = value_parser!(i32).range(1..=1_000_000))]
+        #[arg(value_parser = rate)]
         per_second: i32,
     },
     /// Cancel a replay; messages already sent are not recalled

@@ -4,7 +4,7 @@ use super::address::{Address, dead_letter_offsets, source_offsets};
 use super::values::{distinct, variant};
 use crate::failure::Failure;
 use clap::{Args, value_parser};
-use jiff::{Span, SpanRelativeTo, Timestamp, civil, tz::TimeZone};
+use jiff::{Timestamp, tz::TimeZone};
 use redrive_api::{Cause, HeaderMatch, KeyEncoding, Period, Selection, Time};
 use redrive_payload::{Filter, FilterError, Search, SearchError};
 
@@ -32,7 +32,7 @@ pub struct Filters {
     /// Header that the message must have
     #[arg(long, alias = "headers", value_name = "NAME=VALUE", value_parser = header)]
     pub header: Vec<HeaderMatch>,
-    /// Dead-lettered since: 2h, 3d, "2026-11-30 08:00" (local), 2026-11-30T08:00Z. For Connect and Streams: produced since
+    /// Dead-lettered since: 2h, 3d, 08:00, yesterday, "2026-11-30 08:00" (local), 2026-11-30T08:00Z. For Connect and Streams: produced since
     #[arg(long, alias = "since-time", value_name = "TIME")]
     pub since: Option<String>,
     /// Dead-lettered before this time, in the format of --since
@@ -151,36 +151,8 @@ fn header(text: &str) -> Result<HeaderMatch, &'static str> {
 }
 
 fn time(flag: &str, text: &str, now: Timestamp) -> Result<Time, Failure> {
-    let local = || TimeZone::system().to_timestamp(text.parse::<civil::DateTime>().ok()?).ok();
-    let time = text.parse().ok().or_else(local).or_else(|| time_ago(text, now));
-    let hint = "expected a duration, such as 2h or 3d, or a date and time, such as 2026-11-30T08:00Z";
-    time.map(Time).ok_or_else(|| Failure::new(format!("{flag} {text}: {hint}.")))
-}
-
-fn time_ago(text: &str, now: Timestamp) -> Option<Timestamp> {
-    // jiff parses 08:00:00 as eight hours, but the user means a time of day.
-    if text.contains(':') {
-        return None;
-    }
-    let span = text.parse::<Span>().ok()?;
-    now.checked_sub(span.abs().to_duration(SpanRelativeTo::days_are_24_hours()).ok()?).ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn parse(text: &str) -> Option<String> {
-        time("--since", text, "2026-12-24T12:00:00Z".parse().expect("a time")).ok().map(|time| time.0.to_string())
-    }
-
-    #[test]
-    fn parses_relative_and_absolute_times() {
-        for text in ["36h", "1d12h", "36 hours ago", "2160m", "2026-12-23T00:00Z", "2026-12-23 01:00:00+01:00"] {
-            assert_eq!(parse(text).as_deref(), Some("2026-12-23T00:00:00Z"), "{text}");
-        }
-        for text in ["", "yesterday", "08:00:00", "5", "99999999999999d"] {
-            assert_eq!(parse(text), None, "{text}");
-        }
-    }
+    let hint = "expected a duration, such as 2h or 3d, or a time, such as 08:00, yesterday or 2026-11-30T08:00Z";
+    super::time::parse(text, now, TimeZone::system())
+        .map(Time)
+        .ok_or_else(|| Failure::new(format!("{flag} {text}: {hint}.")))
 }

@@ -1,6 +1,6 @@
 //! Flags for the other parts of a DLQReplay spec: the target, the steps and the safety overrides.
 
-use super::values::{distinct, seconds, variant};
+use super::values::{distinct, rate, seconds, variant};
 use clap::{Args, value_parser};
 use redrive_api::{
     DLQReplaySpec, ErrorHeaders, KeyHash, OnUnsendable, Partitioning, RecordTime, Strategy, Target, Tolerance,
@@ -48,7 +48,7 @@ impl TargetFlags {
 #[command(next_help_heading = "Sending")]
 pub struct StepFlags {
     /// Maximum messages per second [default: 100]
-    #[arg(long, value_name = "N", value_parser = value_parser!(i32).range(1..=1_000_000))]
+    #[arg(long, value_name = "N", value_parser = rate)]
     #[arg(aliases = ["pace", "messages-per-second"])]
     pub rate: Option<i32>,
     /// canary (start with a small step) or all-at-once [default: canary]

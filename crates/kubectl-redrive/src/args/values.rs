@@ -23,6 +23,16 @@ pub fn seconds(text: &str) -> Result<i32, &'static str> {
         .ok_or("expected a positive duration in seconds, minutes or hours, such as 90s, 5m or 2h")
 }
 
+/// Parses messages per second, such as `100`, `10/s` or `1k`.
+pub fn rate(text: &str) -> Result<i32, &'static str> {
+    let text = text.trim().to_lowercase();
+    let count = text.strip_suffix("/s").or(text.strip_suffix("/sec")).unwrap_or(&text);
+    let (digits, factor) = count.strip_suffix('k').map_or((count, 1), |thousands| (thousands, 1000));
+    let rate = digits.parse::<i32>().ok().and_then(|number| number.checked_mul(factor));
+    rate.filter(|rate| (1..=1_000_000).contains(rate))
+        .ok_or("expected 1 to 1000000 messages per second, such as 100, 10/s or 1k")
+}
+
 /// Sorts and deduplicates values, because the API server rejects lists with duplicates.
 pub fn distinct<T: Clone + Ord>(values: &[T]) -> Vec<T> {
     BTreeSet::from_iter(values).into_iter().cloned().collect()

@@ -2,7 +2,7 @@
 
 use super::params::Params;
 use super::view;
-use crate::args::{EditFlags, Filters, Overrides, StepFlags, TargetFlags};
+use crate::args::{EditFlags, Filters, Overrides, StepFlags, TargetFlags, time};
 use crate::failure::Failure;
 use crate::format::text::shell_quote;
 use clap::{Arg, Args, Command};
@@ -70,12 +70,13 @@ fn has_name(flag: &Arg, name: &str) -> bool {
     flag.get_long() == Some(name) || flag.get_all_aliases().unwrap_or_default().contains(&name)
 }
 
-/// Adds `Z` to a time without a zone, because the dashboard shows all times in UTC.
+/// Adds a zone to a time without one, because the dashboard shows all times in UTC.
 fn in_utc(name: &str, value: &str) -> Option<String> {
-    if !matches!(name, "since" | "until") || value.trim().parse::<Timestamp>().is_ok() {
+    let value = value.trim();
+    if !matches!(name, "since" | "until") || !time::needs_zone(value) {
         return None;
     }
-    value.trim().parse::<civil::DateTime>().ok().map(|time| format!("{time}Z"))
+    Some(value.parse::<civil::DateTime>().map_or(format!("{value} UTC"), |time| format!("{time}Z")))
 }
 
 pub fn parse<T: Args>(params: &Params) -> Result<T, Failure> {
