@@ -1,6 +1,6 @@
 //! Input as people type it: it either works, or the error says what does.
 
-use super::user::User;
+use super::user::{User, suggested_command};
 use crate::support::{Cluster, Scenario, base64};
 use serde_json::json;
 
@@ -36,4 +36,12 @@ async fn flags_and_names_are_understood_or_corrected() {
             expected
         );
     }
+
+    user.expect_output("show dlq.kr-typing", 1, &["That is the dead-letter topic of the queue kr-typing."]).await;
+    user.expect_output("get kr-typing", 0, &["2 open in kr-typing."]).await;
+    let not_a_command = user.run("-n kr-typing kr-typing", 1).await;
+    user.expect_output(suggested_command(&not_a_command, "show"), 0, &["2 open in kr-typing."]).await;
+    user.expect_output("repaly kr-typing", 1, &["Did you mean replay?"]).await;
+    user.expect_output("replay kr-typing --dry-run=client", 1, &["The command preview"]).await;
+    user.expect_output("-w", 1, &["Only the command status has --watch"]).await;
 }

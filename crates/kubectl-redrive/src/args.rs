@@ -6,6 +6,7 @@ mod connection;
 mod dashboard;
 mod edit;
 mod filters;
+pub mod mistakes;
 mod name;
 mod replay;
 pub mod time;
@@ -75,6 +76,7 @@ pub enum Command {
     #[command(aliases = ["list", "ls"])]
     Queues,
     /// Show a queue's open messages by cause, and its replays
+    #[command(aliases = ["get", "describe"])]
     Show(QueueArg),
     /// Show what failed messages have in common, compared with neighbors that did not fail
     Why(WhyArgs),

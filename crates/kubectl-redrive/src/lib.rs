@@ -11,6 +11,7 @@ mod format;
 use args::Cli;
 use clap::Parser;
 use commands::Exit;
+use failure::Failure;
 use format::terminal::{Page, Stream};
 use std::process::ExitCode;
 
@@ -20,8 +21,7 @@ pub async fn run() -> ExitCode {
         Some(words) => commands::complete::complete(&words).await,
         None => match Cli::try_parse() {
             Ok(cli) => commands::run(cli).await,
-            // clap exits with 2 on a usage error, but here 2 means that messages returned.
-            Err(error) => Ok(if error.print().is_err() || error.use_stderr() { Exit::Error } else { Exit::Success }),
+            Err(error) => report_usage(&error),
         },
     };
     let exit = exit.unwrap_or_else(|failure| {
@@ -30,4 +30,13 @@ pub async fn run() -> ExitCode {
         Exit::Error
     });
     ExitCode::from(exit as u8)
+}
+
+/// clap exits with 2 on a usage error, but here 2 means that messages returned.
+fn report_usage(error: &clap::Error) -> Result<Exit, Failure> {
+    let words: Vec<_> = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
+    if let Some(message) = args::mistakes::explain(error, &words) {
+        return Err(Failure::new(message));
+    }
+    Ok(if error.print().is_err() || error.use_stderr() { Exit::Error } else { Exit::Success })
 }

@@ -141,11 +141,15 @@ impl Cluster {
         failure.kind.with_message(format!("{failure}{}", self.queue_hint(name).await.unwrap_or_default()))
     }
 
-    /// Suggests the other kind, a similar name or another namespace. Users who cannot list queues get no hint.
+    /// Suggests the other kind, the queue of a group or topic, a similar name or another namespace. Users who cannot list queues get no hint.
     async fn queue_hint(&self, name: &str) -> Option<String> {
         let local = self.queues(Scope::Namespace).await.ok()?;
         if let Some(other) = local.iter().find(|queue| queue.name() == name).map(QueueView::id) {
             return Some(format!(" There is one of the other kind: {}/{name}.", short_name(other.kind)));
+        }
+        if let Some(queue) = local.iter().find(|queue| queue.group_id() == name || queue.topic() == Some(name)) {
+            let role = if queue.group_id() == name { "group" } else { "dead-letter topic" };
+            return Some(format!(" That is the {role} of the queue {}.", queue.id().label()));
         }
         if let Some(similar) = closest_match(name, local.iter().map(|queue| queue.name().into())) {
             return Some(format!(" Did you mean {similar}?"));

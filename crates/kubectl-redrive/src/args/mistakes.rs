@@ -1,0 +1,35 @@
+//! Points to the right command after mistakes that come from kubectl's habits. No I/O.
+
+use super::Cli;
+use crate::format::text::shell_quote;
+use clap::CommandFactory;
+use clap::error::{ContextKind, ErrorKind};
+
+/// Returns a better message than clap's, if there is one. `words` are the arguments.
+pub fn explain(error: &clap::Error, words: &[String]) -> Option<String> {
+    match error.kind() {
+        ErrorKind::InvalidSubcommand => Some(not_a_command(&error.get(ContextKind::InvalidSubcommand)?.to_string(), words)),
+        ErrorKind::UnknownArgument => match error.get(ContextKind::InvalidArg)?.to_string().as_str() {
+            "--dry-run" => Some("There is no --dry-run. The command preview shows what a replay would do, and replay, rest and dismiss change nothing until you confirm.".into()),
+            "-w" | "--watch" => Some("Only the command status has --watch, for a replay. For a live view of the queues, use the command dashboard.".into()),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+fn not_a_command(word: &str, words: &[String]) -> String {
+    let cli = Cli::command();
+    let is_typo = |name: &&str| strsim::osa_distance(word, name) <= 1 || name.starts_with(word);
+    let similar = cli.get_subcommands().map(clap::Command::get_name).find(is_typo);
+    let question = similar.map(|name| format!(" Did you mean {name}?")).unwrap_or_default();
+    let mut others = words.to_vec();
+    if let Some(index) = others.iter().rposition(|other| other == word) {
+        others.remove(index);
+    }
+    let flags: String = others.iter().flat_map(|word| [" ".into(), shell_quote(word)]).collect();
+    format!(
+        "{word} is not a command; --help lists them.{question}\nIf it is a queue:   kubectl redrive show {}{flags}",
+        shell_quote(word)
+    )
+}
