@@ -44,4 +44,7 @@ async fn flags_and_names_are_understood_or_corrected() {
     user.expect_output("repaly kr-typing", 1, &["Did you mean replay?"]).await;
     user.expect_output("replay kr-typing --dry-run=client", 1, &["The command preview"]).await;
     user.expect_output("-w", 1, &["Only the command status has --watch"]).await;
+    for command in ["queues", "log", "show nothing-like-it"] {
+        user.expect_output(&format!("{command} -n kr-typng"), 1, &["There is no namespace kr-typng."]).await;
+    }
 }

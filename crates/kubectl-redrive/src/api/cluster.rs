@@ -6,6 +6,7 @@ use crate::args::ConnectionFlags;
 use crate::failure::{Failure, FailureKind};
 use crate::format::text::{closest_match, sanitize, shell_quote};
 use futures::StreamExt;
+use k8s_openapi::api::core::v1::Namespace;
 use kube::api::{ListParams, PostParams, WatchEvent, WatchParams};
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Resource, ResourceExt};
@@ -110,6 +111,18 @@ impl Cluster {
 
     pub fn api<K: Object>(&self) -> Api<K> {
         Api::namespaced(self.client.clone(), &encode_segment(&self.namespace))
+    }
+
+    /// Kubernetes lists nothing in a namespace that does not exist, which looks as if all were well. Most users may not get
+    /// namespaces, so this fails only if it is certain.
+    pub async fn ensure_namespace_exists(&self) -> Result<(), Failure> {
+        let api = Api::<Namespace>::all(self.client.clone());
+        match call("get the namespace", api.get(&encode_segment(&self.namespace))).await {
+            Err(failure) if failure.kind == FailureKind::NotFound => {
+                Err(failure.kind.with_message(format!("There is no namespace {}.", self.namespace)))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Lists replays and previews, newest first.

@@ -138,7 +138,10 @@ impl Cluster {
         if failure.kind != FailureKind::NotFound {
             return failure;
         }
-        failure.kind.with_message(format!("{failure}{}", self.queue_hint(name).await.unwrap_or_default()))
+        match self.queue_hint(name).await {
+            Some(hint) => failure.kind.with_message(format!("{failure}{hint}")),
+            None => self.ensure_namespace_exists().await.err().unwrap_or(failure),
+        }
     }
 
     /// Suggests the other kind, the queue of a group or topic, a similar name or another namespace. Users who cannot list queues get no hint.

@@ -41,6 +41,9 @@ pub async fn log(session: &Session, queue: Option<&TypedName>, limit: u16) -> Re
         Some(name) => vec![session.cluster.find_queue(name).await?],
         None => session.cluster.queues(session.scope).await?,
     };
+    if queues.is_empty() && session.scope == Scope::Namespace {
+        session.cluster.ensure_namespace_exists().await?;
+    }
     let (mut entries, exit) = read_ledgers(&session.cluster, &queues, i32::from(limit) + 1).await?;
     entries.sort_by_key(|entry| Reverse(entry.activity.started_at.0));
     let mut page = Page::new();

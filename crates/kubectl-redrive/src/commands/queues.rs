@@ -48,6 +48,9 @@ pub async fn list(session: &Session) -> Result<Exit, Failure> {
     let Session { cluster, scope, .. } = session;
     let (QueueList { mut queues, forbidden }, replays) =
         tokio::try_join!(cluster.queue_list(*scope), cluster.replays(*scope))?;
+    if queues.is_empty() && *scope == Scope::Namespace {
+        cluster.ensure_namespace_exists().await?;
+    }
     queues.sort_by_cached_key(QueueView::urgency);
     let queried = &queues[..queues.len().min(MAX_QUERIED)];
     let (details, liveness) = tokio::join!(
