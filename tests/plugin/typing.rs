@@ -47,4 +47,7 @@ async fn flags_and_names_are_understood_or_corrected() {
     for command in ["queues", "log", "show nothing-like-it"] {
         user.expect_output(&format!("{command} -n kr-typng"), 1, &["There is no namespace kr-typng."]).await;
     }
+    for command in ["preview kr-typing --allow-reader 'a.*,b-*'", "replay kr-typing --yes --allow-reader '*-cache'"] {
+        user.expect_output(command, 1, &["matches no group. Repeat the flag"]).await;
+    }
 }

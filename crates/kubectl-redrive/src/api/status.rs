@@ -1,6 +1,7 @@
 //! Reads the status of a DLQReplay. No I/O.
 
 use crate::failure::Failure;
+use crate::format::text::shell_quote;
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::{self, Reason};
@@ -78,6 +79,22 @@ pub fn ensure_spec_applied(replay: &DLQReplay) -> Result<(), Failure> {
     let required = replay.spec.selection.as_ref().map_or(1, Selection::required_version);
     if preview.selection_version.unwrap_or(1) < required {
         return Err(Failure::outdated_operator());
+    }
+    Ok(())
+}
+
+/// Fails on an `allowOtherReaders` entry that was meant as a list or a pattern. Group IDs may contain commas and asterisks, so only
+/// the preview's groups show that it was.
+pub fn ensure_readers_are_groups(entries: &[String], replay: &DLQReplay) -> Result<(), Failure> {
+    let groups = || preview(replay).into_iter().flat_map(|preview| &preview.targets).flat_map(|target| &target.groups);
+    for entry in entries {
+        let prefix = entry.strip_suffix(r"\*").or(entry.strip_suffix('*')).unwrap_or(entry);
+        if prefix.contains([',', '*']) && !groups().any(|group| group.group_id.starts_with(prefix)) {
+            return Err(Failure::new(format!(
+                "--allow-reader {} matches no group. Repeat the flag for each group, and use * only at the end, as in 'cache-*'.",
+                shell_quote(entry)
+            )));
+        }
     }
     Ok(())
 }

@@ -19,7 +19,11 @@ const PING_INTERVAL: Duration = Duration::from_secs(5);
 pub async fn preview(session: &Session, args: &ReplayArgs) -> Result<Exit, Failure> {
     let cluster = &session.cluster;
     let created = cluster.create_preview(build_spec(cluster, args).await?).await?;
-    let ready = Interrupt::listen().run_until_pressed(await_preview(cluster, created.clone())).await;
+    let checked = async {
+        let ready = await_preview(cluster, created.clone()).await?;
+        status::ensure_readers_are_groups(&args.overrides.allow_reader, &ready).map(|()| ready)
+    };
+    let ready = Interrupt::listen().run_until_pressed(checked).await;
     if !matches!(&ready, Some(Ok(ready)) if preview::startable(ready).is_some()) {
         discard(cluster, &created).await?;
     }
@@ -128,6 +132,7 @@ fn nothing_remains(earlier: &DLQReplay, is_filtered: bool) -> Page {
 
 pub async fn start(session: &Session, args: &StartArgs) -> Result<Exit, Failure> {
     let existing = session.cluster.replay(&args.name).await?;
+    status::ensure_readers_are_groups(&args.overrides.allow_reader, &existing)?;
     let updated = session.cluster.apply_overrides(&existing, &args.overrides).await?;
     let launch = Launch {
         session,
@@ -223,6 +228,14 @@ impl Launch<'_> {
         // The problems of an older preview may be fixed by now, and the operator checks again before it sends.
         let stop_if_blocked = !status::is_previewed(&object) && self.action == Action::Replay;
         let mut ready = await_preview(cluster, object).await?;
+        if self.owns_preview {
+            // The user cannot remove the entries that `rest` inherits.
+            let inherited =
+                self.rest_of.map(|origin| origin.earlier.spec.allow_other_readers.as_slice()).unwrap_or_default();
+            let mut typed = ready.spec.allow_other_readers.clone();
+            typed.retain(|entry| !inherited.contains(entry));
+            status::ensure_readers_are_groups(&typed, &ready)?;
+        }
         if let Some(origin) = self.rest_of {
             origin.name_in_summary(&mut ready);
         }
