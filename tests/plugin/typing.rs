@@ -50,4 +50,7 @@ async fn flags_and_names_are_understood_or_corrected() {
     for command in ["preview kr-typing --allow-reader 'a.*,b-*'", "replay kr-typing --yes --allow-reader '*-cache'"] {
         user.expect_output(command, 1, &["matches no group. Repeat the flag"]).await;
     }
+    user.expect_output("messages kr-typing --header App.id=id-0", 0, &[r#"no header "App.id"; some have "app.id""#])
+        .await;
+    user.expect_output("messages kr-typing --header app.id=ID-0", 0, &["with a different value"]).await;
 }

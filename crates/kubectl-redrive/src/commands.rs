@@ -12,6 +12,7 @@ mod ending;
 mod export;
 mod filter_notes;
 mod follow;
+mod header_hint;
 mod hints;
 mod log;
 mod lost;

@@ -1,7 +1,7 @@
 //! The `messages` command, which lists a queue's messages one per line.
 
 use super::empty_columns::EmptyColumns;
-use super::{Exit, Session, filter_notes, hints};
+use super::{Exit, Session, filter_notes, header_hint, hints};
 use crate::api::QueueId;
 use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
@@ -41,7 +41,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     }
     let shown = answer.messages.len() as u64;
     let is_complete = before.is_none() && args.before.is_none();
-    let matching = if is_complete { Some(shown) } else { count(session, queue, selection).await? };
+    let matching = if is_complete { Some(shown) } else { count(session, queue, selection.clone()).await? };
     let before = if matching == Some(shown) { None } else { before };
     let mut page = Page::new();
     match shown {
@@ -50,6 +50,9 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         0 => page.text("No open messages match. Add --include-replayed to show replayed and dismissed messages."),
         _ => page.table(table(&answer, queue, has_columns, now, session.printer.is_wide())),
     };
+    if let Some(selection) = selection.as_ref().filter(|_| shown == 0 && is_complete && session.printer.is_text()) {
+        page.colored(Tone::Warning, header_hint::find(&session.cluster, queue, selection).await.unwrap_or_default());
+    }
     if let Some(before) = &before {
         let total = matching.map_or("shown".into(), |all| format!("of {} matching", number(all.cast_signed())));
         page.text(format!(
