@@ -53,4 +53,9 @@ async fn flags_and_names_are_understood_or_corrected() {
     user.expect_output("messages kr-typing --header App.id=id-0", 0, &[r#"no header "App.id"; some have "app.id""#])
         .await;
     user.expect_output("messages kr-typing --header app.id=ID-0", 0, &["with a different value"]).await;
+
+    let this_year = jiff::Timestamp::now().strftime("%Y-");
+    user.expect_output("message kr-typing 0@0", 0, &[&format!("Produced at {this_year}"), "Dead-lettered at 20"]).await;
+    user.expect_output("message kr-typing 0@1", 0, &["Produced at an unknown time"]).await;
+    assert_eq!(user.json("export kr-typing --message 0@1", 0).await["producedAt"], json!(null));
 }

@@ -6,7 +6,7 @@ use crate::args::MessageArgs;
 use crate::failure::Failure;
 use crate::format::payload::{self, Part, content_line, position};
 use crate::format::terminal::{Column::*, Page, Stream, Table, Tone};
-use crate::format::text::{ago, plural, sanitize};
+use crate::format::text::{ago, plural, sanitize, valid_time};
 use crate::format::{application, uncertain};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Attempt, Message, MessageAnswer, MessageQuestion, MessageState, Origin, RecordLocation};
@@ -48,6 +48,7 @@ fn page(answer: &MessageAnswer, queue: &QueueView, as_hex: bool) -> Page {
     if queue.id().is_consumer_group() {
         add_exception(&mut page, message);
     }
+    page.text(exact_times(answer));
     for attempt in &answer.attempts {
         page.text(sanitize(&describe_attempt(attempt, kind, now)));
     }
@@ -93,6 +94,21 @@ fn page(answer: &MessageAnswer, queue: &QueueView, as_hex: bool) -> Page {
     page
 }
 
+/// Returns the times to look for in a consumer's log.
+fn exact_times(answer: &MessageAnswer) -> String {
+    let message = &answer.message;
+    let own = &message.dead_lettered_at;
+    let (produced, failed) =
+        if message.original_timestamp { (Some(own), None) } else { (answer.produced_at.as_ref(), Some(own)) };
+    let sentences = [("Produced", produced), ("Dead-lettered", failed)].into_iter().filter_map(|(event, time)| {
+        Some(match valid_time(time?) {
+            Some(time) => format!("{event} at {time:.0}."),
+            None => format!("{event} at an unknown time: the timestamp is out of range."),
+        })
+    });
+    sentences.collect::<Vec<_>>().join(" ")
+}
+
 fn add_exception(page: &mut Page, message: &Message) {
     let class = if message.error.is_empty() { application::NO_EXCEPTION } else { &message.error };
     page.verbatim(sanitize(&format!("Exception: {class}")));
@@ -122,7 +138,8 @@ fn describe_source(message: &Message, queue: &QueueView, now: Timestamp) -> Stri
 fn describe_failure(message: &Message, kind: QueueKind, now: Timestamp) -> String {
     let when = ago(message.dead_lettered_at.0, now);
     if message.original_timestamp {
-        return format!("Produced {when}. The dead letter does not record when it failed.");
+        let produced = valid_time(&message.dead_lettered_at).map(|_| format!("Produced {when}. ")).unwrap_or_default();
+        return format!("{produced}The dead letter does not record when it failed.");
     }
     let cause = match message.cause {
         _ if kind == QueueKind::ConsumerGroupDLQ => "Failed".into(),

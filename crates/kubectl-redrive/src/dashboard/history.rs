@@ -1,6 +1,7 @@
 //! The events in the life of one message. No I/O.
 
 use super::view;
+use crate::format::text::valid_time;
 use redrive_api::dlq_query::{Attempt, MessageAnswer};
 
 /// Returns the time and description of each event, oldest first.
@@ -12,7 +13,7 @@ pub fn events(answer: &MessageAnswer, is_source_known: bool) -> Vec<(String, Str
     // A replayed record has the time of its replay, which the attempts show.
     if let Some(time) = answer.produced_at.as_ref().or(own_timestamp).filter(|_| message.returns == 0) {
         let topic = if is_source_known { format!(" to {}", message.source.topic) } else { String::new() };
-        events.push((Some(time.0), format!("Produced{topic}")));
+        events.push((valid_time(time), format!("Produced{topic}")));
     }
     let first = if message.original_timestamp { "First produced" } else { "First failed" };
     events.extend(message.first_failed_at.as_ref().map(|time| (Some(time.0), first.into())));
@@ -24,7 +25,7 @@ pub fn events(answer: &MessageAnswer, is_source_known: bool) -> Vec<(String, Str
         format!("Failed{}{delivery}", if message.returns > 0 { " again" } else { "" }),
     ));
     events.extend(later.into_iter().map(event));
-    events.into_iter().map(|(time, text)| (time.map_or("Later".into(), view::utc_time), text)).collect()
+    events.into_iter().map(|(time, text)| (time.map_or("Unknown".into(), view::utc_time), text)).collect()
 }
 
 fn describe_attempt(attempt: &Attempt) -> String {

@@ -2,7 +2,7 @@
 
 use super::application;
 use super::payload::{Part, position};
-use super::text::escape_json;
+use super::text::{escape_json, valid_time};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use redrive_api::QueueKind;
 use redrive_api::dlq_query::{Content, Message, MessageAnswer, MessageHeader};
@@ -30,7 +30,10 @@ pub fn line(answer: &MessageAnswer, kind: QueueKind, columns: &[String], raw: bo
         line.add_json("columns", &results.finish());
     }
     let own_timestamp = message.original_timestamp.then_some(&message.dead_lettered_at);
-    line.add("producedAt", &json!(answer.produced_at.as_ref().or(own_timestamp)));
+    line.add(
+        "producedAt",
+        &json!(answer.produced_at.as_ref().or(own_timestamp).filter(|time| valid_time(time).is_some())),
+    );
     line.add("failure", &failure(message, kind));
     line.add("state", &json!(message.state));
     line.add("origin", &json!(message.origin));

@@ -1,7 +1,7 @@
 //! Formats durations, numbers and untrusted text.
 
 use jiff::{SignedDuration, Timestamp};
-use redrive_api::Cause;
+use redrive_api::{Cause, Time};
 
 /// Formats an age for a table column, as kubectl does: `12m`.
 pub fn age(time: Timestamp, now: Timestamp) -> String {
@@ -12,6 +12,11 @@ pub fn age(time: Timestamp, now: Timestamp) -> String {
 /// Formats an age for a sentence: `12 min ago`.
 pub fn ago(time: Timestamp, now: Timestamp) -> String {
     format!("{} ago", duration(now.duration_since(time)))
+}
+
+/// Returns `None` for the epoch, which the operator reports if a record's timestamp is out of range, as one in microseconds is.
+pub fn valid_time(time: &Time) -> Option<Timestamp> {
+    (time.0 != Timestamp::UNIX_EPOCH).then_some(time.0)
 }
 
 /// Formats a duration with a single unit: `12 min`.
