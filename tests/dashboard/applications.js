@@ -65,7 +65,7 @@ async function exceptionSelectsItsMessages() {
   await user.sees("Replay 4…");
   assert.equal(JSON.parse(await runCommand(`${await user.command("messages")} -o json`)).items.length, 4);
   await user.press("order-1");
-  await user.sees("Failure java.lang.IllegalStateException", "Stack trace", "at shop.Billing.charge");
+  await user.sees("Failure java.lang.IllegalStateException", /Stack trace java.lang.IllegalStateException: .* at shop.Billing.charge.* Wrapped in: org.spring/);
   await user.audit("trace");
   await user.page.keyboard.press("Escape");
 }

@@ -157,9 +157,10 @@ pub fn settlement(replay: &DLQReplay) -> Option<SettlementStrength> {
     preview(replay)?.settlement
 }
 
-/// Whether any selected dead letter does not name its source.
+/// Whether the replay sends messages whose dead letters do not name their source. Without a target, it skips them.
 pub fn lacks_coordinates(replay: &DLQReplay) -> bool {
-    preview(replay).is_some_and(|preview| preview.without_coordinates.unwrap_or(0) > 0)
+    let has_target = replay.spec.target.as_ref().is_some_and(|target| target.topic.is_some());
+    has_target && preview(replay).is_some_and(|preview| preview.without_coordinates.unwrap_or(0) > 0)
 }
 
 /// Whether messages have returned that may be new ones now. Without coordinates, nothing links them to the replay.

@@ -174,7 +174,7 @@ impl Report<'_> {
             return "Nothing stands out in those.".into();
         }
         if !answer.exceptions.is_empty() {
-            return "Their contents look like those of the others.".into();
+            return "No pattern stands out in their contents.".into();
         }
         "These messages look like the others. Check the consumer's log for the cause.".into()
     }

@@ -223,7 +223,7 @@ fn verdict(answer: &WhyAnswer) -> &'static str {
     } else if answer.others == 0 {
         "There are no processed messages to compare these with."
     } else if !answer.exceptions.is_empty() {
-        "Their contents look like those of the others."
+        "No pattern stands out in their contents."
     } else {
         "These messages look like the others."
     }

@@ -102,7 +102,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         },
         exception: id.is_consumer_group().then(|| application::text(message.error_message.as_ref())),
         notes: notes(message, id.kind, is_source_known),
-        trace: clip(&application::text(answer.trace.as_ref()), MAX_TRACE_CHARS),
+        trace: clip(&root_cause_first(&application::text(answer.trace.as_ref())), MAX_TRACE_CHARS),
         findings: findings.into_iter().map(FindingView::new).collect(),
         history: history::events(&answer, is_source_known),
         headers: headers(&answer),
@@ -219,6 +219,14 @@ fn headers(answer: &MessageAnswer) -> Vec<(String, String)> {
     shown
         .map(|header| (clip(&header.name, MAX_HEADER_NAME_CHARS), header.value.as_ref().map_or("(null)".into(), value)))
         .collect()
+}
+
+/// The application's own frames are in the last cause, which the framework's frames would push out of view.
+fn root_cause_first(trace: &str) -> String {
+    match trace.rsplit_once("\nCaused by: ") {
+        Some((wrappers, root)) => format!("{}\n\nWrapped in: {wrappers}", root.trim_end()),
+        None => trace.into(),
+    }
 }
 
 fn notes(message: &Message, kind: QueueKind, is_source_known: bool) -> Vec<&'static str> {
