@@ -2,6 +2,8 @@
 
 mod access;
 mod auto_replay;
+mod consumer_groups;
+mod credentials;
 mod editing;
 mod explaining;
 mod exporting;
@@ -11,4 +13,5 @@ mod inspecting;
 mod install;
 pub mod manual;
 mod replaying;
+mod typing;
 pub mod user;

@@ -1,5 +1,6 @@
 //! The error type of the plugin and the dashboard.
 
+use kube::client::AuthError;
 use std::error::Error;
 
 /// An error for the user. The message gives the cause, then the remedy.
@@ -17,6 +18,10 @@ pub enum FailureKind {
     Unauthenticated,
     Forbidden,
     NotFound,
+    /// The cluster has no CRD for this kind of object.
+    NotInstalled,
+    /// Queues of both kinds have the name.
+    Ambiguous,
     /// The cluster or the operator is not responding. A retry may succeed.
     Unavailable,
 }
@@ -30,6 +35,11 @@ impl FailureKind {
 impl Failure {
     pub fn new(message: impl Into<String>) -> Self {
         FailureKind::Rejected.with_message(message)
+    }
+
+    /// Whether the object does not exist as far as this user can see.
+    pub fn is_invisible(&self) -> bool {
+        matches!(self.kind, FailureKind::NotFound | FailureKind::NotInstalled | FailureKind::Forbidden)
     }
 
     pub fn outdated_crds() -> Self {
@@ -54,11 +64,15 @@ impl Failure {
 
     /// `operation` completes the sentence "Could not ...", as in "replay payments".
     pub fn from_kube(operation: &str, error: &kube::Error) -> Self {
+        // Renewing the credentials fails inside a request.
+        if let kube::Error::Service(inner) = error
+            && let Some(failure) = inner.downcast_ref().cloned().or_else(|| inner.downcast_ref().map(Self::from_auth))
+        {
+            return failure;
+        }
         match error {
             kube::Error::Api(status) => Self::from_status(operation, status.code, &status.message),
-            kube::Error::Auth(error) => {
-                FailureKind::Unauthenticated.with_message(format!("Authentication failed: {}", root_cause(error)))
-            }
+            kube::Error::Auth(error) => Self::from_auth(error),
             kube::Error::SerdeError(error) => Self::new(format!(
                 "Could not {operation}: invalid response ({error}). Use the plugin version that matches the operator."
             )),
@@ -68,13 +82,28 @@ impl Failure {
         }
     }
 
+    fn from_auth(error: &AuthError) -> Self {
+        let cause = match error {
+            // The error itself has the command's arguments and its output.
+            AuthError::AuthExecRun { out, .. } => {
+                format!(
+                    "the auth-provider's command failed ({}).\n{}",
+                    out.status,
+                    String::from_utf8_lossy(&out.stderr)
+                )
+            }
+            _ => root_cause(error),
+        };
+        FailureKind::Unauthenticated.with_message(format!("Authentication failed: {cause}"))
+    }
+
     fn from_status(operation: &str, code: u16, message: &str) -> Self {
         let cause = without_preamble(message);
         let is_unknown_kind = message.contains("the requested resource") || message.contains("page not found");
         match code {
             401 => FailureKind::Unauthenticated.with_message("The cluster rejected your credentials. Log in again."),
             403 => FailureKind::Forbidden.with_message(format!("You are not allowed to {operation}: {cause}")),
-            404 if is_unknown_kind => Self::new(format!(
+            404 if is_unknown_kind => FailureKind::NotInstalled.with_message(format!(
                 "Could not {operation}: Redrive is not installed in this cluster, or is older than this plugin. \
                  Install it, or use another --context."
             )),
