@@ -64,6 +64,18 @@ impl<'a> Tally<'a> {
             .collect()
     }
 
+    fn returned_of_sent(&self) -> u64 {
+        count(&self.account.sent) - count(&self.account.not_returned())
+    }
+
+    /// An uncertain message does not count as sent, but a consumer that reads uncommitted records can fail on it.
+    fn uncertain_returns(&self) -> String {
+        match self.account.returned() - self.returned_of_sent() {
+            0 => String::new(),
+            count => format!(", and {} returned too", counted(count, "uncertain message")),
+        }
+    }
+
     fn skipped(&self) -> String {
         let skipped = &self.account.skipped;
         format!("{} <was|were> skipped: dead letters {}", count(skipped), format_offsets(skipped))
@@ -198,10 +210,11 @@ fn all_settled(tally: &Tally<'_>) -> (Reason, String) {
 
 fn within_tolerance(tally: &Tally<'_>, max_returned: Tolerance) -> (Reason, String) {
     let message = format!(
-        "{} <message was|messages were> sent: {} settled and {} returned, within the tolerance of {max_returned}",
+        "{} <message was|messages were> sent: {} settled and {} returned{}, within the tolerance of {max_returned}",
         tally.sent,
         count(&tally.account.not_returned()),
-        tally.account.returned()
+        tally.returned_of_sent(),
+        tally.uncertain_returns()
     );
     success_unless_incomplete(Reason::WithinTolerance, tally, message)
 }
@@ -221,7 +234,8 @@ fn returned(tally: &Tally<'_>, max_returned: Tolerance) -> String {
     let first = first.map(|error| format!(" ({error})")).unwrap_or_default();
     let returned = account.returned();
     let sent = counted(tally.sent, "sent message");
-    let dead_letters = pluralize(returned, "<a dead letter|dead letters>");
+    let of_sent = tally.returned_of_sent();
+    let dead_letters = pluralize(of_sent, "<a dead letter|dead letters>");
     let limit = if max_returned.is_zero() {
         String::new()
     } else if returned > max_returned.allowed(tally.sent) {
@@ -229,7 +243,8 @@ fn returned(tally: &Tally<'_>, max_returned: Tolerance) -> String {
     } else {
         ", including every message of the last step".to_owned()
     };
-    format!("{returned} of {sent} returned as {dead_letters}{first}{limit}{}", tally.unsent_clauses())
+    let uncertain = tally.uncertain_returns();
+    format!("{of_sent} of {sent} returned as {dead_letters}{uncertain}{first}{limit}{}", tally.unsent_clauses())
 }
 
 /// The final message of a replay that an error ended.
