@@ -51,6 +51,19 @@ impl World<Applications> {
         self.api.replays.objects.values().for_each(|replay| check_canary(application, &written, replay));
     }
 
+    /// Counts the aborted records that failed and whose original is deleted. Redrive may count such a message twice, because the
+    /// topic ID of its first dead letter is unknown.
+    pub fn untraceable_count(&self) -> usize {
+        let application = &self.workload.application;
+        let is_untraceable = |record: &&WrittenRecord<'_>| {
+            let first = application.dead_letters.iter().find(|dead_letter| dead_letter.value == *record.value);
+            !record.is_committed
+                && has_failed(application, record.position, now())
+                && first.is_some_and(|first| is_deleted(&self.kafka, first.source))
+        };
+        self.kafka.messages().iter().filter(is_untraceable).count()
+    }
+
     /// Returns the first dead letter of each message that was never sent, has returned, or was lost or left unconfirmed.
     /// The application must be idle, because a record in flight looks like a lost one.
     pub fn open_messages(&self) -> BTreeSet<(i32, i64)> {
@@ -77,6 +90,10 @@ impl World<Applications> {
             application.dead_letters.iter().filter(|dead_letter| !has_coordinates || seen.insert(&dead_letter.value));
         messages.filter(is_open).map(|first| first.location).collect()
     }
+}
+
+fn is_deleted(kafka: &Kafka, (_, partition, offset): RecordPosition) -> bool {
+    offset < kafka.topics[SOURCE].partitions[partition].start
 }
 
 fn first_dead_letter(application: &Application, position: RecordPosition) -> Option<&DeadLetter> {
@@ -121,10 +138,7 @@ fn check_origin_order(kafka: &Kafka, application: &Application, written: &[Writt
         };
         // A deleted original that failed before the queue existed has an unknown topic ID, so it precedes any returned message.
         let has_returned = first.location != record.dead_letter();
-        if application.framework.has_coordinates()
-            && has_returned
-            && offset < kafka.topics[SOURCE].partitions[partition].start
-        {
+        if application.framework.has_coordinates() && has_returned && is_deleted(kafka, first.source) {
             continue;
         }
         assert_eq!(record.position.0, kafka.topics[SOURCE].id, "payload integrity: {:?} went elsewhere", record.value);
@@ -149,11 +163,10 @@ fn check_committed_first(kafka: &Kafka, application: &Application, written: &[Wr
     for record in written {
         let dead_letter =
             application.dead_letters.iter().find(|dead_letter| dead_letter.location == record.dead_letter());
-        let (_, partition, offset) = dead_letter.expect("a replayed record names a dead letter").source;
+        let source @ (_, partition, offset) = dead_letter.expect("a replayed record names a dead letter").source;
         let mut commits = application.commits.iter().filter(|commit| commit.0 == partition);
         let is_passed = commits.any(|(_, committed, at)| *committed > offset && *at <= record.origin.at);
-        let is_deleted = offset < kafka.topics[SOURCE].partitions[partition].start;
-        assert!(is_passed || is_deleted, "committed first: {} sent {:?}", record.replay(), record.value);
+        assert!(is_passed || is_deleted(kafka, source), "committed first: {} sent {:?}", record.replay(), record.value);
     }
 }
 
