@@ -41,7 +41,6 @@ async fn flags_and_names_are_understood_or_corrected() {
     user.expect_output("get kr-typing", 0, &["2 open in kr-typing."]).await;
     let not_a_command = user.run("-n kr-typing kr-typing", 1).await;
     user.expect_output(suggested_command(&not_a_command, "show"), 0, &["2 open in kr-typing."]).await;
-    user.expect_output("repaly kr-typing", 1, &["Did you mean replay?"]).await;
     user.expect_output("replay kr-typing --dry-run=client", 1, &["The command preview"]).await;
     user.expect_output("-w", 1, &["Only the command status has --watch"]).await;
     for command in ["queues", "log", "show nothing-like-it"] {

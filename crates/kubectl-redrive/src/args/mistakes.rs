@@ -22,14 +22,14 @@ fn not_a_command(word: &str, words: &[String]) -> String {
     let cli = Cli::command();
     let is_typo = |name: &&str| strsim::osa_distance(word, name) <= 1 || name.starts_with(word);
     let similar = cli.get_subcommands().map(clap::Command::get_name).find(is_typo);
-    let question = similar.map(|name| format!(" Did you mean {name}?")).unwrap_or_default();
-    let mut others = words.to_vec();
-    if let Some(index) = others.iter().rposition(|other| other == word) {
-        others.remove(index);
+    let question = similar.map(|name| format!(" Did you mean '{name}'?")).unwrap_or_default();
+    let error = format!("{word} is not a command; --help lists them.{question}");
+    let Some(index) = words.iter().rposition(|other| other == word) else { return error };
+    let (before, after) = (&words[..index], &words[index + 1..]);
+    // A word with an argument was meant as a command.
+    if after.first().is_some_and(|next| !next.starts_with('-')) {
+        return error;
     }
-    let flags: String = others.iter().flat_map(|word| [" ".into(), shell_quote(word)]).collect();
-    format!(
-        "{word} is not a command; --help lists them.{question}\nIf it is a queue:   kubectl redrive show {}{flags}",
-        shell_quote(word)
-    )
+    let flags: String = before.iter().chain(after).flat_map(|word| [" ".into(), shell_quote(word)]).collect();
+    format!("{error}\nIf it is a queue:   kubectl redrive show {}{flags}", shell_quote(word))
 }
