@@ -39,7 +39,7 @@ async fn usage_errors_name_the_cause_and_exit_with_1() {
         ("replay x --message ''", "such as 0@4711"),
         ("replay x --header tenant", "NAME=VALUE"),
         ("replay x -A", "Specify the namespace with -n."),
-        ("rate x 0", "1..=1000000"),
+        ("rate x 0", "1 to 1000000"),
     ];
     for (args, cause) in cases {
         User::without_cluster().expect_output(args, 1, &[cause]).await;
