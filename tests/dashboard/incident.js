@@ -81,7 +81,7 @@ async function otherReaderMustBeAllowed() {
   });
   await user.press("Replay settings");
   await user.type("Messages per second", "0", "Enter");
-  await user.sees(/'Messages per second': 0 is not in 1/);
+  await user.sees(/'Messages per second': expected 1 to 1000000/);
   await user.type("Messages per second", "1", "Enter");
   await user.sees("Up to 1 per second");
   await user.audit("preview");
