@@ -121,7 +121,7 @@ async fn consumer_group_queue_states_map_to_a_health_status() {
     for (name, change, expected) in [
         ("first", json!({}), ["Healthy", "Current"]),
         ("first", json!({"suspend": true}), ["Suspended", "Current"]),
-        ("ledger", json!({"topic": {"name": "redrive.ledger"}}), ["Degraded", "Failed"]),
+        ("ledger", json!({"topic": {"name": scenario.ledger()}}), ["Degraded", "Failed"]),
         ("unreachable", unreachable, ["Progressing", "InProgress"]),
     ] {
         let unreconciled = queues.apply(name, &merge_patch(&spec, change)).await.expect("a valid object");
