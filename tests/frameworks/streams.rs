@@ -14,6 +14,15 @@ async fn failure_on_the_input_topic() {
     assert!(!problem(&preview, "RepeatsEffects").blocking);
 }
 
+/// Such a group is neither a classic nor a consumer group, and Kafka describes it with a request of its own.
+#[tokio::test]
+async fn group_with_the_streams_protocol() {
+    let scenario = GroupScenario::start("fw-streams-group").await;
+    let incident = Incident::start(scenario, "streams", &[FAST_COMMITS, ("protocol", "streams")], None).await;
+    let preview = incident.resolve(fast_queue("Streams"), NoFailureSeen).await;
+    assert_eq!(json!(preview.targets[0].groups[0].type_), "Streams");
+}
+
 #[tokio::test]
 async fn repartition_topic_is_no_target() {
     let scenario = GroupScenario::start("fw-repartition").await;

@@ -10,7 +10,7 @@ import org.apache.kafka.streams.kstream.KStream;
 
 /**
  * Runs a Kafka Streams application for each deployment. With the setting {@code repartition}, orders fail behind a repartition
- * topic. {@code commitMillis} is the commit interval.
+ * topic. {@code commitMillis} is the commit interval, and {@code protocol} is the group.protocol.
  */
 final class Main {
     private Main() {}
@@ -29,6 +29,7 @@ final class Main {
         StreamsConfig config = new StreamsConfig(Map.of(
             "bootstrap.servers", deployment.get("bootstrap"),
             "application.id", deployment.get("group"),
+            "group.protocol", deployment.get("protocol", "classic"),
             "state.dir", deployment.file("state").toString(),
             "commit.interval.ms", deployment.get("commitMillis", "30000"),
             "default.key.serde", Serdes.StringSerde.class,
