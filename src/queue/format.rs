@@ -17,6 +17,9 @@ use std::sync::Arc;
 /// Kafka's limit on the length of a topic name.
 pub const MAX_TOPIC_NAME_BYTES: usize = 249;
 
+/// No log is this long. A larger offset would overflow in the arithmetic on positions.
+const MAX_OFFSET: i64 = (1 << 62) - 1;
+
 /// Why a record in a dead-letter topic cannot be parsed as a dead letter.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseDeadLetterError {
@@ -30,6 +33,8 @@ pub enum ParseDeadLetterError {
     InvalidTopicName,
     #[error("header {header} must be a non-negative integer, but is \"{value}\"")]
     InvalidNumber { header: &'static str, value: String },
+    #[error("header {0} is too large for an offset")]
+    OffsetTooLarge(String),
     /// It does not quote the value, because a wrong mapping can name a header with payload data.
     #[error("header {header} {problem}")]
     Mismatch { header: String, problem: &'static str },
@@ -118,6 +123,10 @@ impl Format {
     pub fn error_texts<'r>(&'r self, dead_letter: &'r Record) -> impl Iterator<Item = &'r [u8]> {
         self.0.iter().flat_map(|mapped| mapped.error_texts(dead_letter))
     }
+}
+
+fn check_offset(header: &str, offset: i64) -> Result<i64, ParseDeadLetterError> {
+    if offset > MAX_OFFSET { Err(ParseDeadLetterError::OffsetTooLarge(header.into())) } else { Ok(offset) }
 }
 
 fn is_topic_name(name: &str) -> bool {

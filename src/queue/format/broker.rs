@@ -2,7 +2,7 @@
 //!
 //! The broker writes six headers, all UTF-8 text, with numbers in decimal. It copies none of the original record's headers.
 
-use super::{ParseDeadLetterError, is_topic_name};
+use super::{ParseDeadLetterError, check_offset, is_topic_name};
 use crate::kafka::Coordinates;
 use crate::kafka::record::Record;
 use crate::ledger::dead_letter::{Cause, DeadLetter};
@@ -34,7 +34,7 @@ pub fn parse(record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
     let source = Coordinates {
         topic: topic(headers)?,
         partition: required(number(headers, PARTITION)?, PARTITION)?,
-        offset: required(number(headers, OFFSET)?, OFFSET)?,
+        offset: check_offset(OFFSET, required(number(headers, OFFSET)?, OFFSET)?)?,
     };
     let (cause, message) = cause(headers)?;
     Ok(DeadLetter {
@@ -191,6 +191,12 @@ mod tests {
             is_exact: true,
         };
         assert_eq!(parsed, expected);
+    }
+
+    #[test]
+    fn offset_that_no_log_can_have_is_rejected() {
+        let parsed = parse(&with(OFFSET, Some(i64::MAX.to_string().as_bytes())));
+        assert_eq!(parsed.err(), Some(ParseDeadLetterError::OffsetTooLarge(OFFSET.into())));
     }
 
     #[test]

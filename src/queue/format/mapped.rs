@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use super::{Exception, ParseDeadLetterError, is_topic_name};
+use super::{Exception, ParseDeadLetterError, check_offset, is_topic_name};
 use crate::api::{
     ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, HeaderMapping, NumberEncoding, NumberHeader, Pick,
     TopicHeader,
@@ -118,7 +118,7 @@ impl MappedFormat {
         let topic = self.source_topic(topic, headers)?;
         let number = headers.number(partition)?;
         let number = i32::try_from(number).map_err(|_| mismatch(&partition.header, "is too large for a partition"))?;
-        Ok(Some(Coordinates::new(topic, number, headers.number(offset)?)))
+        Ok(Some(Coordinates::new(topic, number, check_offset(&offset.header, headers.number(offset)?)?)))
     }
 
     fn source_topic<'a>(
