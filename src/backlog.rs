@@ -55,6 +55,8 @@ pub struct OpenMessages {
     /// The source topics that open messages depend on, because their dead letters embed no payload.
     pub needed_sources: BTreeSet<String>,
     pub attempts: Attempts,
+    /// The position of a record that does not have the format, and the cause.
+    pub first_unreadable: Option<String>,
 }
 
 /// The cluster ID, the dead-letter topic and the group. It includes the queue's namespace, because credentials differ by namespace.

@@ -29,6 +29,8 @@ pub struct Chunk {
     pub newest_failure: Option<Millis>,
     /// Empty unless the queue has automatic replay.
     pub attempts: AttemptTally,
+    /// The position of the first record that does not have the format, and the cause.
+    pub first_unreadable: Option<String>,
 }
 
 impl Chunk {
@@ -47,6 +49,7 @@ impl Chunk {
             oldest_sendable: None,
             newest_failure: None,
             attempts: AttemptTally::default(),
+            first_unreadable: None,
         }
     }
 
@@ -112,13 +115,15 @@ impl Chunk {
         self.oldest_sendable = oldest(self.oldest_sendable, next.oldest_sendable);
         self.newest_failure = self.newest_failure.max(next.newest_failure);
         self.attempts.merge(&next.attempts);
+        self.first_unreadable = self.first_unreadable.take().or_else(|| next.first_unreadable.clone());
     }
 
     /// A replay closes whole chunks, which then need not be read again.
     pub fn clear_if_closed(&mut self, is_closed: impl Fn(i64) -> bool) {
         if self.dead_letters.iter().all(is_closed) {
             let failed = std::mem::take(&mut self.failed);
-            *self = Self { failed, newest_failure: self.newest_failure, ..Self::new(self.span, self.scanned_at) };
+            let first_unreadable = self.first_unreadable.take();
+            *self = Self { failed, first_unreadable, newest_failure: self.newest_failure, ..Self::new(self.span, self.scanned_at) };
         }
     }
 

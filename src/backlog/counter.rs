@@ -214,6 +214,7 @@ impl Counter {
         open.messages.add(&lost);
         open.count = open.messages.count();
         open.oldest_failure = chunks().filter_map(|chunk| chunk.oldest_failure).min();
+        open.first_unreadable = chunks().find_map(|chunk| chunk.first_unreadable.clone());
         open.newest_failure = chunks().filter_map(|chunk| chunk.newest_failure).max();
         open.attempts = AttemptTally::add_up(chunks().map(|chunk| &chunk.attempts));
         open.needed_sources = needed.iter().map(|(at, _)| at.topic.to_owned()).collect();
@@ -262,10 +263,15 @@ async fn read(
         let mut dead_letters = Vec::new();
         let mut open_records: Vec<Record> = Vec::new();
         for record in records? {
-            let Some(dead_letter) =
-                scope.format.parse(&record).ok().filter(|dead_letter| dead_letter.group == scope.group)
-            else {
-                continue;
+            let dead_letter = match scope.format.parse(&record) {
+                Ok(dead_letter) if dead_letter.group == scope.group => dead_letter,
+                Ok(_) => continue,
+                Err(error) => {
+                    if let Some(chunk) = chunk_at(&mut chunks, record.partition, record.offset) {
+                        chunk.first_unreadable.get_or_insert_with(|| format!("{}@{}: {error}", record.partition, record.offset));
+                    }
+                    continue;
+                }
             };
             let is_closed = classifier.rules().closed_by(&dead_letter).is_some();
             if let Some(chunk) = chunk_at(&mut chunks, record.partition, record.offset) {

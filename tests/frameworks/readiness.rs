@@ -18,6 +18,9 @@ async fn each_mistake_has_its_reason() {
     assert!(message.contains("Spring") && !message.contains("SpringRetryTopics"), "{message}");
     scenario.apply_queue(json!({"format": "Spring"})).await;
     scenario.until_open(2).await;
+    clients.produce(&scenario.dead_letter_topic, 1, 1).await;
+    let message = scenario.until_reason(name, "Degraded", "FormatMismatch").await;
+    assert!(message.contains("kafka_dlt-original-topic is missing"), "{message}");
 
     clients.create_topic("fw-ready-share-dlt", 1, json!({})).await;
     clients.start_share_consumer("fw-ready-share", "fw-ready-share", name, accept()).await;

@@ -79,6 +79,8 @@ pub struct KafkaState {
     pub samples: Result<Samples, ReadError>,
     /// The authorization error, if ACLs hide the group's offsets.
     pub group_error: Option<AdminError>,
+    /// Whether the group has offsets on the dead-letter topic.
+    pub reads_topic: bool,
     /// The declared source topics, or else those on which the group has offsets.
     pub sources: BTreeSet<String>,
     pub source_configs: BTreeMap<String, Configs>,
@@ -86,6 +88,11 @@ pub struct KafkaState {
 }
 
 impl KafkaState {
+    /// Whether the topic holds the group's input. A format without coordinates accepts any record as a dead letter.
+    pub fn is_source_topic(&self) -> bool {
+        self.reads_topic && self.samples.as_ref().is_ok_and(Samples::all_lack_coordinates)
+    }
+
     pub fn state(&self) -> QueueState<'_> {
         QueueState {
             cluster_id: &self.cluster.id,
@@ -134,7 +141,7 @@ async fn observe_kafka(
         kafka.samples = Box::pin(caches.samples.get(&settings, object, topic.id, &stats.spans)).await;
     }
     // A mistyped name may lead to a large topic of ordinary records, which must not be scanned.
-    if !kafka.samples.as_ref().is_ok_and(|samples| samples.mismatch().is_none()) {
+    if kafka.is_source_topic() || !kafka.samples.as_ref().is_ok_and(|samples| samples.mismatch().is_none()) {
         caches.counter.forget(object);
     } else if let Some(view) = caches.counter.ledger_view(context, object, &settings, &kafka.state()).await {
         let open = caches.counter.count(context, object, settings, &kafka.state(), &view).await;
@@ -170,6 +177,7 @@ async fn read_kafka_state(
         Err(error) if error.is_not_authorized() => (BTreeMap::new(), Some(error)),
         committed => (committed?, None),
     };
+    let reads_topic = committed.keys().any(|partition| partition.topic == topic_name);
     let mut sources: BTreeSet<_> = spec.source_topics.iter().cloned().collect();
     if sources.is_empty() {
         sources.extend(committed.into_keys().map(|partition| partition.topic).filter(|topic| *topic != topic_name));
@@ -192,6 +200,7 @@ async fn read_kafka_state(
         backlog,
         samples,
         group_error,
+        reads_topic,
         sources,
         source_configs,
         source_ids,

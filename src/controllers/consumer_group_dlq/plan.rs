@@ -87,9 +87,10 @@ fn plan_with_state(object: &ConsumerGroupDLQ, observed: &Observed, kafka: &Kafka
         return unobserved(object, changed);
     }
     let topic = check_topic(object, kafka);
-    let backlog = match topic.reason {
-        Reason::FormatMismatch => StatusUpdate::Clear,
-        _ => backlog_status(object, kafka, observed.now),
+    // Without a topic in the status, queries and replays report the cause instead of finding nothing.
+    let (topic_status, backlog) = match topic.reason {
+        Reason::FormatMismatch | Reason::SameAsSource => (StatusUpdate::Clear, StatusUpdate::Clear),
+        _ => (topic_status(&kafka.topic), backlog_status(object, kafka, observed.now)),
     };
     let checks = Checks {
         kind: KIND,
@@ -110,7 +111,7 @@ fn plan_with_state(object: &ConsumerGroupDLQ, observed: &Observed, kafka: &Kafka
     Plan {
         checks,
         broker: StatusUpdate::Set(broker),
-        topic: topic_status(&kafka.topic),
+        topic: topic_status,
         backlog,
         sources: Some(source_ids::status(object, &state, observed.last_observed_at, observed.now)),
         count: backlog::count_for_auto_replay(object, &state),
@@ -122,6 +123,14 @@ fn plan_with_state(object: &ConsumerGroupDLQ, observed: &Observed, kafka: &Kafka
 fn check_topic(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
     let name = &kafka.topic_name;
     match &kafka.topic {
+        TopicLookup::Found(_) if kafka.is_source_topic() => Check::stalled(
+            Reason::SameAsSource,
+            format!(
+                "group {} reads {name}, and its records have no dead-letter headers, so it is a source topic. Create a new \
+                 ConsumerGroupDLQ with the dead-letter topic in spec.topic.name",
+                object.spec.group_id
+            ),
+        ),
         TopicLookup::Found(_) => check_format(object, kafka),
         TopicLookup::Missing => Check::progressing(
             Reason::TopicMissing,
@@ -158,6 +167,9 @@ fn check_format(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
         return Check::passed(Reason::Exists, format!("topic {name} exists"));
     };
     let remedy = match writer {
+        Some(Writer::Application(found)) if object.spec.custom.is_some() => {
+            format!("They have format {found}. Remove spec.custom, and set spec.format: {found}")
+        }
         Some(Writer::Application(found)) => format!("They have format {found}. Set spec.format: {found}"),
         Some(Writer::Broker) => "Brokers wrote them for a share group. Use a ShareGroupDLQ instead".into(),
         None => "They have no other known format either. Check spec.topic.name, or describe their headers with format: Custom".into(),

@@ -38,7 +38,7 @@ pub enum QueryError {
     InvalidRecipient(#[from] SealError),
     #[error("there is no {kind} {name} in namespace {namespace}. List them: kubectl redrive -n {namespace}")]
     QueueNotFound { kind: QueueKind, namespace: String, name: String },
-    #[error("queue {name} cannot be read yet: {cause}")]
+    #[error("queue {name} cannot be read: {cause}")]
     QueueNotReady { name: String, cause: String },
     #[error("there is no dead letter of group {group} at {at}: {cause}")]
     MessageNotFound { group: String, at: Coordinates, cause: String },

@@ -34,7 +34,7 @@ pub async fn answer(
     scanner.keep_traces();
     let resolved = scanner.resolve(std::slice::from_ref(&at), Record::clone).await?.pop().flatten();
     let resolved =
-        resolved.ok_or_else(|| not_found("the record belongs to another group or is not a dead letter".into()))?;
+        resolved.ok_or_else(|| not_found("the record belongs to another group, or lacks valid dead-letter headers".into()))?;
     let decoding = snapshot.decoding([&resolved]).await;
     let mut full_message = view.message(&resolved, &decoding)?;
     if request.draft {

@@ -38,6 +38,10 @@ pub enum Writer {
 pub struct Samples(pub Vec<Sample>);
 
 impl Samples {
+    pub fn all_lack_coordinates(&self) -> bool {
+        !self.0.is_empty() && self.0.iter().all(|sample| *sample == Sample::WithoutCoordinates)
+    }
+
     /// If no record has the format, returns why one of them doesn't, and the format that it has instead.
     pub fn mismatch(&self) -> Option<(&str, Option<Writer>)> {
         let mut mismatches = Vec::new();

@@ -36,6 +36,7 @@ fn status(format: &str, samples: Vec<Sample>, change: impl FnOnce(&mut KafkaStat
         backlog: Some(BacklogStats { messages: 3, last_hour: Some(3), open, ..BacklogStats::default() }),
         samples: Ok(Samples(samples)),
         group_error: None,
+        reads_topic: false,
         sources: ["orders".to_owned()].into(),
         source_configs: [("orders".to_owned(), configs(config::MAX_MESSAGE, "1000"))].into(),
         source_ids: Default::default(),
@@ -81,9 +82,24 @@ fn each_problem_has_its_reason() {
 fn mismatch_names_the_format_that_fits() {
     let found = mismatch(Some(Writer::Application(DeadLetterFormat::SmallRye)));
     let wrong = status("Spring", vec![mismatch(None), found.clone()], |_| {});
-    assert_eq!((reasons(&wrong)[0], &wrong.backlog), ("FormatMismatch", &None));
+    assert_eq!((reasons(&wrong)[0], &wrong.backlog, &wrong.topic), ("FormatMismatch", &None, &None));
     assert!(message(&wrong, conditions::READY).ends_with("spec.format: SmallRye"));
     assert_eq!(reasons(&status("Spring", vec![found, Sample::Own], |_| {}))[0], "Ready");
+}
+
+#[test]
+fn unreadable_record_among_dead_letters_is_a_warning() {
+    let summary = OpenSummary { first_unreadable: Some("0@7: header is missing".into()), ..OpenSummary::default() };
+    let open = OpenCount::Counted { summary, is_provisional: false };
+    let status = status("Spring", vec![Sample::Own], |kafka| kafka.backlog = Some(BacklogStats { open, ..BacklogStats::default() }));
+    assert_eq!(reasons(&status), ["Ready", "FormatMismatch"]);
+    assert!(message(&status, conditions::DEGRADED).contains("0@7"));
+}
+
+#[test]
+fn source_topic_is_not_taken_for_dead_letters_without_headers() {
+    let reason = |sample| reasons(&status("Connect", vec![sample], |kafka| kafka.reads_topic = true))[0].to_owned();
+    assert_eq!([Sample::WithoutCoordinates, Sample::Own].map(reason), ["SameAsSource", "Ready"]);
 }
 
 #[test]

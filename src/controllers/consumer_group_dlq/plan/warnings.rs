@@ -3,6 +3,7 @@
 use crate::api::{Backlog, ConsumerGroupDLQ, DeadLetterFormat, DlqReason as Reason};
 use crate::controllers::consumer_group_dlq::observe::samples::Sample;
 use crate::controllers::consumer_group_dlq::observe::{KafkaState, Observed};
+use crate::controllers::queue_common::observe::snapshot::OpenCount;
 use crate::controllers::queue_common::plan::checks::Warning;
 use crate::controllers::queue_common::plan::identity::{ledger_hidden, ledger_lost};
 use crate::controllers::queue_common::plan::typos::is_likely_typo;
@@ -27,6 +28,7 @@ pub fn collect(
         ledger_hidden(&state),
         configs_hidden(kafka),
         other_owner(object, kafka, backlog),
+        unreadable_records(object, kafka),
         compacted(kafka),
         backlog.and_then(|backlog| expiry::expires_soon(object, &state, backlog, observed.now)),
         cleartext.map(|message| Warning { reason: Reason::CredentialsInClearText, message }),
@@ -92,13 +94,26 @@ fn other_owner(object: &ConsumerGroupDLQ, kafka: &KafkaState, backlog: Option<&B
     Some(Warning { reason: Reason::OtherOwner, message })
 }
 
+/// Such records may stand for failed messages, which no other number or list includes.
+fn unreadable_records(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
+    let OpenCount::Counted { summary, .. } = &kafka.backlog.as_ref()?.open else { return None };
+    let message = format!(
+        "some records in {} do not have format {}, so they are not counted, listed or replayed (for example {}). If another \
+         application writes them, give it its own topic",
+        kafka.topic_name,
+        object.spec.format,
+        summary.first_unreadable.as_ref()?
+    );
+    Some(Warning { reason: Reason::FormatMismatch, message })
+}
+
 fn coordinates_missing(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
     // Only the newest record counts, so that the warning ends once the headers are turned on.
     let is_missing =
         object.spec.format == DeadLetterFormat::Connect && *samples(kafka).first()? == Sample::WithoutCoordinates;
     is_missing.then(|| Warning {
         reason: Reason::CoordinatesMissing,
-        message: "the dead letters do not say where they came from or why they failed, so each replay needs a target topic. Set \
+        message: "the newest dead letter does not say where it came from or why it failed, so replaying it needs a target topic. Set \
                   errors.deadletterqueue.context.headers.enable=true on the connector"
             .into(),
     })

@@ -75,6 +75,7 @@ pub struct OpenSummary {
     pub deadline: Option<Deadline>,
     pub size_limited_topic: Option<String>,
     pub needed_sources: BTreeSet<String>,
+    pub first_unreadable: Option<String>,
 }
 
 impl OpenSummary {
@@ -90,6 +91,7 @@ impl OpenSummary {
             deadline: open.deadline.clone(),
             size_limited_topic: open.size_limited_topic.clone(),
             needed_sources: open.needed_sources.clone(),
+ first_unreadable: open.first_unreadable.clone(),
         }
     }
 }
