@@ -31,6 +31,8 @@ const SHORT_WAIT: Duration = Duration::from_millis(500);
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
 const RETRY_DELAY: Duration = Duration::from_secs(5);
+const FIRST_STATUS_TIMEOUT: Duration = Duration::from_secs(5);
+const FIRST_STATUS_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Only metadata is watched, so that the cache holds no results.
 type Query = PartialObjectMeta<DLQQuery>;
@@ -118,7 +120,7 @@ impl Controller {
     async fn read_within_limits(&self, query: &Query, spec: &DLQQuerySpec) -> kube::Result<Result<Page, QueryError>> {
         let namespace = query.namespace().unwrap_or_default();
         let DlqRef { kind, name } = spec.dlq_ref.clone();
-        let dlq = match self.context.get_queue(&namespace, &spec.dlq_ref).await {
+        let dlq = match self.reconciled_queue(&namespace, &spec.dlq_ref).await {
             Ok(Some(dlq)) => dlq,
             Ok(None) => return Ok(Err(QueryError::QueueNotFound { kind, namespace, name })),
             Err(kube::Error::SerdeError(error)) => {
@@ -135,6 +137,18 @@ impl Controller {
         let page = timeout(READ_TIMEOUT, read(&self.context, &superseded, &*dlq, spec).boxed()).await;
         let page = page.unwrap_or(Err(QueryError::ReadTimeout(READ_TIMEOUT.as_secs())));
         Ok(page.inspect(|page| limits.consume(page.answer.len())))
+    }
+
+    /// Waits briefly for a new queue's first status, because users query a queue right after they declare it.
+    async fn reconciled_queue(&self, namespace: &str, queue: &DlqRef) -> kube::Result<Option<Box<dyn QueueResource>>> {
+        let deadline = Instant::now() + FIRST_STATUS_TIMEOUT;
+        loop {
+            let dlq = self.context.get_queue(namespace, queue).await?;
+            if dlq.as_ref().is_none_or(|dlq| !dlq.conditions().is_empty()) || Instant::now() >= deadline {
+                return Ok(dlq);
+            }
+            sleep(FIRST_STATUS_POLL_INTERVAL).await;
+        }
     }
 
     /// Waits for the concurrency and rate limits. Returns `None` on timeout.

@@ -58,7 +58,7 @@ pub async fn resolve_queue(context: &Context, dlq: &dyn QueueResource) -> Result
 
 fn ready_message(dlq: &dyn QueueResource) -> String {
     let ready = conditions::find(dlq.conditions(), conditions::READY);
-    ready.map_or("it has not been reconciled yet. Retry in a moment".into(), |ready| ready.message.clone())
+    ready.map_or("the operator has not checked it yet. Retry in a moment".into(), |ready| ready.message.clone())
 }
 
 async fn source_topics(queue: &Queue) -> Result<BTreeSet<String>, ScanError> {
