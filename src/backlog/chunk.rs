@@ -123,7 +123,12 @@ impl Chunk {
         if self.dead_letters.iter().all(is_closed) {
             let failed = std::mem::take(&mut self.failed);
             let first_unreadable = self.first_unreadable.take();
-            *self = Self { failed, first_unreadable, newest_failure: self.newest_failure, ..Self::new(self.span, self.scanned_at) };
+            *self = Self {
+                failed,
+                first_unreadable,
+                newest_failure: self.newest_failure,
+                ..Self::new(self.span, self.scanned_at)
+            };
         }
     }
 

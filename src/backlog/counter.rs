@@ -268,7 +268,9 @@ async fn read(
                 Ok(_) => continue,
                 Err(error) => {
                     if let Some(chunk) = chunk_at(&mut chunks, record.partition, record.offset) {
-                        chunk.first_unreadable.get_or_insert_with(|| format!("{}@{}: {error}", record.partition, record.offset));
+                        chunk
+                            .first_unreadable
+                            .get_or_insert_with(|| format!("{}@{}: {error}", record.partition, record.offset));
                     }
                     continue;
                 }

@@ -250,10 +250,14 @@ fn returned(tally: &Tally<'_>, max_returned: Tolerance) -> String {
 /// The final message of a replay that an error ended.
 pub fn error_message(reason: Reason, error: &RunError, account: &Account, dead_letter_topic: &str) -> String {
     let mut tally = Tally::new(account);
-    if error.lost_topic() == Some(dead_letter_topic) {
+    let has_lost_dead_letters = error.lost_topic() == Some(dead_letter_topic);
+    if has_lost_dead_letters {
         tally.unsent_state = "lost with the topic and will not be sent";
     }
     let remedy = match reason {
+        Reason::TargetChanged if has_lost_dead_letters => {
+            ". Nothing more is sent. The original records may still exist, but Redrive cannot replay them without their dead letters"
+        }
         Reason::TargetChanged => {
             ". Nothing more is sent. Check what happened to the topic, then create a new DLQReplay, without selection.includeReplayed, for the remaining messages"
         }

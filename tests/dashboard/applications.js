@@ -73,7 +73,7 @@ async function exceptionSelectsItsMessages() {
 async function inexactCopyNeedsConsent() {
   await request("kafka", "deleteRecords", { topic: SOURCE, partition: 0, before: 1 });
   await user.press("Replay 4…");
-  await user.sees("Inexact copy", "1 first, then", "The result will be confirmed");
+  await user.sees("Inexact copy", "1 first, then", "so every failure shows");
   assert.doesNotMatch(await user.text(), /spec\./);
   await user.audit("inexact-copy");
   await user.press("Send the copies anyway");
@@ -93,7 +93,7 @@ async function messageWithoutSourceNeedsATarget() {
   await user.sees("No coordinates", `The group reads ${SOURCE}.`);
   await user.audit("no-coordinates");
   await user.type("Send to topic", SOURCE, "Enter");
-  await user.sees("The best result will be");
+  await user.sees("so a failure may not show");
   await user.press(`Replay 1 message to ${SOURCE}`);
   await user.sees("Done. No failure seen.");
   await user.close();

@@ -104,7 +104,7 @@ async fn spring_queue_is_replayed_beside_a_share_group_of_the_same_name() {
     scenario.clients.request("deleteRecords", json!({"topic": "kr-spring", "partition": 0, "before": 1})).await;
     user.expect_output("message cgdlq/kr-spring 0@0", 0, &["can differ from the original", "copy0"]).await;
     let preview = user.run("preview cgdlq/kr-spring --allow-reader kr-spring", 4).await;
-    assert_contains(&preview, &["add --allow-inexact-copies", "Sends 1 first", "The result will be confirmed"]);
+    assert_contains(&preview, &["add --allow-inexact-copies", "Sends 1 first", "so every failure shows"]);
     let start = format!("{} --allow-inexact-copies", suggested_command(&preview, "start"));
     user.expect_output(&start, 0, &["Done: 4 messages. None returned.", "Confirmed:"]).await;
     assert_eq!(scenario.clients.read("kr-spring", "read_committed").await.len(), 5 + 4);
@@ -184,7 +184,7 @@ async fn connect_queue_without_headers_needs_a_target_and_claims_no_more_than_it
         .request("startConsumer", json!({"name": app.name, "group": app.name, "topics": ["kr-sink"]}))
         .await;
     let done = user.run(&format!("{retry} --yes"), 0).await;
-    assert_contains(&done, &["The best result will be", "Done: 1 message. No failure seen."]);
+    assert_contains(&done, &["so a failure may not show", "Done: 1 message. No failure seen."]);
     assert_lacks(&done, &["stay open", "Confirmed"]);
     let rest = user.json(&format!("{} --yes", suggested_command(&stopped, "rest")), 0).await;
     assert_eq!((&rest["spec"]["canary"], &rest["status"]["progress"]["sent"]), (canary, &json!(1)));

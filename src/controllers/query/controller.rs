@@ -21,7 +21,7 @@ use serde_json::Value;
 use std::pin::pin;
 use std::sync::Arc;
 use tokio::sync::SemaphorePermit;
-use tokio::time::{Duration, timeout};
+use tokio::time::{Duration, Instant, sleep, timeout};
 
 /// The controller's name in metrics.
 const CONTROLLER: &str = "dlqquery";

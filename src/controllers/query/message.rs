@@ -33,8 +33,8 @@ pub async fn answer(
     let mut scanner = snapshot.scanner(Matcher::default())?;
     scanner.keep_traces();
     let resolved = scanner.resolve(std::slice::from_ref(&at), Record::clone).await?.pop().flatten();
-    let resolved =
-        resolved.ok_or_else(|| not_found("the record belongs to another group, or lacks valid dead-letter headers".into()))?;
+    let resolved = resolved
+        .ok_or_else(|| not_found("the record belongs to another group, or lacks valid dead-letter headers".into()))?;
     let decoding = snapshot.decoding([&resolved]).await;
     let mut full_message = view.message(&resolved, &decoding)?;
     if request.draft {

@@ -259,10 +259,7 @@ impl Controller {
                 let reason = if object.spec.cancel { Reason::Cancelled } else { Reason::DLQGone };
                 return self.finish(object, reason, DLQ_GONE).await;
             }
-            let message = format!(
-                "{kind} {name} is not in this namespace; create it, or check dlqRef.kind and delete this DLQReplay"
-            );
-            return self.wait(object, Reason::WaitingForDLQ, &message).await;
+            return self.wait(object, Reason::WaitingForDLQ, &self.explain_missing_queue(object).await).await;
         };
         let mut queue = self.queue(dlq);
         // A replay that has started resumes or ends from the ledger, even if the dead-letter topic is gone.
@@ -288,6 +285,20 @@ impl Controller {
             }
             Some(_) => self.start(object, dlq, &queue).await,
         }
+    }
+
+    async fn explain_missing_queue(&self, object: &DLQReplay) -> String {
+        let DlqRef { kind, name } = &object.spec.dlq_ref;
+        let other = DlqRef { kind: QueueKind::ConsumerGroupDLQ, name: name.clone() };
+        // The lookup only improves the hint, so a failure is ignored.
+        if kind.is_default()
+            && matches!(self.context.get_queue(&object.namespace().unwrap_or_default(), &other).await, Ok(Some(_)))
+        {
+            return format!(
+                "{name} is a ConsumerGroupDLQ; delete this DLQReplay, and create one with dlqRef.kind: ConsumerGroupDLQ"
+            );
+        }
+        format!("{kind} {name} is not in this namespace; create it, or check dlqRef and delete this DLQReplay")
     }
 
     pub(super) fn queue(&self, dlq: &dyn QueueResource) -> Option<Queue> {

@@ -22,7 +22,7 @@ impl<'r> Exception<'r> {
     pub fn new(class: Option<&'r [u8]>, message: Option<&'r [u8]>, trace: Option<&'r [u8]>) -> Self {
         match trace.and_then(last_cause) {
             Some((class, cause_message)) => Self { class, message: cause_message.or(message), trace },
-            None => Self { class: class.and_then(class_name).unwrap_or_default(), message, trace },
+            None => Self { class: class.and_then(leading_class_name).unwrap_or_default(), message, trace },
         }
     }
 }
@@ -36,6 +36,14 @@ fn last_cause(trace: &[u8]) -> Option<(&str, Option<&[u8]>)> {
         None => (cause, None),
     };
     Some((class_name(class).filter(|name| name.contains('.'))?, message))
+}
+
+/// Some applications write `CLASS: MESSAGE` where only the class is expected.
+fn leading_class_name(text: &[u8]) -> Option<&str> {
+    match memchr::memmem::find(text, b": ") {
+        Some(end) => class_name(&text[..end]).filter(|name| name.contains('.')),
+        None => class_name(text),
+    }
 }
 
 fn class_name(text: &[u8]) -> Option<&str> {
@@ -64,7 +72,8 @@ mod tests {
     #[test]
     fn only_a_class_name_is_public() {
         assert_eq!(root("a.Only", "a.Only: bad\nCaused by: Jane Doe: x").0, "a.Only");
-        for text in ["", "iban is null", "4111111111111111", "{\"id\":1}"] {
+        assert_eq!(root("a.Only: password=1", "").0, "a.Only");
+        for text in ["", "Jane: 1", "iban is null", "4111111111111111", "{\"id\":1}"] {
             assert_eq!(root(text, "").0, "");
         }
     }

@@ -6,7 +6,7 @@ use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::DeleteParams;
 use redrive_api::dlq_query::{MessagesQuestion, PagerError, QueryPager, Question};
-use redrive_api::{DLQQuery, DlqRef, Selection};
+use redrive_api::{DLQQuery, DlqRef, QueueKind, Selection};
 use serde_json::json;
 use std::time::{Duration, Instant};
 
@@ -36,6 +36,7 @@ impl Cluster {
         let Some(query) = pager.next_query() else { return Ok(false) };
         let queue = query.spec.dlq_ref.clone();
         let requested = selection(&query).cloned();
+        reject_share_group_filters(&queue, requested.as_ref())?;
         let created = self.create(&format!("query {}", queue.name), &queue.name, query).await;
         let created = self.explain_denial(created, Permission::ReadMessages, &queue).await?;
         let name = created.name_any();
@@ -87,6 +88,18 @@ impl Cluster {
         }
         Ok(query)
     }
+}
+
+/// They would match nothing, which looks as if nothing were open.
+fn reject_share_group_filters(queue: &DlqRef, selection: Option<&Selection>) -> Result<(), Failure> {
+    let Some(selection) = selection.filter(|_| queue.kind == QueueKind::ConsumerGroupDLQ) else { return Ok(()) };
+    if selection.causes.is_empty() && selection.min_deliveries.is_none() {
+        return Ok(());
+    }
+    Err(FailureKind::Rejected.with_message(format!(
+        "--cause and --min-deliveries apply only to share groups, and {} belongs to a consumer group. Use --error-contains to select by exception.",
+        queue.name
+    )))
 }
 
 fn selection(query: &DLQQuery) -> Option<&Selection> {

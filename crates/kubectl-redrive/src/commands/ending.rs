@@ -230,6 +230,8 @@ fn add_open(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, aftermath: &
     let name = queue.label();
     let (count, sentence) = match (&aftermath.open, status::progress(replay).other_open) {
         (Some(open), _) if open.freshness == Freshness::Live => (open.messages, open::total(open, &name)),
+        // After a list of what is left, "no other messages" would read as if the queue were empty.
+        (None, Some(0)) if has_open_messages(&status::progress(replay)) => return,
         (None, Some(others)) => (others, open::others(others)),
         (Some(_), Some(others)) => (others, format!("When it ended: {} open.", plural(others, "other message"))),
         // The status may not reflect this replay yet.
@@ -237,6 +239,10 @@ fn add_open(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, aftermath: &
         (None, None) => return,
     };
     page.text(if count > 0 { format!("{sentence}   {}", cluster.command(&format!("show {queue}"))) } else { sentence });
+}
+
+fn has_open_messages(progress: &redrive_api::Progress) -> bool {
+    progress.remaining + progress.skipped + progress.returned + progress.uncertain + progress.expired > 0
 }
 
 #[cfg(test)]

@@ -167,7 +167,8 @@ fn describe_attempt(attempt: &Attempt, kind: QueueKind, now: Timestamp) -> Strin
         (false, false) if attempt.target.is_some() => " If it returned, it has a newer dead letter.",
         (false, false) => "",
     };
-    format!("{action}{edit} {}{by} ({}{reason}).{outcome}", ago(attempt.at.0, now), attempt.replay)
+    // The ledger's time is that of the replay's start, which can be long before this message was sent.
+    format!("{action}{edit}{by} ({}, started {}{reason}).{outcome}", attempt.replay, ago(attempt.at.0, now))
 }
 
 fn origin_note(origin: Origin) -> &'static str {

@@ -182,7 +182,8 @@ fn add_problems(page: &mut Page, cluster: &Cluster, row: &Row<'_>) {
             Some((Tone::Bad, format!("{name} is not ready: {}", cluster.with_connection_flags(reason))))
         }
         (None, Some(reason)) => {
-            Some((Tone::Warning, format!("{name} has a warning: {}", cluster.with_connection_flags(reason))))
+            let sentences = cluster.with_connection_flags(&reason.replace('\n', ". Also, "));
+            Some((Tone::Warning, format!("{name} has a warning: {sentences}")))
         }
         (None, None) => None,
     };

@@ -5,10 +5,10 @@ use redrive_api::SettlementStrength::{self, Confirmed, NoFailureSeen};
 pub fn in_preview(strength: SettlementStrength) -> &'static str {
     match strength {
         Confirmed => {
-            "The result will be confirmed: this application commits a failed message only after writing its dead letter."
+            "Each step waits for a commit. This application writes a dead letter before it commits, so every failure shows."
         }
         NoFailureSeen => {
-            "The best result will be \"no failure seen\": this application can commit a failed message without a dead letter."
+            "Each step waits for a commit, which can take a minute. This application can commit a failed message without a dead letter, so a failure may not show."
         }
     }
 }

@@ -91,7 +91,9 @@ fn mismatch_names_the_format_that_fits() {
 fn unreadable_record_among_dead_letters_is_a_warning() {
     let summary = OpenSummary { first_unreadable: Some("0@7: header is missing".into()), ..OpenSummary::default() };
     let open = OpenCount::Counted { summary, is_provisional: false };
-    let status = status("Spring", vec![Sample::Own], |kafka| kafka.backlog = Some(BacklogStats { open, ..BacklogStats::default() }));
+    let status = status("Spring", vec![Sample::Own], |kafka| {
+        kafka.backlog = Some(BacklogStats { open, ..BacklogStats::default() })
+    });
     assert_eq!(reasons(&status), ["Ready", "FormatMismatch"]);
     assert!(message(&status, conditions::DEGRADED).contains("0@7"));
 }

@@ -91,7 +91,7 @@ impl OpenSummary {
             deadline: open.deadline.clone(),
             size_limited_topic: open.size_limited_topic.clone(),
             needed_sources: open.needed_sources.clone(),
- first_unreadable: open.first_unreadable.clone(),
+            first_unreadable: open.first_unreadable.clone(),
         }
     }
 }

@@ -52,7 +52,7 @@ impl fmt::Display for Cause {
                 "CommittedAt {offset}: the group's offset on {partition} stays at {offset}. If its consumer is stuck on a replayed message, the live traffic of that partition is waiting too"
             ),
             Self::MembersLeft => f.write_str("MembersLeft: the group's consumers left before they committed these messages, one of which may have stopped them"),
-            Self::GracePeriod => f.write_str("the group has committed them, and their dead letters may still follow"),
+            Self::GracePeriod => f.write_str("committed, and waiting in case a dead letter is late"),
             Self::Retrying => f.write_str("Retrying: they have failed again, and are waiting in the application's retry topics"),
             Self::LagUnreliable { partition } => write!(
                 f,

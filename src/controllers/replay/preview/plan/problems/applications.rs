@@ -50,7 +50,7 @@ pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     }
     let problems = for_dead_letters(ProblemType::PayloadUnavailable, &input.observed.scan.inexact, |count, exclude| {
         format!(
-            "of {count} message<|s>, only the application's own <copy is|copies are> left, which can lack fields or differ from the original. Inspect <it|them>, then set spec.allowInexactCopies: true to send <it|them>, or leave <it|them> out with {exclude}"
+            "{count} dead <letter names a source position that holds|letters name source positions that hold> no record, usually because of retention. Only the application's own <copy is|copies are> left, which can lack fields or differ from the original. Inspect <it|them>, then set spec.allowInexactCopies: true to send <it|them>, or leave <it|them> out with {exclude}"
         )
     });
     with_subtype("InexactCopy", problems)
