@@ -128,7 +128,8 @@ impl Controller {
             .reconcile_on(stream::poll_fn(move |task| requests.poll_recv(task)))
             .graceful_shutdown_on(shutdown.clone().requested())
             .run(reconcile, on_error, self.clone())
-            .for_each(|result| std::future::ready(self.record_result(result)));
+            .map(|result| self.record_result(result))
+            .collect::<()>();
         // The runner waits for the first list, which never arrives if the kind is not installed.
         let shutdown_before_first_list = async {
             shutdown.requested().await;

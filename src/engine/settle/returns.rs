@@ -308,13 +308,13 @@ impl TopicCursor {
         let partitions =
             described.partitions.iter().map(|partition| TopicPartition::new(topic, partition.id)).collect();
         let spans = self.unread(admin, &partitions).await?;
-        if spans.is_empty() {
-            return Ok(());
-        }
-        // A dead letter in an open transaction counts too, because the commit that goes with it may already be visible.
-        let mut reader = Reader::open(settings, topic, spans.clone(), Isolation::ReadUncommitted, Order::ByPartition);
-        while let Some(batch) = reader.next_batch().await {
-            batch?.into_iter().for_each(&mut visit);
+        if !spans.is_empty() {
+            // A dead letter in an open transaction counts too, because the commit that goes with it may already be visible.
+            let mut reader =
+                Reader::open(settings, topic, spans.clone(), Isolation::ReadUncommitted, Order::ByPartition);
+            while let Some(batch) = reader.next_batch().await {
+                batch?.into_iter().for_each(&mut visit);
+            }
         }
         // Requests address topics by name, so a topic recreated during the read would look as if nothing had returned.
         self.check_topic_id(admin).await?;
