@@ -19,17 +19,24 @@ async function previewNamesOtherAndCurrentFailures() {
   await request("consume", { default: "REJECT" });
   await grant(NAME, "admin", `--user ${NAME}`);
   user = await BrowserUser.visit(await (await startDashboard(["dashboard", "-n", NAME, "--as", NAME])).loginUrl(0));
-  await produce(NAME, orders(0, 63));
-  // Reloading does not wait for the queue's status, so the headline has to come from the live count.
-  await until("all dead letters", async () => {
+  await produce(NAME, orders(0, 60));
+  await until("the first dead letters", async () => {
     await user.open(QUEUE);
     await user.page.locator("#open-count[data-filled-by]").waitFor();
-    return (await user.text()).includes("Replay 63…");
+    return (await user.text()).includes("Replay 60…");
   });
-  assert.match(await user.text("h1"), / 63 open$/);
-  await request("rules", { default: "ACCEPT", rules: [{ then: "REJECT", header: ["shape", base64("malformed")] }] });
   await user.press("More filters");
   await user.type("Message", `${NAME}-0@0-59`, "Enter");
+  await user.page.waitForURL(/0-59/);
+  // These fail last, because a failure counts as current for only 30 seconds.
+  await produce(NAME, orders(60, 3));
+  // Reloading does not wait for the queue's status, so the headline has to come from the live count.
+  await until("all dead letters", async () => {
+    await user.page.reload();
+    await user.page.locator("#open-count[data-filled-by]").waitFor();
+    return / 63 open$/.test(await user.text("h1"));
+  });
+  await request("rules", { default: "ACCEPT", rules: [{ then: "REJECT", header: ["shape", base64("malformed")] }] });
   await user.press("Replay 60…");
   await user.sees("Messages are failing right now", "3 other messages are still open", "Tolerance No returns");
 }

@@ -24,7 +24,7 @@ pub const AFTER_REPLAY: &[&str] = &[
     "text: kubectl -n shop annotate .*/orphan=",
 ];
 
-const SUBSTITUTIONS: [(&str, &str); 10] = [
+const SUBSTITUTIONS: [(&str, &str); 12] = [
     ("orders-first", "running"),
     ("-1@81", "-0@8"),
     ("dlqreplay orders", "dlqreplay running"),
@@ -32,6 +32,8 @@ const SUBSTITUTIONS: [(&str, &str); 10] = [
     ("}}", "}"),
     ("shop", NAME),
     ("orders", NAME),
+    ("QUEUE_NAME", NAME),
+    ("QUEUE_KIND", "sharegroupdlq"),
     ("NAME", NAME),
     ("{controller}", "sharegroupdlq"),
     ("{CONTROLLER}", "sharegroupdlq"),

@@ -136,5 +136,5 @@ async fn operator_runs_without_query_crd_or_rbac_and_picks_them_up() {
     wait_for("dlqquery/orders-causes", "Succeeded").await;
     let read = ["-n", name, "get", "dlqquery", "orders-causes", "-o", "jsonpath={.status.answer}"];
     assert!(cluster.kubectl(&read).await.expect("the result is readable").starts_with(r#"{"messages":0,"#));
-    assert_eq!(operator.log().matches("cannot list DLQQueries").count(), 1);
+    assert_eq!(operator.log().matches("cannot list the kind DLQQuery").count(), 1);
 }
