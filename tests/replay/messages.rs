@@ -99,7 +99,9 @@ async fn order_holds_across_steps_and_a_restart() {
     scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 5})).await;
     scenario.until_sent("slow", 3).await;
     scenario.patch_replay("slow", json!({"suspend": true})).await;
-    super::helpers::until_reason(&scenario, "slow", "Suspended").await;
+    // A busy replay shows Suspended early. The step's progress appears only once the pause is in the ledger.
+    let is_paused = |status: &_| message(status).contains("sent: suspended");
+    scenario.until_replay("slow", "the recorded pause", is_paused).await;
     scenario.operator.kill();
     scenario.operator.until_exited().await;
     let _next = Operator::start(name, &[]).await;

@@ -12,7 +12,8 @@ fn sent(status: &DLQReplayStatus) -> i64 {
 fn assert_reports_count_and_remedy(status: &DLQReplayStatus) {
     let text = message(status);
     assert!(text.contains(&format!("{} of 40 sent", sent(status))), "{text}");
-    assert!(text.contains("create a new DLQReplay"), "{text}");
+    let remedy = if text.contains("lost with the topic") { "cannot replay them" } else { "create a new DLQReplay" };
+    assert!(text.contains(remedy), "{text}");
 }
 
 async fn delete_topic(scenario: &Scenario, topic: &str) {
