@@ -3,6 +3,7 @@
 mod decompression;
 
 use super::helpers::{Topic, collect, groups, in_transaction, offsets, values};
+use crate::replay::failover::three_brokers;
 use crate::support::{Kafka, until};
 use rdkafka::producer::Producer;
 use redrive::kafka::Isolation::{ReadCommitted, ReadUncommitted};
@@ -10,6 +11,7 @@ use redrive::kafka::reader::{Fetched, Fetcher, Order, ReadError, Reader};
 use redrive::kafka::record::Record;
 use redrive::kafka::settings::Settings;
 use redrive::kafka::{Coordinates, Span};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::timeout;
@@ -319,4 +321,16 @@ fn fetched_offsets(fetched: &Fetched<Record>) -> Vec<i64> {
 
 fn coordinates(topic: &Topic, offsets: impl IntoIterator<Item = i64>) -> BTreeSet<Coordinates> {
     offsets.into_iter().map(|offset| Coordinates::new(&topic.name, 0, offset)).collect()
+}
+
+#[tokio::test]
+async fn preferred_read_replica_is_followed() {
+    let (kafka, _guard) = three_brokers().await;
+    let topic = Topic { name: "follower-reads".into(), settings: kafka.settings() };
+    kafka.clients().request("createTopic", json!({"topic": topic.name, "replicas": [[1, 2]]})).await;
+    topic.send(&topic.producer(&[]), 0, 0..5);
+    assert_eq!(offsets(&topic.read_all(0, ReadCommitted).await), [0, 1, 2, 3, 4]);
+    let wanted = BTreeSet::from([3, 9].map(|offset| Coordinates::new(&topic.name, 0, offset)));
+    let mut fetched = Fetcher::new(&topic.settings).fetch_as(&wanted, |record, _| record.offset).await.unwrap();
+    assert_eq!(Vec::from_iter(wanted.iter().map(|at| fetched.take(at))), [Some(3), None]);
 }

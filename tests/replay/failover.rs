@@ -23,7 +23,8 @@ pub async fn three_brokers() -> (&'static Kafka, MutexGuard<'static, ()>) {
 
 /// Kafka creates its internal topics on first use and cannot do so while a broker is down, so this uses them all once.
 async fn start_and_warm_up() -> &'static Kafka {
-    let kafka = Kafka::start_static(KafkaOptions { nodes: 3, ..KafkaOptions::default() }).await;
+    let properties = "replica.selector.class=dev.redrive.test.FollowerSelector\n".into();
+    let kafka = Kafka::start_static(KafkaOptions { nodes: 3, properties, ..KafkaOptions::default() }).await;
     let clients = kafka.clients();
     clients.create_topic("warm-up", 1, json!({})).await;
     clients.configure("GROUP", "warm-up", "share.auto.offset.reset", Some("earliest")).await;

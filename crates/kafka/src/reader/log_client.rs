@@ -1,11 +1,11 @@
-//! Sends Fetch requests to partition leaders. Topics are pinned by ID, so a recreated topic is never read in place of
-//! the original.
+//! Sends Fetch requests to partition leaders, or to the replicas that they prefer (KIP-392). Topics are pinned by ID, so a
+//! recreated topic is never read in place of the original.
 
 use super::ReadError;
 use crate::admin::{Admin, BrokerError, OffsetSpec, Topic, TopicLookup};
 use crate::connection::{Deadline, Route};
 use crate::settings::Settings;
-use crate::{Coordinates, Isolation, TopicId};
+use crate::{Coordinates, Isolation, TopicId, TopicPartition};
 use bytes::Bytes;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::fetch_response::PartitionData;
@@ -36,6 +36,8 @@ struct TopicCache {
     ids: BTreeMap<String, TopicId>,
     /// The latest metadata of each topic, which is invalidated after a failed fetch.
     topics: BTreeMap<String, Arc<Topic>>,
+    /// The replica that each partition's leader prefers, for as long as it returns records.
+    read_replicas: BTreeMap<TopicPartition, i32>,
 }
 
 /// The limits of one Fetch request.
@@ -79,7 +81,7 @@ impl LogClient {
     /// Returns a client with new connection settings and the same pinned topic IDs.
     pub(super) fn with_settings(&self, settings: &Settings) -> Self {
         let ids = self.cache.lock().ids.clone();
-        let cache = Mutex::new(TopicCache { ids, topics: BTreeMap::new() });
+        let cache = Mutex::new(TopicCache { ids, ..TopicCache::default() });
         Self { admin: Admin::connect(settings), isolation: self.isolation, cache }
     }
 
@@ -97,10 +99,47 @@ impl LogClient {
         let leader = partition.ok_or(FetchError::Missing)?.leader;
         let leader = leader.ok_or_else(|| FetchError::Transient("the partition has no leader".into()))?;
         let request = self.request(topic.id, at, limits);
+        let known_replica = self.cache.lock().read_replicas.remove(&at.topic_partition());
+        let replica = match known_replica {
+            Some(replica) => replica,
+            None => match self.fetch_from(leader, &request, at).await? {
+                redirect if redirect.preferred_read_replica.0 >= 0 => redirect.preferred_read_replica.0,
+                partition => return Ok(self.to_log_data(partition)),
+            },
+        };
+        self.attempt_at_replica(replica, &request, at).await
+    }
+
+    /// A follower may lag, so only the leader can tell that an offset or a topic does not exist.
+    async fn attempt_at_replica(
+        &self,
+        replica: i32,
+        request: &FetchRequest,
+        at: &Coordinates,
+    ) -> Result<LogData, FetchError> {
+        let data = match self.fetch_from(replica, request, at).await {
+            Err(FetchError::OutOfRange | FetchError::Missing) => {
+                return Err(FetchError::Transient(format!(
+                    "the preferred replica on broker {replica} lacks the offset"
+                )));
+            }
+            partition => self.to_log_data(partition?),
+        };
+        if !data.log.is_empty() {
+            self.cache.lock().read_replicas.insert(at.topic_partition(), replica);
+        }
+        Ok(data)
+    }
+
+    async fn fetch_from(
+        &self,
+        broker: i32,
+        request: &FetchRequest,
+        at: &Coordinates,
+    ) -> Result<PartitionData, FetchError> {
         let deadline = Deadline::within(FETCH_TIMEOUT);
-        let response = self.admin.connection.attempt(Route::Broker(leader), &request, deadline).await;
-        let partition = partition_of(response.map_err(|error| FetchError::Transient(error.to_string()))?, at)?;
-        Ok(self.to_log_data(partition))
+        let response = self.admin.connection.attempt(Route::Broker(broker), request, deadline).await;
+        partition_of(response.map_err(|error| FetchError::Transient(error.to_string()))?, at)
     }
 
     async fn topic(&self, at: &Coordinates) -> Result<Arc<Topic>, FetchError> {
