@@ -219,6 +219,7 @@ impl Secrets<'_> {
             client_secret: Redacted::new(client.line(&sasl.secret.password_key)?),
             scope: oauth.scope.clone(),
             audience: oauth.audience.clone(),
+            extensions: oauth.extensions.clone(),
         }))
     }
 

@@ -89,6 +89,11 @@ async fn invalid_spec_is_rejected_with_a_message() {
         let oauth = json!({"tokenEndpoint": endpoint});
         json!({"kafka": {"sasl": {"mechanism": "OAUTHBEARER", "secret": {"name": "a"}, "oauth": oauth}}})
     };
+    let extension = |name: &str, value: &str| {
+        let mut spec = token_endpoint("https://sso");
+        spec["kafka"]["sasl"]["oauth"]["extensions"] = json!({name: value});
+        spec
+    };
     let host_and_port = "bootstrapServers must be a comma-separated list of host:port";
     let one_of = "kafka needs exactly one of bootstrapServers, strimziCluster and bindingSecret";
     let out_of_range = |path: &str, limit: &str| format!("spec.{path} in body should be {limit}");
@@ -156,6 +161,9 @@ async fn invalid_spec_is_rejected_with_a_message() {
             token_endpoint("sso.example/token"),
             "tokenEndpoint must be an http or https URL",
         ),
+        ("Java's name for an extension", extension("extension_logicalCluster", "a"), "Omit the prefix extension_"),
+        ("an extension that replaces the token", extension("auth", "a"), "is not auth"),
+        ("an extension that adds another", extension("a", "b\u{1}auth=c"), "must be printable ASCII"),
         ("a token endpoint with a password", token_endpoint("https://a:b@sso/token"), "without a username"),
         (
             "an invalid Secret key",

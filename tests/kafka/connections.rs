@@ -187,6 +187,9 @@ async fn oauth_errors_are_reported_until_fixed() {
     world.put_strings("other-client", json!({"username": CLIENT_ID, "password": "other s3cret"})).await;
     let good = world.token(&tokens, "/token");
     let with_endpoint = |path: &str| world.token(&tokens, path);
+    let in_cluster = |id: &str| {
+        with(good.clone(), &[("/sasl/oauth/extensions", json!({"identityPoolId": "pool-1", "logicalCluster": id}))])
+    };
     let closed_port = json!(format!("https://127.0.0.1:{}/token", crate::support::free_port()));
     let plain = json!(tokens.url("/token").replace("https", "http"));
     let table = [
@@ -221,6 +224,7 @@ async fn oauth_errors_are_reported_until_fixed() {
             "cannot get a token from http:",
         ),
         ("page", with_endpoint("/page"), "KafkaUnreachable", "no valid token"),
+        ("extension", in_cluster("lkc-2"), "KafkaAuthFailed", "there is no cluster lkc-2"),
         ("old", with_endpoint("/old"), "KafkaAuthFailed", "rejected the token"),
         (
             "no-mechanism",
@@ -240,7 +244,8 @@ async fn oauth_errors_are_reported_until_fixed() {
     world.put_strings("other-client", json!({"username": CLIENT_ID, "password": CLIENT_SECRET})).await;
     world.put_strings("absent", json!({"ca.crt": world.secured.ca})).await;
     world.apply("page", &good).await;
-    for name in ["client", "no-token-ca", "page"] {
+    world.apply("extension", &in_cluster("lkc-1")).await;
+    for name in ["client", "no-token-ca", "page", "extension"] {
         world.until_ready_is(name, "Ready").await;
     }
     assert!(!world.scenario.operator.log().contains("s3cret"), "a secret is in the log");

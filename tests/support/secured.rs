@@ -17,7 +17,7 @@ const LISTENERS: [(&str, &str); 5] = [
 /// The broker requires OAUTHBEARER connections to reauthenticate after this many milliseconds.
 const MAX_REAUTH_MS: &str = "3000";
 
-/// The package with Kafka's callback handlers for unsigned tokens.
+/// The package with Kafka's login handler for unsigned tokens.
 const UNSECURED_PACKAGE: &str = "org.apache.kafka.common.security.oauthbearer.internals.unsecured";
 
 pub struct SecuredKafka {
@@ -121,7 +121,7 @@ fn properties(ca: &str, broker: &(String, String)) -> String {
         ),
         (
             "listener.name.token.oauthbearer.sasl.server.callback.handler.class",
-            format!("{UNSECURED_PACKAGE}.OAuthBearerUnsecuredValidatorCallbackHandler"),
+            "dev.redrive.test.TokenValidator".into(),
         ),
         ("listener.name.token.oauthbearer.connections.max.reauth.ms", MAX_REAUTH_MS.into()),
     ]

@@ -11,6 +11,7 @@ use crate::credential_hints;
 use crate::secret::Redacted;
 use crate::transport::tls::Tls;
 use serde::Deserialize;
+use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -78,6 +79,8 @@ pub struct Request {
     pub client_secret: Redacted,
     pub scope: Option<String>,
     pub audience: Option<String>,
+    /// Sent to the brokers with the token (KIP-342). The token endpoint never sees them.
+    pub extensions: BTreeMap<String, String>,
 }
 
 impl PartialEq for TokenProvider {
@@ -122,6 +125,10 @@ impl TokenProvider {
     /// Discards the cached token after a broker rejects it.
     pub async fn invalidate(&self) {
         self.cache.lock().await.token = None;
+    }
+
+    pub fn extensions(&self) -> &BTreeMap<String, String> {
+        &self.request.extensions
     }
 
     pub fn is_secure(&self) -> bool {

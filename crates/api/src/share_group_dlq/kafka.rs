@@ -4,6 +4,7 @@ use super::schema;
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// How to connect to Kafka. Set exactly one of bootstrapServers, strimziCluster and bindingSecret.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
@@ -154,6 +155,16 @@ pub struct Oauth {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub audience: Option<String>,
+
+    /// SASL extensions to send to the brokers with the token (KIP-342), at most 16. Confluent Cloud needs logicalCluster and
+    /// identityPoolId.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("maxProperties" = 16, "additionalProperties" = {"type": "string", "minLength": 1, "maxLength": 1024}))]
+    #[x_kube(validation = Rule::new("self.all(name, name.matches('^[A-Za-z]+$') && name != 'auth')")
+        .message("the name of an extension consists of letters and is not auth. Omit the prefix extension_ that Java clients use: logicalCluster"))]
+    #[x_kube(validation = Rule::new("self.all(name, self[name].matches('^[!-~]([ -~]*[!-~])?$'))")
+        .message("the value of an extension must be printable ASCII, without spaces or line breaks around it"))]
+    pub extensions: BTreeMap<String, String>,
 
     /// CA certificates to trust for an https tokenEndpoint. Defaults to the system's root CAs.
     #[serde(skip_serializing_if = "Option::is_none")]

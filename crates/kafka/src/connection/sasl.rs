@@ -2,6 +2,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, SaslAuthenticateRequest, SaslAuthenticateResponse};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 
@@ -21,7 +22,7 @@ const AUTHENTICATE_VERSION: i16 = 2;
 /// The credentials to present to a broker.
 pub enum Credential<'s> {
     Password(&'s Credentials),
-    Token(Token),
+    Token { token: Token, extensions: &'s BTreeMap<String, String> },
 }
 
 impl<'s> Credential<'s> {
@@ -29,14 +30,16 @@ impl<'s> Credential<'s> {
     pub async fn resolve(sasl: &'s Sasl) -> Result<Self, ConnectionError> {
         match sasl {
             Sasl::Password(credentials) => Ok(Self::Password(credentials)),
-            Sasl::Token(provider) => Ok(Self::Token(provider.token().await?)),
+            Sasl::Token(provider) => {
+                Ok(Self::Token { token: provider.token().await?, extensions: provider.extensions() })
+            }
         }
     }
 
     fn mechanism(&self) -> &'static str {
         match self {
             Self::Password(credentials) => credentials.mechanism.name(),
-            Self::Token(_) => OAUTHBEARER,
+            Self::Token { .. } => OAUTHBEARER,
         }
     }
 }
@@ -51,7 +54,7 @@ pub async fn authenticate(
     let mut exchange = Exchange { stream, address, client_id, lifetime: None };
     exchange.negotiate(credential.mechanism()).await?;
     match credential {
-        Credential::Token(token) => exchange.bearer(token).await,
+        Credential::Token { token, extensions } => exchange.bearer(token, extensions).await,
         Credential::Password(credentials) => exchange.password(credentials).await,
     }?;
     Ok(exchange.lifetime)
@@ -102,8 +105,9 @@ impl Exchange<'_> {
 
     /// The broker sends error details as a challenge, which the client must acknowledge before it is rejected (RFC
     /// 7628).
-    async fn bearer(&mut self, token: &Token) -> Result<(), ConnectionError> {
-        let message = format!("n,,\x01auth=Bearer {}\x01\x01", token.value.reveal());
+    async fn bearer(&mut self, token: &Token, extensions: &BTreeMap<String, String>) -> Result<(), ConnectionError> {
+        let extensions: Vec<_> = extensions.iter().map(|(name, value)| format!("{name}={value}\x01")).collect();
+        let message = format!("n,,\x01auth=Bearer {}\x01{}\x01", token.value.reveal(), extensions.concat());
         let details = self.send(message.into_bytes()).await?;
         if details.is_empty() {
             return Ok(());
