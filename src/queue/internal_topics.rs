@@ -1,6 +1,6 @@
 //! Detects topics that share groups and replays need but the cluster cannot create. To clients, that looks like a hang.
 
-use crate::kafka::admin::{Admin, AdminError, Configs, TopicLookup};
+use crate::kafka::admin::{Admin, AdminError, ConfigsResult, TopicLookup};
 use crate::ledger::{Ledger, LedgerSpec};
 use std::collections::BTreeMap;
 
@@ -73,9 +73,13 @@ pub async fn uncreatable_topics(admin: &Admin, ledger: &LedgerSpec) -> Result<Ve
 }
 
 impl InternalTopic {
-    fn check_creatable(&self, brokers: &BTreeMap<i32, Configs>, lookup: &TopicLookup) -> Option<UncreatableTopic> {
+    fn check_creatable(
+        &self,
+        brokers: &BTreeMap<i32, ConfigsResult>,
+        lookup: &TopicLookup,
+    ) -> Option<UncreatableTopic> {
         let Self { kind, topic, replication_config, min_isr_config, impact } = self;
-        let required = brokers.values().filter_map(|configs| configs.number(replication_config)).min()?;
+        let required = brokers.values().flatten().filter_map(|configs| configs.number(replication_config)).min()?;
         let live = brokers.len();
         if lookup.found().is_some() || usize::try_from(required).ok()? <= live {
             return None;

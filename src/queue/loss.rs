@@ -10,11 +10,13 @@ mod tests;
 
 pub use acls::BrokerAcls;
 pub use observe::{BrokerState, dead_letter_losses, losses_with_broker_state, read_broker_state};
-pub use settings::{BrokerPrincipal, BrokerSettings, broker_settings, format_brokers};
+pub use settings::{
+    BrokerPrincipal, BrokerSettings, auto_create_disabled, broker_settings, format_brokers, longest_prefix,
+};
 
 use crate::kafka::admin::shell_quote;
 use crate::kafka::admin::{AclOperation, Configs, TopicLookup};
-use crate::kafka::config::{self, AUTO_CREATE, CLEANUP, DLQ_ENABLED, MAX_MESSAGE, MIN_IN_SYNC, PREFIX};
+use crate::kafka::config::{self, CLEANUP, DLQ_ENABLED, MAX_MESSAGE, MIN_IN_SYNC, PREFIX};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -103,13 +105,24 @@ pub fn losses(inputs: &LossInputs<'_>) -> Vec<Loss> {
 
 impl LossInputs<'_> {
     fn share_version(&self) -> Option<Loss> {
+        let command =
+            format!("kafka-features.sh --bootstrap-server ... upgrade --feature share.version={MIN_SHARE_VERSION}");
+        let remedy = if self.is_strimzi() {
+            format!(
+                "Strimzi does not raise it on an upgrade, and has no field for it. Run this in a broker's pod: bin/{command}"
+            )
+        } else {
+            format!("Raise it: {command}")
+        };
         (self.share_version < MIN_SHARE_VERSION).then(|| Loss {
             cause: LossCause::ShareVersionTooLow,
             description: format!("share.version is {}, below {MIN_SHARE_VERSION}", self.share_version),
-            remedy: format!(
-                "Raise it: kafka-features.sh --bootstrap-server ... upgrade --feature share.version={MIN_SHARE_VERSION}"
-            ),
+            remedy,
         })
+    }
+
+    fn is_strimzi(&self) -> bool {
+        self.brokers.values().any(BrokerSettings::is_strimzi)
     }
 
     fn no_topic(&self) -> Loss {
@@ -150,8 +163,8 @@ impl LossInputs<'_> {
     }
 
     fn auto_create_problem(&self) -> Option<String> {
-        if let Some(brokers) = format_brokers(self.brokers, |broker| !broker.auto_create) {
-            return Some(format!("{AUTO_CREATE} is off on {brokers}"));
+        if let Some(problem) = auto_create_disabled(self.brokers) {
+            return Some(problem);
         }
         if let Some(brokers) = format_brokers(self.brokers, |broker| broker.compacts) {
             return Some(format!("{brokers} would create it as a compacted topic (log.cleanup.policy)"));
@@ -225,11 +238,15 @@ impl LossInputs<'_> {
         Loss { cause, description, remedy: "Restore the missing brokers".into() }
     }
 
+    /// Strimzi's Topic Operator reverts a config that the topic's KafkaTopic does not have.
     fn alter_command(&self, name: &str, value: &str) -> String {
-        format!(
-            "kafka-configs.sh --bootstrap-server ... --alter --topic {} --add-config {name}={value}",
-            self.topic_name
-        )
+        let topic = self.topic_name;
+        let command =
+            format!("kafka-configs.sh --bootstrap-server ... --alter --topic {topic} --add-config {name}={value}");
+        if self.is_strimzi() {
+            return format!("put {name}: {value} in spec.config of its KafkaTopic or, if it has none, run {command}");
+        }
+        command
     }
 }
 

@@ -33,7 +33,7 @@ const SUBSTITUTIONS: [(&str, &str); 11] = [
     ("User:...", "User:redrive"),
     ("{MIN_SHARE_VERSION}", "2"),
     ("--add {}", "--add --allow-principal User:broker"),
-    ("{operation} --{kind}", "Read --group"),
+    ("{operation} {resource_flag}", "Read --group orders"),
     ("{}{replicas}{configs}", "redrive.ledger --replication-factor 1 --config cleanup.policy=compact"),
     ("{topic}", "dlq.orders"),
     ("{group}", "orders"),

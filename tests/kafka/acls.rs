@@ -124,6 +124,20 @@ async fn documented_acls_suffice_for_a_replay() {
 }
 
 #[tokio::test]
+async fn hidden_broker_configs_only_warn() {
+    let is_withheld = |acl: &Acl| acl.resource == "CLUSTER" && acl.operation == "DESCRIBE_CONFIGS";
+    let (scenario, _secured) = with_acls_except("permissions-hosted", is_withheld).await;
+    let message = until_reason(&scenario, conditions::DEGRADED, "BrokerConfigsHidden").await;
+    assert!(message.contains("Grant it DescribeConfigs on the cluster"), "{message}");
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
+    let (reason, status) = scenario.until_finished("try").await;
+    assert_eq!(reason, "AllSettled");
+    let problems = status.preview.expect("a preview").problems;
+    assert!(problems.iter().any(|problem| problem.type_.to_string() == "NotFenceable"), "{problems:?}");
+}
+
+#[tokio::test]
 async fn each_missing_queue_acl_is_reported() {
     let name = "permissions-dlq";
     let (scenario, secured) = with_all_acls(name).await;
@@ -132,7 +146,6 @@ async fn each_missing_queue_acl_is_reported() {
     let unchanged = || json!({});
     // Each case has the denied ACL, a spec change that needs it, and a phrase of the expected message.
     let table = [
-        ("CLUSTER", "kafka-cluster", "DESCRIBE_CONFIGS", unchanged(), "Grant it DescribeConfigs on the cluster"),
         ("GROUP", "*", "DESCRIBE_CONFIGS", unchanged(), "Grant it DescribeConfigs and AlterConfigs on the group"),
         (
             "GROUP",

@@ -82,6 +82,7 @@ async fn cluster_reports_brokers_features_and_configs() {
     assert!(
         configs
             .values()
+            .map(|broker| broker.as_ref().unwrap())
             .all(|broker| broker.0.len() == 1
                 && broker.value("errors.deadletterqueue.topic.name.prefix") == Some("dlq."))
     );

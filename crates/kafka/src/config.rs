@@ -30,6 +30,8 @@ pub const MIN_IN_SYNC: &str = "min.insync.replicas";
 pub const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
 /// Group: where it starts in a partition for which it has no offset.
 pub const OFFSET_RESET: &str = "share.auto.offset.reset";
+/// Group config: whether the group sees the records of aborted transactions.
+pub const ISOLATION_LEVEL: &str = "share.isolation.level";
 
 /// Whether a `cleanup.policy` value enables compaction. A compacted topic rejects dead letters that have no key.
 pub fn compacts(policy: &str) -> bool {

@@ -74,10 +74,27 @@ pub async fn observe(
         }
         _ => vec![],
     };
+    let uncovered_groups = match &kafka {
+        KafkaObservation::Reached(kafka) => uncovered_groups(object, &kafka.cluster, index),
+        _ => vec![],
+    };
     let now = jiff::Timestamp::now().as_millisecond();
-    let mut observed = Observed { kafka, relations, schemas, recent, required_prefix, now };
+    let mut observed = Observed { kafka, relations, uncovered_groups, schemas, recent, required_prefix, now };
     kafka_topics::observe(context, &caches.kafka_topics, object, &mut observed).await;
     observed
+}
+
+/// An object that has no status yet counts too. Otherwise queues that are created together would report each other's groups
+/// until the next resync.
+fn uncovered_groups(object: &ShareGroupDLQ, cluster: &ClusterInfo, index: &ObjectIndex) -> Vec<String> {
+    let covers = |other: &ShareGroupDLQ| {
+        let broker = other.status.as_ref().and_then(|status| status.broker.as_ref());
+        other.conditions().is_empty() || broker.is_some_and(|broker| broker.cluster_id.as_ref() == Some(&cluster.id))
+    };
+    let has_object = |group: &str| {
+        group == object.spec.group_id || index.with_group(group).iter().any(|other| other.0.as_ref().is_ok_and(covers))
+    };
+    cluster.inventory.without_dlq.iter().filter(|group| !has_object(group)).cloned().collect()
 }
 
 async fn observe_kafka(context: &Context, caches: &Caches, object: &ShareGroupDLQ) -> KafkaObservation {

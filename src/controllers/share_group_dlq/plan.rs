@@ -383,12 +383,14 @@ fn conflict(hold: &Hold) -> Option<Check> {
 
 fn broker_status(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> BrokerStatus {
     let cluster = &kafka.cluster;
+    let is_visible = cluster.brokers.values().all(|broker| broker.hidden.is_none());
     BrokerStatus {
         cluster_id: Some(cluster.id.clone()),
         share_version: Some(cluster.share_version.into()),
-        topic_name_prefix: Some(topic_name::prefix(&cluster.brokers, &observed.required_prefix).to_owned()),
-        auto_create_topics: Some(cluster.brokers.values().all(|broker| broker.auto_create)),
+        topic_name_prefix: Some(topic_name::prefix(object, &cluster.brokers, &observed.required_prefix).to_owned()),
+        auto_create_topics: is_visible.then(|| cluster.brokers.values().all(|broker| broker.auto_create)),
         ledger_topic_id: accepted_ledger(object, &kafka.state()).map(topic_id_text),
-        groups_without_dlq: unlisted_group::without_dlq(object, kafka),
+        groups_without_dlq: unlisted_group::first_uncovered(observed),
+        groups_without_dlq_count: Some(observed.uncovered_groups.len().try_into().unwrap_or(i32::MAX)),
     }
 }

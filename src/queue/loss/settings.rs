@@ -1,6 +1,6 @@
 //! Reads the broker configs that affect dead letters. They can differ between brokers and change at runtime.
 
-use crate::kafka::admin::{Admin, AdminError, Configs};
+use crate::kafka::admin::{Admin, AdminError, Configs, ConfigsResult, required_cluster_acl};
 use crate::kafka::config::{self, AUTO_CREATE, BROKER_MAX_MESSAGE, OPEN_WITHOUT_ACL, PREFIX};
 use std::collections::BTreeMap;
 
@@ -15,6 +15,8 @@ const STRIMZI_LISTENER: &str = "REPLICATION-9091";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BrokerSettings {
+    /// Why the broker's configs are unknown, with the remedy if there is one. The other fields then assume the worst.
+    pub hidden: Option<String>,
     pub auto_create: bool,
     pub prefix: String,
     /// The default size limit for topics, in bytes.
@@ -43,12 +45,29 @@ pub async fn broker_settings(admin: &Admin) -> Result<BTreeMap<i32, BrokerSettin
     let security_settings =
         [OPEN_WITHOUT_ACL, INTER_BROKER_LISTENER, INTER_BROKER_PROTOCOL, PROTOCOL_MAP, PRINCIPAL_BUILDER];
     let configs = admin.broker_configs(&[topic_settings, security_settings].concat()).await?;
-    Ok(configs.iter().map(|(id, configs)| (*id, configs.into())).collect())
+    Ok(configs.into_iter().map(|(id, configs)| (id, configs.into())).collect())
 }
 
-impl From<&Configs> for BrokerSettings {
-    fn from(configs: &Configs) -> Self {
+impl BrokerSettings {
+    pub fn is_strimzi(&self) -> bool {
+        self.principal == BrokerPrincipal::SuperUser
+    }
+}
+
+impl From<ConfigsResult> for BrokerSettings {
+    fn from(result: ConfigsResult) -> Self {
+        let hidden = match &result {
+            Ok(configs) if configs.0.contains_key(PREFIX) => None,
+            Ok(_) => Some(format!("Kafka omits {PREFIX}")),
+            Err(error) if error.is_not_authorized() => Some(format!(
+                "the operator is not allowed to read them. Grant it {}",
+                required_cluster_acl("DescribeConfigs")
+            )),
+            Err(error) => Some(format!("Kafka refuses to describe them: {error}")),
+        };
+        let configs = &result.unwrap_or_default();
         Self {
+            hidden,
             auto_create: configs.is_true(AUTO_CREATE),
             prefix: configs.value(PREFIX).unwrap_or("").to_owned(),
             max_message_bytes: configs.number(BROKER_MAX_MESSAGE),
@@ -78,6 +97,21 @@ fn protocol(configs: &Configs) -> Option<&str> {
     let Some(listener) = configs.value(INTER_BROKER_LISTENER) else { return configs.value(INTER_BROKER_PROTOCOL) };
     let mut pairs = configs.value(PROTOCOL_MAP)?.split(',').filter_map(|pair| pair.split_once(':'));
     pairs.find(|(name, _)| name.trim().eq_ignore_ascii_case(listener)).map(|(_, protocol)| protocol.trim())
+}
+
+/// Returns the prefix that brokers require of dead-letter topics. If they differ, only the longest can satisfy them all.
+pub fn longest_prefix(brokers: &BTreeMap<i32, BrokerSettings>) -> Option<&str> {
+    let configured = brokers.values().map(|broker| broker.prefix.as_str()).filter(|prefix| !prefix.is_empty());
+    configured.max_by_key(|prefix| prefix.len())
+}
+
+/// Returns why a missing dead-letter topic would not be auto-created, going by that one config.
+pub fn auto_create_disabled(brokers: &BTreeMap<i32, BrokerSettings>) -> Option<String> {
+    let known = format_brokers(brokers, |broker| !broker.auto_create && broker.hidden.is_none());
+    let unknown = || format_brokers(brokers, |broker| !broker.auto_create);
+    known
+        .map(|brokers| format!("{AUTO_CREATE} is off on {brokers}"))
+        .or_else(|| Some(format!("{AUTO_CREATE}, which is off by default, cannot be read on {}", unknown()?)))
 }
 
 /// Formats the matching brokers for a message, such as "brokers 1, 2". Returns `None` if none match.

@@ -1,7 +1,7 @@
 use super::*;
 use crate::kafka::TopicId;
 use crate::kafka::admin::AclOperation::{All, ClusterAction, Write};
-use crate::kafka::admin::{Acl, AclPattern, ConfigChange, Operations, Partition, Topic};
+use crate::kafka::admin::{Acl, AclPattern, BrokerError, ConfigChange, Operations, Partition, Topic};
 
 const BROKER: &str = "User:broker";
 const ADMIN: &str = "User:admin";
@@ -17,6 +17,10 @@ struct Fixture {
 }
 
 fn causes(change: impl FnOnce(&mut Fixture)) -> Vec<LossCause> {
+    losses_after(change).iter().map(|loss| loss.cause).collect()
+}
+
+fn losses_after(change: impl FnOnce(&mut Fixture)) -> Vec<Loss> {
     let mut fixture = Fixture {
         share_version: 2,
         broker: BrokerSettings { prefix: "dlq.".into(), auto_create: true, ..Default::default() },
@@ -46,7 +50,7 @@ fn causes(change: impl FnOnce(&mut Fixture)) -> Vec<LossCause> {
         topic: &topic.map_or(TopicLookup::Missing, TopicLookup::Found),
         configs: configs.as_ref(),
     };
-    losses(&inputs).iter().map(|loss| loss.cause).collect()
+    losses(&inputs)
 }
 
 fn partition(leader: Option<i32>) -> Partition {
@@ -137,4 +141,27 @@ fn administrator_is_not_mistaken_for_broker() {
 #[test]
 fn names_are_shell_quoted() {
     assert_eq!(["dlq.a-b", "a b", "O'Neil"].map(shell_quote), ["dlq.a-b", "'a b'", r"'O'\''Neil'"]);
+}
+
+#[test]
+fn strimzi_gets_its_own_remedies() {
+    for principal in [BrokerPrincipal::SuperUser, BrokerPrincipal::Unknown] {
+        let losses = losses_after(|fixture| {
+            fixture.broker.principal = principal;
+            fixture.share_version = 1;
+            fixture.config = (DLQ_ENABLED, "false");
+        });
+        let mentions = [losses[0].remedy.contains("broker's pod"), losses[1].remedy.contains("KafkaTopic")];
+        assert_eq!(mentions, [principal == BrokerPrincipal::SuperUser; 2]);
+    }
+}
+
+#[test]
+fn hidden_broker_configs_are_not_reported_as_off() {
+    const INVALID_REQUEST: i16 = 42;
+    for response in [Err(BrokerError::new(INVALID_REQUEST, None)), Ok(Configs::default())] {
+        assert_eq!(causes(|fixture| fixture.broker = response.clone().into()), []);
+        let losses = losses_after(|fixture| (fixture.broker, fixture.partition) = (response.into(), None));
+        assert!(losses[0].description.contains("cannot be read on broker 1"), "{losses:?}");
+    }
 }

@@ -6,13 +6,14 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
 };
 use kube::CustomResourceExt;
 
-const SHARE_GROUP_STATUS: [&str; 8] = [
+const SHARE_GROUP_STATUS: [&str; 9] = [
     "groupConfigs",
     "retainedBy",
     "broker.shareVersion",
     "broker.topicNamePrefix",
     "broker.autoCreateTopics",
     "broker.groupsWithoutDLQ",
+    "broker.groupsWithoutDLQCount",
     "topic.origin",
     "topic.configs",
 ];

@@ -10,6 +10,8 @@ pub enum DlqReason {
     KafkaAuthFailed,
     /// Kafka responded with an error or an unexpected result.
     KafkaRefused,
+    /// The brokers lack a request that Redrive needs, or refuse it for a reason other than ACLs.
+    NotSupported,
     SecretMissing,
     SecretInvalid,
     /// The API server did not return a Secret or Strimzi `Kafka`, and no cached version exists.
@@ -93,6 +95,10 @@ pub enum DlqReason {
     /// A source topic has a shorter retention than the dead-letter topic, and `copyRecords` is off.
     SourceExpiresFirst,
     LedgerLost,
+    /// The brokers do not reveal their configs, so some checks are skipped.
+    BrokerConfigsHidden,
+    /// Strimzi's Topic Operator has set a Warning condition on the KafkaTopic.
+    TopicOperatorWarning,
     NoWarnings,
     // Reconciling
     Progressing,

@@ -95,11 +95,16 @@ pub struct BrokerStatus {
     #[schemars(length(max = 64))]
     pub ledger_topic_id: Option<String>,
 
-    /// Other share groups in the cluster that have no dead-letter topic and therefore drop failed messages. Lists the first
-    /// 20 by name, among the groups that the operator is authorized to describe.
+    /// Share groups in the cluster that have neither a dead-letter topic nor a ShareGroupDLQ, and therefore drop failed
+    /// messages. Lists the first 20 by name, among the groups that the operator is authorized to describe.
     #[serde(default, rename = "groupsWithoutDLQ", skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 20), inner(length(min = 1, max = 249)), extend("x-kubernetes-list-type" = "atomic"))]
     pub groups_without_dlq: Vec<String>,
+
+    /// The number of such groups, including those that the list omits.
+    #[serde(rename = "groupsWithoutDLQCount", skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub groups_without_dlq_count: Option<i32>,
 }
 
 /// The observed state of the dead-letter topic.

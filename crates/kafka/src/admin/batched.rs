@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use super::append::Append;
 use super::batcher::{Batcher, MutationBatcher};
+use super::configs::ConfigsResult;
 use super::configs::Resource;
 use super::error::required_acl;
 use super::offsets::Outcome;
@@ -22,7 +23,6 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 const POLICY_VIOLATION: i16 = 44;
 
-type ConfigsResult = Result<Configs, BrokerError>;
 type Positions = BTreeMap<TopicPartition, Outcome>;
 type PositionsBatcher = Batcher<(BTreeSet<TopicPartition>, OffsetSpec), Result<Positions, AdminError>>;
 

@@ -4,13 +4,11 @@ use futures::future::try_join_all;
 use kafka_protocol::messages::{ApiVersionsResponse, DescribeConfigsResponse, MetadataRequest, MetadataResponse};
 use std::collections::BTreeMap;
 
-use super::configs::{ConfigNames, Configs, Resource, all_final, describe_request, read_result};
+use super::configs::{ConfigNames, Configs, ConfigsResult, Resource, all_final, describe_request, read_result};
 use super::{Admin, AdminError};
 use crate::connection::{ConnectionError, Deadline, Route, api_versions};
 
 const SHARE_VERSION: &str = "share.version";
-/// The ACL that is required to read broker configs.
-const REQUIRED_ACL: &str = "DescribeConfigs on the cluster (kafka-acls.sh --bootstrap-server ... --add --allow-principal User:... --operation DescribeConfigs --cluster)";
 
 /// A snapshot of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,8 +44,9 @@ impl Admin {
         Ok(metadata.cluster_id.map(|id| id.to_string()).unwrap_or_default())
     }
 
-    /// Reads the named configs, or all if `names` is empty, from every broker, because their values may differ.
-    pub async fn broker_configs(&self, names: &[&str]) -> Result<BTreeMap<i32, Configs>, AdminError> {
+    /// Reads the named configs, or all if `names` is empty, from every broker, because their values may differ. Hosted
+    /// services refuse this or omit configs, so a missing config is unknown, not off.
+    pub async fn broker_configs(&self, names: &[&str]) -> Result<BTreeMap<i32, ConfigsResult>, AdminError> {
         let deadline = self.deadline();
         let brokers = read_brokers(&self.brokers(deadline).await?);
         let requests = brokers.iter().map(|broker| self.configs_of_broker(*broker, names, deadline));
@@ -77,17 +76,19 @@ impl Admin {
         broker: i32,
         names: &[&str],
         deadline: Deadline,
-    ) -> Result<Option<(i32, Configs)>, AdminError> {
-        let action = || format!("read the configs of broker {broker}");
+    ) -> Result<Option<(i32, ConfigsResult)>, AdminError> {
         let requests = BTreeMap::from([(broker.to_string(), ConfigNames::only(names.iter().copied()))]);
         let request = describe_request(Resource::Broker, &requests);
         let response = self.connection.request_until(Route::Broker(broker), &request, deadline, all_final).await;
         let response = unless_broker_left(response).map_err(|error| with_broker_id(broker, error))?;
         let Some(DescribeConfigsResponse { results, .. }) = response else { return Ok(None) };
-        let omitted = || AdminError::IncompleteResponse { action: action(), what: "its configs".into() };
-        let result = results.into_iter().next().ok_or_else(omitted)?;
-        let (_, configs) = read_result(Resource::Broker, result);
-        Ok(Some((broker, configs.map_err(|broker_error| AdminError::rejected(action(), REQUIRED_ACL, broker_error))?)))
+        let configs = results.into_iter().next().map(|result| read_result(Resource::Broker, result).1);
+        match configs.unwrap_or_else(|| Ok(Configs::default())) {
+            Err(broker_error) if broker_error.is_retriable() => {
+                Err(AdminError::Rejected { action: format!("read the configs of broker {broker}"), broker_error })
+            }
+            configs => Ok(Some((broker, configs))),
+        }
     }
 }
 

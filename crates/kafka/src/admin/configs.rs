@@ -16,7 +16,8 @@ use crate::connection::{Route, is_final_code, text};
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 
-type ConfigsByName = BTreeMap<String, Result<Configs, BrokerError>>;
+pub type ConfigsResult = Result<Configs, BrokerError>;
+type ConfigsByName = BTreeMap<String, ConfigsResult>;
 
 /// A config resource type, with its protocol code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

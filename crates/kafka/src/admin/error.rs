@@ -63,6 +63,11 @@ impl AdminError {
         }
     }
 
+    /// Whether the brokers lack a request, as old versions and some Kafka-compatible services do.
+    pub fn is_unsupported(&self) -> bool {
+        matches!(self, Self::Connection(ConnectionError::UnsupportedVersion { .. }))
+    }
+
     pub fn is_not_authorized(&self) -> bool {
         matches!(self, Self::NotAuthorized { .. })
     }
@@ -91,11 +96,20 @@ pub fn shell_quote(text: &str) -> String {
     if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }
 
-/// Describes an ACL on a topic or group, with the command that grants it.
+/// Describes an ACL on a topic or group, and how to grant it.
 pub fn required_acl(operation: &str, kind: &str, name: &str) -> String {
+    format!("{operation} on {kind} {name} {}", how_to_grant(operation, &format!("--{kind} {}", shell_quote(name))))
+}
+
+pub fn required_cluster_acl(operation: &str) -> String {
+    format!("{operation} on the cluster {}", how_to_grant(operation, "--cluster"))
+}
+
+/// Strimzi's User Operator deletes the ACLs that a KafkaUser does not list, and nothing shows whether a user is managed by it.
+fn how_to_grant(operation: &str, resource_flag: &str) -> String {
     format!(
-        "{operation} on {kind} {name} (kafka-acls.sh --bootstrap-server ... --add --allow-principal User:... --operation {operation} --{kind} {})",
-        shell_quote(name)
+        "(with Strimzi, in spec.authorization.acls of its KafkaUser; otherwise with kafka-acls.sh --bootstrap-server ... --add \
+         --allow-principal User:... --operation {operation} {resource_flag})"
     )
 }
 
@@ -131,7 +145,7 @@ mod tests {
         let error =
             AdminError::rejected("create topic t", required_acl("Create", "topic", "t"), BrokerError::new(29, None));
         assert!(error.is_not_authorized());
-        let expected = "Kafka does not allow this principal to create topic t: TOPIC_AUTHORIZATION_FAILED. Grant it Create on topic t (kafka-acls.sh ";
+        let expected = "Kafka does not allow this principal to create topic t: TOPIC_AUTHORIZATION_FAILED. Grant it Create on topic t (with Strimzi, ";
         assert!(error.to_string().starts_with(expected), "{error}");
         assert!(error.to_string().ends_with(" --operation Create --topic t)"), "{error}");
     }

@@ -20,9 +20,7 @@ pub enum ConnectionError {
     Throttled { api: String },
     #[error("the connection to Kafka broker {address} broke: {reason}")]
     Disconnected { address: String, reason: String },
-    #[error(
-        "Kafka broker {address} supports {offered} of {api}, but version {required} is needed; Kafka 4.2 or later is required"
-    )]
+    #[error("Kafka broker {address} supports {offered} of {api}, but version {required} is needed")]
     UnsupportedVersion { address: String, api: String, offered: String, required: String },
     #[error("Kafka broker {address} sent a malformed {api} response: {reason}")]
     MalformedResponse { address: String, api: String, reason: String },

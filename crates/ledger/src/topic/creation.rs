@@ -40,10 +40,9 @@ pub(super) async fn create(admin: &Admin, spec: &LedgerSpec) -> Result<(), Ledge
 }
 
 async fn new_topic(admin: &Admin, spec: &LedgerSpec) -> Result<NewTopic, AdminError> {
-    let brokers = match admin.broker_configs(&[UNCLEAN_ELECTION, BROKER_MAX_MESSAGE, LOG_SEGMENT, MIN_IN_SYNC]).await {
-        Err(error) if error.is_not_authorized() => BTreeMap::new(),
-        brokers => brokers?,
-    };
+    let brokers = admin.broker_configs(&[UNCLEAN_ELECTION, BROKER_MAX_MESSAGE, LOG_SEGMENT, MIN_IN_SYNC]).await?;
+    // A default that a broker hides is overridden.
+    let brokers = brokers.into_iter().map(|(id, configs)| (id, configs.unwrap_or_default())).collect();
     Ok(NewTopic {
         name: spec.topic.clone(),
         partitions: Some(spec.partitions),

@@ -5,6 +5,7 @@ use crate::api::{DlqReason as Reason, QueueKind};
 use crate::connect::ConnectError;
 use crate::kafka::admin::AdminError;
 use crate::kafka::oauth::TokenError;
+use std::fmt::Display;
 
 /// Returns whether the reason means that a change is in flight.
 pub fn is_pending(reason: Reason) -> bool {
@@ -85,9 +86,20 @@ impl Check {
         Self { status: ConditionStatus::False, reason, message: message.into(), health: Health::Progressing }
     }
 
-    /// Describes a Kafka error that is retried with backoff.
+    /// Describes a Kafka error. All are retried with backoff, but missing support needs a user to act first.
     pub fn kafka_error(error: &AdminError) -> Self {
+        if error.is_unsupported() {
+            return Self::not_supported(error);
+        }
         Self::progressing(reason_for(error), format!("{error}.{} Redrive will retry", remedy(error)))
+    }
+
+    pub fn not_supported(cause: impl Display) -> Self {
+        let message = format!(
+            "this Kafka service is not supported: {cause}. A ShareGroupDLQ needs the API of Apache Kafka 4.4, and a ConsumerGroupDLQ \
+             that of 3.9"
+        );
+        Self::stalled(Reason::NotSupported, message)
     }
 
     /// Describes connection settings that could not be resolved. This is retried, because a Secret may be created later.

@@ -82,8 +82,8 @@ pub struct Observed {
     pub groups: BTreeMap<String, GroupInfo>,
     /// The dead-letter topics of those groups.
     pub dead_letter_topics: BTreeMap<String, TopicInfo>,
-    /// Brokers on which a fenced producer could still write.
-    pub brokers_without_verification: Vec<i32>,
+    /// Whether each broker rejects the writes of a fenced producer. `None` if it hides that config.
+    pub verification: BTreeMap<i32, Option<bool>>,
     /// Topics that a replay needs and that the cluster would refuse to create.
     pub uncreatable_topics: Vec<UncreatableTopic>,
 }
@@ -179,7 +179,7 @@ pub async fn observe(request: Request<'_>, context: &Context, queue: &Queue) -> 
         cluster_id: cluster.id,
         required_headers: required_headers::find(scope.settings, &scan.embedded_by_topic, &topics).await?,
         dormant: dormant::find(admin, &readers, &partitions).await?,
-        brokers_without_verification: brokers_without_verification(admin).await?,
+        verification: verification(admin).await?,
         dead_letter_topics: look_up(admin, &dead_letter_topic_names).await?,
         uncreatable_topics,
         groups,
@@ -333,10 +333,11 @@ async fn losses(admin: &Admin, brokers: &BrokerState, group: &str) -> Result<Vec
     }
 }
 
-async fn brokers_without_verification(admin: &Admin) -> Result<Vec<i32>, AdminError> {
+async fn verification(admin: &Admin) -> Result<BTreeMap<i32, Option<bool>>, AdminError> {
     const VERIFICATION: &str = "transaction.partition.verification.enable";
+    let is_enabled = |configs: Configs| configs.value(VERIFICATION).map(|_| configs.is_true(VERIFICATION));
     let brokers = admin.broker_configs(&[VERIFICATION]).await?;
-    Ok(brokers.into_iter().filter(|(_, configs)| !configs.is_true(VERIFICATION)).map(|(id, _)| id).collect())
+    Ok(brokers.into_iter().map(|(id, configs)| (id, configs.ok().and_then(is_enabled))).collect())
 }
 
 #[cfg(test)]

@@ -85,6 +85,10 @@ impl ObjectIndex {
         keys.iter().filter_map(|key| self.stores[key.0].get(&key.1)).collect()
     }
 
+    pub fn with_group(&self, group: &str) -> Vec<Arc<Guarded>> {
+        self.in_group(group).iter().filter_map(|key| self.stores[key.0].get(&key.1)).collect()
+    }
+
     pub fn in_group(&self, group: &str) -> HashSet<Arc<ObjectKey>> {
         self.entries.lock().find([Target::Group(group.into())])
     }

@@ -19,6 +19,8 @@ pub struct Observed {
     pub kafka: KafkaObservation,
     /// Other objects on the same cluster that use the same group or topic.
     pub relations: Vec<Relation>,
+    /// The cluster's share groups that have neither a dead-letter topic nor a ShareGroupDLQ, sorted.
+    pub uncovered_groups: Vec<String>,
     pub schemas: SchemaHealth,
     pub recent: RecentActivity,
     pub required_prefix: String,

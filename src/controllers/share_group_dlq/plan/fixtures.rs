@@ -103,6 +103,7 @@ pub fn observed(kafka: KafkaState) -> Observed {
     Observed {
         kafka,
         relations: vec![],
+        uncovered_groups: vec![],
         schemas: Default::default(),
         recent: RecentActivity::default(),
         required_prefix: "dlq.".into(),

@@ -22,8 +22,9 @@ pub fn plan(
     if let Some(kind) = kafka.cluster.groups.get(group).filter(|kind| **kind != GroupKind::Share) {
         return (not_a_share_group(group, kind), vec![]);
     }
-    let Ok(configs) = &kafka.group_configs else {
-        return (unreadable(group), vec![]);
+    let configs = match &kafka.group_configs {
+        Ok(configs) => configs,
+        Err(broker_error) => return (unreadable(group, broker_error), vec![]),
     };
     if let Some(invalid) = config_validation::check_syntax("spec.groupConfig", &object.spec.group_config) {
         return (invalid, vec![]);
@@ -131,7 +132,15 @@ fn not_a_share_group(group: &str, kind: &GroupKind) -> Check {
     Check::stalled(Reason::NotAShareGroup, message)
 }
 
-fn unreadable(group: &str) -> Check {
+fn unreadable(group: &str, broker_error: &BrokerError) -> Check {
+    if broker_error.is_retriable() {
+        let message =
+            format!("Kafka did not describe the configs of group {group}: {broker_error}. Redrive will retry");
+        return Check::progressing(Reason::KafkaRefused, message);
+    }
+    if !broker_error.is_not_authorized() {
+        return Check::not_supported(format!("it refuses to describe the configs of group {group} ({broker_error})"));
+    }
     let message = format!(
         "the operator is not allowed to read the configs of group {group}. Grant it DescribeConfigs and AlterConfigs on the group"
     );

@@ -14,7 +14,7 @@ use crate::kafka::admin::shell_quote;
 use crate::kafka::admin::{ConfigChange, ConfigNames, NewTopic, Topic, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::{parse_topic_id, topic_id_text};
-use crate::queue::loss::{LossCause, create_command, format_brokers};
+use crate::queue::loss::{LossCause, auto_create_disabled, create_command};
 use std::collections::BTreeSet;
 
 /// The only configs that a broker sets when it auto-creates a dead-letter topic.
@@ -23,7 +23,7 @@ const SET_BY_BROKERS: [&str; 2] = [config::DLQ_ENABLED, "message.timestamp.type"
 /// Brokers drop dead letters for a topic that lacks their prefix. If they have none, the operator's prefix applies.
 pub fn check_prefix(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Option<Check> {
     let name = &kafka.topic_name;
-    let prefix = topic_name::prefix(&kafka.cluster.brokers, &observed.required_prefix);
+    let prefix = topic_name::prefix(object, &kafka.cluster.brokers, &observed.required_prefix);
     let remedy = "replace this ShareGroupDLQ with one that has another spec.topic.name";
     let message = match losses::with_cause(LossCause::PrefixMismatch, object, kafka) {
         Some(loss) => format!("{loss}: {remedy}. If the brokers' prefix was changed by mistake, restore it instead"),
@@ -83,14 +83,13 @@ pub fn plan_missing(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSt
 
 /// Fails if `spec.topic.create` is `FollowBroker` and a broker does not auto-create dead-letter topics.
 pub fn check_creation_allowed(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Check> {
-    let brokers = format_brokers(&kafka.cluster.brokers, |broker| !broker.auto_create)?;
+    let problem = auto_create_disabled(&kafka.cluster.brokers)?;
     if object.spec.topic.create != CreatePolicy::FollowBroker {
         return None;
     }
     let message = format!(
-        "topic {} does not exist and {} is off on {brokers}. Set spec.topic.create to Always, or create it: {}",
+        "topic {} does not exist and {problem}. Set spec.topic.create to Always, or create it: {}",
         kafka.topic_name,
-        config::AUTO_CREATE,
         create_command(&kafka.topic_name)
     );
     Some(Check::stalled(Reason::CreationNotAllowed, message))

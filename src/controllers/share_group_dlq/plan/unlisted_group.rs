@@ -13,10 +13,10 @@ const JOIN_GRACE_PERIOD_MS: i64 = 5 * 60_000;
 const MAX_GROUPS: usize = 20;
 const MAX_NAME_LEN: usize = 249;
 
-/// The other share groups that have no dead-letter topic.
-pub fn without_dlq(object: &ShareGroupDLQ, kafka: &KafkaState) -> Vec<String> {
-    let is_listed = |group: &&String| **group != object.spec.group_id && (1..=MAX_NAME_LEN).contains(&group.len());
-    kafka.cluster.inventory.without_dlq.iter().filter(is_listed).take(MAX_GROUPS).cloned().collect()
+/// Returns as many of the groups without a queue as a status can list.
+pub fn first_uncovered(observed: &Observed) -> Vec<String> {
+    let fits = |group: &&String| (1..=MAX_NAME_LEN).contains(&group.len());
+    observed.uncovered_groups.iter().filter(fits).take(MAX_GROUPS).cloned().collect()
 }
 
 /// Declaring a queue before its consumers start is normal, so this warns only if the user may have meant another group.
@@ -26,7 +26,7 @@ pub fn warning(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) 
         return None;
     }
     let similar = quoted(&similar_groups(group, kafka));
-    let unconfigured = quoted(&without_dlq(object, kafka));
+    let unconfigured = quoted(&first_uncovered(observed));
     let is_overdue = object
         .creation_timestamp()
         .is_some_and(|created| observed.now - created.0.as_millisecond() > JOIN_GRACE_PERIOD_MS);
@@ -83,11 +83,12 @@ mod tests {
         ] {
             let mut object = fixtures::object();
             let mut kafka = fixtures::kafka();
-            let observed = fixtures::in_sync();
+            let mut observed = fixtures::in_sync();
             object.metadata.creation_timestamp = to_time(observed.now - age);
             let cluster = Arc::make_mut(&mut kafka.cluster);
             cluster.groups = [(live.to_owned(), GroupKind::Share)].into();
             Arc::make_mut(&mut cluster.inventory.without_dlq).extend((!has_dlq).then(|| live.to_owned()));
+            observed.uncovered_groups.extend((!has_dlq).then(|| live.to_owned()));
             let mentions_group = warning(&object, &observed, &kafka).map(|warning| warning.message.contains(live));
             assert_eq!(mentions_group, expected.then_some(true), "{live} {has_dlq} {age}");
         }

@@ -6,6 +6,7 @@ use crate::controllers::queue_common::plan::identity::{ledger_hidden, ledger_los
 use crate::controllers::queue_common::plan::{expiry, schemas};
 use crate::controllers::share_group_dlq::observe::related_objects::Relation;
 use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed};
+use crate::controllers::share_group_dlq::strimzi::client::KafkaTopicLookup;
 use crate::kafka::config;
 use crate::queue::internal_topics::RequiredTopic;
 use crate::queue::loss::{LossCause, grant_command};
@@ -29,8 +30,10 @@ pub fn collect(
         ledger_lost(object, &kafka.state()),
         uncreatable_topics(kafka, Reason::LedgerUnavailable, &[RequiredTopic::Ledger]),
         ledger_hidden(&kafka.state()),
+        broker_configs_hidden(kafka),
         sources_hidden(object, kafka),
         replicas::under_replicated(kafka),
+        topic_operator_warning(kafka),
         acls_hidden(kafka),
         broker_acls_unclear(object, kafka),
         prefixes_differ(kafka),
@@ -117,6 +120,21 @@ fn cleartext_credentials(kafka: &KafkaState) -> Option<Warning> {
     Some(Warning { reason: Reason::CredentialsInClearText, message: kafka.cluster.cleartext_warning.clone()? })
 }
 
+fn broker_configs_hidden(kafka: &KafkaState) -> Option<Warning> {
+    let cause = kafka.cluster.brokers.values().find_map(|broker| broker.hidden.as_ref())?;
+    let message = format!(
+        "brokers drop dead letters unless {} begins with their {}. Redrive cannot check that in the brokers' configs, because {cause}",
+        kafka.topic_name,
+        config::PREFIX
+    );
+    Some(Warning { reason: Reason::BrokerConfigsHidden, message })
+}
+
+fn topic_operator_warning(kafka: &KafkaState) -> Option<Warning> {
+    let Some(Ok(KafkaTopicLookup::Found { topic, .. })) = &kafka.kafka_topic else { return None };
+    Some(Warning { reason: Reason::TopicOperatorWarning, message: topic.describe_warnings()? })
+}
+
 fn acls_hidden(kafka: &KafkaState) -> Option<Warning> {
     let cause = kafka.cluster.inventory.broker_acls.describe_error()?;
     let message = format!("cannot check whether the brokers are allowed to write dead letters: {cause}");
@@ -124,7 +142,8 @@ fn acls_hidden(kafka: &KafkaState) -> Option<Warning> {
 }
 
 fn prefixes_differ(kafka: &KafkaState) -> Option<Warning> {
-    let prefixes: BTreeSet<_> = kafka.cluster.brokers.values().map(|broker| broker.prefix.as_str()).collect();
+    let visible = kafka.cluster.brokers.values().filter(|broker| broker.hidden.is_none());
+    let prefixes: BTreeSet<_> = visible.map(|broker| broker.prefix.as_str()).collect();
     (prefixes.len() > 1).then(|| Warning {
         reason: Reason::PrefixDiffersBetweenBrokers,
         message: format!(

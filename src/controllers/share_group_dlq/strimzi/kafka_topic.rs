@@ -46,6 +46,8 @@ pub struct KafkaTopic {
     /// The deletion timestamp, in milliseconds since the epoch.
     pub deleted_at: Option<i64>,
     pub status: OperatorStatus,
+    /// The reason and message of each `Warning` condition, such as one about configs that the Topic Operator may not set.
+    pub warnings: Vec<String>,
 }
 
 /// The Topic Operator's `Ready` condition on a KafkaTopic.
@@ -87,6 +89,7 @@ impl KafkaTopic {
             written_at: spec_times.chain(created).map(time).max().unwrap_or(0),
             deleted_at: object.metadata.deletion_timestamp.as_ref().map(time),
             status: parse_status(&object.data["status"], object.metadata.generation),
+            warnings: parse_warnings(&object.data["status"]),
             name,
             other_namespace: None,
         }
@@ -101,6 +104,12 @@ impl KafkaTopic {
             applied_config: BTreeMap::new(),
             ..self
         }
+    }
+
+    pub fn describe_warnings(&self) -> Option<String> {
+        let name = self.qualified_name();
+        let warnings = self.warnings.join("; ");
+        (!warnings.is_empty()).then(|| format!("the Topic Operator warns about KafkaTopic {name}: {warnings}"))
     }
 
     /// Returns the name for messages, with the namespace if that is not the ShareGroupDLQ's.
@@ -128,10 +137,24 @@ fn parse_status(status: &Value, generation: Option<i64>) -> OperatorStatus {
     }
 }
 
-/// Strimzi accepts strings, numbers and booleans as config values.
+fn parse_warnings(status: &Value) -> Vec<String> {
+    let conditions = status["conditions"].as_array().into_iter().flatten();
+    let warnings = conditions.filter(|condition| condition["type"] == "Warning" && condition["status"] == "True");
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    warnings.map(|warning| format!("{}: {}", text(&warning["reason"]), text(&warning["message"]))).collect()
+}
+
 fn config_strings(config: &Value) -> BTreeMap<String, String> {
-    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    config.as_object().into_iter().flatten().map(|(name, value)| (name.clone(), text(value))).collect()
+    config.as_object().into_iter().flatten().map(|(name, value)| (name.clone(), config_string(value))).collect()
+}
+
+/// Strimzi accepts strings, numbers, booleans and lists as config values, and joins a list with commas.
+fn config_string(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        Value::Array(items) => items.iter().map(config_string).collect::<Vec<_>>().join(","),
+        other => other.to_string(),
+    }
 }
 
 fn as_i32(value: &Value) -> Option<i32> {
@@ -256,7 +279,7 @@ mod tests {
                     {"manager": "strimzi", "operation": "Update", "subresource": "status", "time": "1970-01-01T00:00:09Z"},
                 ],
             },
-            "spec": {"partitions": 3, "replicas": 1, "config": {"retention.ms": 1000, "a": true, "b": "x"}},
+            "spec": {"partitions": 3, "replicas": 1, "config": {"retention.ms": 1000, "a": true, "b": "x", "c": ["y", 1]}},
             "status": {"observedGeneration": 2, "conditions": [{"type": "Ready", "status": "True"}]},
         });
         change(&mut object);
@@ -270,7 +293,7 @@ mod tests {
     #[test]
     fn parses_spec_status_and_ownership() {
         let topic = parse(|_| {});
-        let config = [("a", "true"), ("b", "x"), ("retention.ms", "1000")];
+        let config = [("a", "true"), ("b", "x"), ("c", "y,1"), ("retention.ms", "1000")];
         assert_eq!(topic.config, config.map(|(name, value)| (name.to_owned(), value.to_owned())).into());
         assert_eq!(topic.applied_config, [("retention.ms".to_owned(), "1000".to_owned())].into());
         assert_eq!((topic.topic.as_str(), topic.partitions, topic.replicas), ("dlq.orders", Some(3), Some(1)));
@@ -302,6 +325,14 @@ mod tests {
         assert_eq!(status, OperatorStatus::NotReady { reason: "NotSupported".into(), message: "m".into() });
         let paused = json!([{"type": "ReconciliationPaused", "status": "True"}]);
         assert_eq!(parse(|object| object["status"]["conditions"] = paused.clone()).status, OperatorStatus::Pending);
+    }
+
+    #[test]
+    fn warning_conditions_are_kept() {
+        let warning = json!({"type": "Warning", "status": "True", "reason": "NotConfigurable", "message": "m"});
+        let topic =
+            parse(|object| object["status"]["conditions"] = json!([warning, {"type": "Ready", "status": "True"}]));
+        assert_eq!((topic.status, topic.warnings), (OperatorStatus::Ready, vec!["NotConfigurable: m".into()]));
     }
 
     #[test]

@@ -50,7 +50,7 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> Observed {
             "dlq.orders".into(),
             topic_info("dlq.orders", 0..100, &[(config::DLQ_ENABLED, "true")]),
         )]),
-        brokers_without_verification: Vec::new(),
+        verification: BTreeMap::new(),
         uncreatable_topics: Vec::new(),
     }
 }

@@ -63,8 +63,19 @@ fn unsendable_messages_are_skipped_by_replay_but_not_dismissal() {
     observed.scan.too_large = sets(0..5);
     assert!(!planned(&json!({}), &observed).preview.summary.contains("Skip"), "nothing would be left");
     observed.scan.too_large = sets(0..3);
-    observed.brokers_without_verification = vec![1];
+    observed.verification = [(1, Some(false))].into();
     assert!(!planned(&json!({}), &observed).preview.summary.contains("Skip"), "it would not be enough");
+}
+
+#[test]
+fn hidden_verification_warns_and_disabled_blocks() {
+    let mut observed = samples::observed(&[("orders", 0..5)]);
+    for (second_broker, is_blocking) in [(Some(true), false), (Some(false), true)] {
+        observed.verification = [(1, None), (2, second_broker)].into();
+        let problems = planned(&json!({}), &observed).preview.problems;
+        let found = problems.iter().find(|problem| problem.type_ == ProblemType::NotFenceable);
+        assert_eq!(found.map(|problem| problem.blocking), Some(is_blocking));
+    }
 }
 
 #[test]

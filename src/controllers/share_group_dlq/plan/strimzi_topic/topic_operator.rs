@@ -27,6 +27,19 @@ pub fn check(
     is_out_of_sync: bool,
     exists: bool,
 ) -> Option<Check> {
+    // The Topic Operator reports Ready even if it skipped configs that it may not set.
+    if is_out_of_sync
+        && kafka_topic.status == OperatorStatus::Ready
+        && now - kafka_topic.written_at > RESPONSE_TIMEOUT_MS
+        && let Some(warnings) = kafka_topic.describe_warnings()
+    {
+        let message = format!(
+            "topic {} differs from its KafkaTopic, and {warnings}. Remove that config from spec.topic, or allow it in the Topic \
+             Operator's STRIMZI_ALTERABLE_TOPIC_CONFIG",
+            kafka_topic.topic
+        );
+        return Some(Check::stalled(Reason::TopicOperatorRefused, message));
+    }
     match &kafka_topic.status {
         OperatorStatus::NotReady { reason, message } => Some(not_ready(kafka_topic, reason, message)),
         OperatorStatus::Pending if now - kafka_topic.written_at > RESPONSE_TIMEOUT_MS => {

@@ -457,6 +457,23 @@ fn lasting_drift_reports_silent_topic_operator() {
 }
 
 #[test]
+fn topic_operator_warning_explains_drift() {
+    fn warn(object: &mut ShareGroupDLQ, kafka: &mut KafkaState) {
+        with_owned_kafka_topic(object, kafka);
+        kafka_topic(kafka).warnings = vec!["NotConfigurable: [errors.deadletterqueue.group.enable]".into()];
+    }
+    let (object, observed) = scenario(warn);
+    let checks = plan(&object, &observed).checks;
+    assert!(checks.topic.is_true() && checks.warnings[0].reason == Reason::TopicOperatorWarning, "{checks:?}");
+    let (object, mut observed) = scenario(|object, kafka| {
+        warn(object, kafka);
+        disable_dlq(kafka);
+    });
+    observed.now = 100_000;
+    assert_eq!(plan(&object, &observed).checks.topic.reason, Reason::TopicOperatorRefused);
+}
+
+#[test]
 fn kafka_topic_matches_spec_and_keeps_overrides() {
     let (mut object, mut observed) = scenario(|object, kafka| {
         use_strimzi(object, kafka);

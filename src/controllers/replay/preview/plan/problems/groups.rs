@@ -84,7 +84,7 @@ pub(super) fn consumer_may_stall(input: &RuleInput<'_>) -> Vec<Problem> {
     let Some(info) = input.settling_group.and_then(|group| input.observed.groups.get(group)) else {
         return Vec::new();
     };
-    if info.configs.value("share.isolation.level") == Some("read_committed") {
+    if info.configs.value(crate::kafka::config::ISOLATION_LEVEL) == Some("read_committed") {
         return Vec::new();
     }
     let has_client = |prefix: &str| {

@@ -46,14 +46,20 @@ pub(super) fn cluster_not_ready(input: &RuleInput<'_>) -> Vec<Problem> {
 }
 
 pub(super) fn not_fenceable(input: &RuleInput<'_>) -> Vec<Problem> {
-    let brokers = &input.observed.brokers_without_verification;
-    if brokers.is_empty() {
-        return Vec::new();
+    let brokers = |state| {
+        let matching = input.observed.verification.iter().filter(|(_, is_enabled)| **is_enabled == state);
+        let ids: Vec<_> = matching.map(|(id, _)| id.to_string()).collect();
+        (!ids.is_empty()).then(|| ids.join(", "))
+    };
+    let to_problem = |message| problem(ProblemType::NotFenceable, input.observed.scan.messages, message);
+    if let Some(disabled) = brokers(Some(false)) {
+        return vec![to_problem(format!(
+            "transaction.partition.verification.enable is off on broker {disabled}, so a delayed write from a stopped operator could duplicate messages; set it to true"
+        ))];
     }
-    let brokers: Vec<String> = brokers.iter().map(i32::to_string).collect();
-    let message = format!(
-        "transaction.partition.verification.enable is off on broker {}, so a delayed write from a stopped operator could duplicate messages; set it to true",
-        brokers.join(", ")
-    );
-    vec![problem(ProblemType::NotFenceable, input.observed.scan.messages, message)]
+    let Some(hidden) = brokers(None) else { return Vec::new() };
+    let warning = to_problem(format!(
+        "broker {hidden} does not reveal transaction.partition.verification.enable, which is on by default; if it was turned off, a delayed write from a stopped operator could duplicate messages"
+    ));
+    vec![Problem { blocking: false, ..warning }]
 }
