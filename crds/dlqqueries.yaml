@@ -36,8 +36,8 @@ spec:
         properties:
           spec:
             description: >-
-              The query. Set exactly one of messages, message, export, groups, why, activity
-              and sent. Immutable.
+              The query. Set exactly one of messages, message, export, groups, why, activity,
+              sent and discover. Immutable.
             properties:
               activity:
                 description: "List replays and dismissals: who requested each one, when and why, and how it ended."
@@ -63,6 +63,40 @@ spec:
                 x-kubernetes-validations:
                 - message: "not an X25519 public key: encode its 32 raw bytes in base64, which gives 44 characters"
                   rule: self.matches('^[A-Za-z0-9+/]{43}=$')
+              discover:
+                description: >-
+                  List the groups in the queue's Kafka cluster, with what is needed to declare
+                  queues for them.
+                properties:
+                  cursor:
+                    description: The status.cursor of the previous page.
+                    maxLength: 65536
+                    minLength: 1
+                    type: string
+                  deadLetterTopic:
+                    description: >-
+                      The topic in which to detect a consumer group's format. Defaults to the topics
+                      that have Spring's default names. Naming it requires the verb read on the
+                      deadlettertopics of that name.
+                    maxLength: 249
+                    minLength: 1
+                    type: string
+                    x-kubernetes-validations:
+                    - message: "not a legal Kafka topic name: use letters, digits, '.', '_' and '-'"
+                      rule: self.matches('^[a-zA-Z0-9._-]*$') && !(self in ['.', '..'])
+                    - message: names that start with __ are reserved for Kafka's internal topics
+                      rule: "!self.startsWith('__')"
+                  groupId:
+                    description: >-
+                      The only group to describe, whether or not it exists. Defaults to all groups
+                      that the Kafka user can describe.
+                    maxLength: 249
+                    minLength: 1
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: deadLetterTopic requires groupId
+                  rule: "!has(self.deadLetterTopic) || has(self.groupId)"
               dlqRef:
                 description: The queue in this namespace to query.
                 properties:
@@ -1716,8 +1750,10 @@ spec:
             - message: spec cannot change; create a new DLQQuery
               reason: FieldValueForbidden
               rule: self == oldSelf
-            - message: set exactly one of messages, message, export, groups, why, activity and sent
-              rule: "[has(self.messages), has(self.message), has(self.export), has(self.groups), has(self.why), has(self.activity), has(self.sent)].exists_one(asked, asked)"
+            - message: >-
+                set exactly one of messages, message, export, groups, why, activity, sent and
+                discover
+              rule: "[has(self.messages), has(self.message), has(self.export), has(self.groups), has(self.why), has(self.activity), has(self.sent), has(self.discover)].exists_one(asked, asked)"
             - fieldPath: .answerTo
               message: >-
                 answers that contain payloads must be encrypted; set answerTo, or use kubectl

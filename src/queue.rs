@@ -5,6 +5,7 @@ pub mod format;
 pub mod handle;
 pub mod internal_topics;
 pub mod loss;
+pub mod samples;
 pub mod settlement;
 
 use self::format::Format;

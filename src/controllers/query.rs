@@ -2,13 +2,15 @@
 //!
 //! - `controller` reconciles an object, `limits` decides when it may run, and `status` builds its status.
 //! - `messages`, `message`, `export`, `groups`, `why`, `activity` and `sent` each answer one type of query.
-//! - Every query starts from a `snapshot` of the queue and returns a `page`.
+//! - `discover` describes the cluster's groups, and needs only the queue's connection.
+//! - Every other query starts from a `snapshot` of the queue and returns a `page`.
 //! - `ordered_scan` yields the selected dead letters in time order, starting at a `cursor`.
 //! - `rows` reads and decodes the records of a page, and `view` turns each into a row. `edit` adds diffs and drafts.
 
 mod activity;
 pub mod controller;
 mod cursor;
+mod discover;
 mod edit;
 mod error;
 mod export;
@@ -30,7 +32,12 @@ mod why;
 use crate::api::Time;
 use jiff::Timestamp;
 
-/// Converts milliseconds since the epoch. A record may carry any number, and an invalid one becomes the epoch.
+/// Converts milliseconds since the epoch. A record may carry any number, such as -1 or microseconds.
+fn valid_time(millis: i64) -> Option<Time> {
+    if millis < 0 { None } else { Timestamp::from_millisecond(millis).ok().map(Time) }
+}
+
+/// Like [`valid_time`], for fields that must have a value. Clients take the epoch to mean that the time is unknown.
 fn time(millis: i64) -> Time {
-    Time(Timestamp::from_millisecond(millis.max(0)).unwrap_or_default())
+    valid_time(millis).unwrap_or(Time(Timestamp::UNIX_EPOCH))
 }

@@ -99,9 +99,14 @@ spec:
   variables:
   - name: resource
     expression: "object.spec.dlqRef.?kind.orValue('ShareGroupDLQ') == 'ConsumerGroupDLQ' ? 'consumergroupdlqs' : 'sharegroupdlqs'"
+  - name: topic
+    expression: "object.spec.?discover.?deadLetterTopic.orValue('')"
   validations:
   - expression: "authorizer.group('redrive.dev').resource(variables.resource).namespace(request.namespace).name(object.spec.dlqRef.name).check('preview').allowed()"
     messageExpression: "request.userInfo.username + ' may not preview: the verb preview on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
+    reason: Forbidden
+  - expression: "variables.topic == '' || authorizer.group('redrive.dev').resource('deadlettertopics').namespace(request.namespace).name(variables.topic).check('read').allowed()"
+    messageExpression: "request.userInfo.username + ' may not detect the format of ' + variables.topic + ': the verb read on deadlettertopics/' + variables.topic + ' (redrive.dev) is not granted'"
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

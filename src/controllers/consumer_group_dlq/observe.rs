@@ -1,8 +1,5 @@
 //! Reads the current state from Kafka. All decisions are left to `plan`.
 
-pub mod samples;
-
-use self::samples::{SampleCache, Samples};
 use super::KIND;
 use crate::api::{ConsumerGroupDLQ, QueueResource};
 use crate::connect::ConnectError;
@@ -16,6 +13,7 @@ use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::GroupKind;
 use crate::kafka::{TopicId, config};
 use crate::payload::SchemaHealth;
+use crate::queue::samples::{SampleCache, Samples};
 use crate::runtime::cache::Cache;
 use crate::runtime::{Millis, now};
 use crate::scan::topics::TIMESTAMP_TYPE;

@@ -5,7 +5,6 @@ mod tests;
 mod warnings;
 
 use super::KIND;
-use super::observe::samples::Writer;
 use super::observe::{KafkaState, ObserveError, Observed};
 use crate::api::{
     AutoReplayStatus, Backlog, BrokerStatus, ConsumerGroupDLQ, ConsumerGroupDLQStatus, DlqReason as Reason,
@@ -20,6 +19,7 @@ use crate::kafka::admin::{TopicLookup, required_acl};
 use crate::kafka::share_groups::GroupKind;
 use crate::kafka::{ErrorKind, topic_id_text};
 use crate::queue::format::Format;
+use crate::queue::samples::Writer;
 use crate::scan::topics::TIMESTAMP_TYPE;
 
 /// The status to report.

@@ -5,7 +5,7 @@ use super::limits::{Limits, QueueLimits};
 use super::page::Page;
 use super::snapshot::{Snapshot, resolve_queue};
 use super::superseded::SupersededCache;
-use super::{activity, export, groups, message, messages, sent, status, why};
+use super::{activity, discover, export, groups, message, messages, sent, status, why};
 use crate::api::dlq_query::{DLQQuerySpec, DLQQueryStatus, QueryReason, Recipient};
 use crate::api::{DLQQuery, DlqRef, QueueResource};
 use crate::controllers::context::Context;
@@ -25,7 +25,7 @@ use tokio::time::{Duration, Instant, sleep, timeout};
 
 /// The controller's name in metrics.
 const CONTROLLER: &str = "dlqquery";
-const QUERY_TYPES: [&str; 7] = ["messages", "message", "export", "groups", "why", "activity", "sent"];
+const QUERY_TYPES: [&str; 8] = ["messages", "message", "export", "groups", "why", "activity", "sent", "discover"];
 /// A shorter wait is not worth a status write.
 const SHORT_WAIT: Duration = Duration::from_millis(500);
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -188,6 +188,9 @@ async fn read(
     spec: &DLQQuerySpec,
 ) -> Result<Page, QueryError> {
     let recipient = spec.answer_to.as_deref().map(Recipient::new).transpose()?;
+    if let Some(request) = &spec.discover {
+        return discover::answer(context, dlq, request, recipient.as_ref()).await;
+    }
     let queue = resolve_queue(context, dlq).await?;
     let snapshot = &Snapshot::read(&queue, context, superseded).await?;
     match (spec, recipient.as_ref()) {

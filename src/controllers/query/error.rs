@@ -3,6 +3,7 @@
 use crate::api::QueueKind;
 use crate::api::dlq_query::{QueryReason, SealError};
 use crate::kafka::Coordinates;
+use crate::kafka::admin::AdminError;
 use crate::payload::PayloadError;
 use crate::scan::edit::InvalidEdit;
 use crate::scan::newer_records::MAX_MESSAGES;
@@ -69,6 +70,12 @@ impl From<ScanError> for QueryError {
             ScanError::LoadSchemas(error) => Self::SchemasUnavailable(error),
             error => Self::ReadFailed(error),
         }
+    }
+}
+
+impl From<AdminError> for QueryError {
+    fn from(error: AdminError) -> Self {
+        Self::ReadFailed(error.into())
     }
 }
 

@@ -103,6 +103,14 @@ async fn check_replays_and_queries(fixture: &Fixture) {
     }
     fixture.check_create("app-editor", "DLQReplay", json!({"dlqRef": {"name": "orders"}}), Some(NEEDS_PREVIEW)).await;
     fixture.check_create("app-editor", "DLQQuery", spec("ShareGroupDLQ", &query), Some(NEEDS_PREVIEW)).await;
+    for (discover, denial) in [
+        (json!({}), None),
+        (json!({"groupId": "a", "deadLetterTopic": "payroll"}), Some("read on deadlettertopics/payroll")),
+    ] {
+        fixture
+            .check_create("app-previewer", "DLQQuery", spec("ConsumerGroupDLQ", &json!({"discover": discover})), denial)
+            .await;
+    }
 }
 
 async fn check_creating_a_queue(fixture: &Fixture) {

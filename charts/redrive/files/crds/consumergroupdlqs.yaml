@@ -907,6 +907,23 @@ spec:
                             required:
                             - name
                             type: object
+                          extensions:
+                            additionalProperties:
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                            description: >-
+                              SASL extensions to send to the brokers with the token (KIP-342), at most 16.
+                              Confluent Cloud needs logicalCluster and identityPoolId.
+                            maxProperties: 16
+                            type: object
+                            x-kubernetes-validations:
+                            - message: "the name of an extension consists of letters and is not auth. Omit the prefix extension_ that Java clients use: logicalCluster"
+                              rule: self.all(name, name.matches('^[A-Za-z]+$') && name != 'auth')
+                            - message: >-
+                                the value of an extension must be printable ASCII, without spaces or line
+                                breaks around it
+                              rule: self.all(name, self[name].matches('^[!-~]([ -~]*[!-~])?$'))
                           scope:
                             description: Scope to request. Defaults to the server's default scope.
                             maxLength: 1024

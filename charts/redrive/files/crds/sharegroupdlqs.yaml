@@ -726,6 +726,23 @@ spec:
                             required:
                             - name
                             type: object
+                          extensions:
+                            additionalProperties:
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                            description: >-
+                              SASL extensions to send to the brokers with the token (KIP-342), at most 16.
+                              Confluent Cloud needs logicalCluster and identityPoolId.
+                            maxProperties: 16
+                            type: object
+                            x-kubernetes-validations:
+                            - message: "the name of an extension consists of letters and is not auth. Omit the prefix extension_ that Java clients use: logicalCluster"
+                              rule: self.all(name, name.matches('^[A-Za-z]+$') && name != 'auth')
+                            - message: >-
+                                the value of an extension must be printable ASCII, without spaces or line
+                                breaks around it
+                              rule: self.all(name, self[name].matches('^[!-~]([ -~]*[!-~])?$'))
                           scope:
                             description: Scope to request. Defaults to the server's default scope.
                             maxLength: 1024
@@ -1347,9 +1364,9 @@ spec:
                     type: string
                   groupsWithoutDLQ:
                     description: >-
-                      Other share groups in the cluster that have no dead-letter topic and therefore
-                      drop failed messages. Lists the first 20 by name, among the groups that the
-                      operator is authorized to describe.
+                      Share groups in the cluster that have neither a dead-letter topic nor a
+                      ShareGroupDLQ, and therefore drop failed messages. Lists the first 20 by name, among the
+                      groups that the operator is authorized to describe.
                     items:
                       maxLength: 249
                       minLength: 1
@@ -1358,6 +1375,12 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: atomic
+                  groupsWithoutDLQCount:
+                    description: The number of such groups, including those that the list omits.
+                    format: int32
+                    maximum: 2147483647
+                    minimum: 0
+                    type: integer
                   ledgerTopicId:
                     description: >-
                       Topic ID of the ledger, as kafka-topics.sh prints it. It is recorded when the

@@ -151,6 +151,25 @@ pub const CONSUMER_GROUP_FIRST_STEP: i32 = 1;
 const DEFAULT_GRACE_SECONDS: i32 = 10;
 
 impl ConsumerGroupDLQSpec {
+    /// Returns a spec with the defaults for everything else.
+    pub fn new(kafka: Kafka, group_id: &str, topic: &str, format: DeadLetterFormat) -> Self {
+        Self {
+            kafka,
+            group_id: group_id.into(),
+            topic: ExistingTopic { name: topic.into() },
+            format,
+            custom: None,
+            source_topics: Vec::new(),
+            connector: None,
+            retry_topics: Vec::new(),
+            commit_interval_seconds: None,
+            grace_period_seconds: None,
+            payload: None,
+            auto_replay: None,
+            suspend: false,
+        }
+    }
+
     /// Returns the format's preset or `custom`, with the owner that this queue's dead letters have.
     pub fn mapping(&self) -> HeaderMapping {
         let mut mapping = self.format.preset().or_else(|| self.custom.as_deref().cloned()).unwrap_or_default();

@@ -4,6 +4,7 @@ mod answers;
 mod content;
 mod decoded;
 mod deprecated;
+mod discover;
 mod edit;
 mod export;
 mod pager;
@@ -16,6 +17,7 @@ pub use answers::*;
 pub use content::Content;
 pub use decoded::Decoded;
 pub use deprecated::*;
+pub use discover::*;
 pub use edit::*;
 pub use export::*;
 pub use pager::{PagerError, QueryPager, Question};
@@ -28,7 +30,7 @@ use crate::{DlqRef, schema};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
-/// The query. Set exactly one of messages, message, export, groups, why, activity and sent. Immutable.
+/// The query. Set exactly one of messages, message, export, groups, why, activity, sent and discover. Immutable.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "redrive.dev",
@@ -49,8 +51,8 @@ use serde::{Deserialize, Serialize};
 #[x_kube(validation = Rule::new("self == oldSelf")
     .message("spec cannot change; create a new DLQQuery")
     .reason(Reason::FieldValueForbidden))]
-#[x_kube(validation = Rule::new("[has(self.messages), has(self.message), has(self.export), has(self.groups), has(self.why), has(self.activity), has(self.sent)].exists_one(asked, asked)")
-    .message("set exactly one of messages, message, export, groups, why, activity and sent"))]
+#[x_kube(validation = Rule::new("[has(self.messages), has(self.message), has(self.export), has(self.groups), has(self.why), has(self.activity), has(self.sent), has(self.discover)].exists_one(asked, asked)")
+    .message("set exactly one of messages, message, export, groups, why, activity, sent and discover"))]
 #[x_kube(validation = Rule::new("has(self.answerTo) || !(has(self.messages) || has(self.message) || has(self.export) || has(self.why))")
     .message("answers that contain payloads must be encrypted; set answerTo, or use kubectl redrive messages")
     .field_path(".answerTo")
@@ -86,6 +88,10 @@ pub struct DLQQuerySpec {
     /// List every message that one replay sent, and where it went.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sent: Option<SentQuestion>,
+
+    /// List the groups in the queue's Kafka cluster, with what is needed to declare queues for them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub discover: Option<DiscoverQuestion>,
 
     /// A one-time X25519 public key (32 bytes in base64) to encrypt the answer to. Required for messages, message, export
     /// and why. If omitted, the answer is plain JSON.

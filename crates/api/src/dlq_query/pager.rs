@@ -64,6 +64,7 @@ impl<Q: Question> QueryPager<Q> {
             why: None,
             activity: None,
             sent: None,
+            discover: None,
         };
         question.put(&mut spec);
         let metadata = kube::core::ObjectMeta { generate_name: Some("query-".into()), ..Default::default() };

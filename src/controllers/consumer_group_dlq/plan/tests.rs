@@ -1,10 +1,10 @@
 use super::super::observe::ClusterInfo;
-use super::super::observe::samples::{Sample, Samples};
 use super::*;
 use crate::api::{DeadLetterFormat, conditions};
 use crate::controllers::queue_common::observe::snapshot::{BacklogStats, OpenSummary};
 use crate::kafka::admin::{ConfigChange, Configs, Operations, Topic};
 use crate::kafka::{TopicId, config};
+use crate::queue::samples::{Sample, Samples};
 use serde_json::json;
 use std::sync::Arc;
 

@@ -1,7 +1,6 @@
 //! Collects warnings: problems that leave the object Ready but may lose dead letters or surprise a user.
 
 use crate::api::{Backlog, ConsumerGroupDLQ, DeadLetterFormat, DlqReason as Reason};
-use crate::controllers::consumer_group_dlq::observe::samples::Sample;
 use crate::controllers::consumer_group_dlq::observe::{KafkaState, Observed};
 use crate::controllers::queue_common::observe::snapshot::OpenCount;
 use crate::controllers::queue_common::plan::checks::Warning;
@@ -9,6 +8,7 @@ use crate::controllers::queue_common::plan::identity::{ledger_hidden, ledger_los
 use crate::controllers::queue_common::plan::typos::is_likely_typo;
 use crate::controllers::queue_common::plan::{expiry, schemas};
 use crate::kafka::config;
+use crate::queue::samples::Sample;
 
 /// Keeps the warning within the length of a condition's message.
 const MAX_GROUP_BYTES: usize = 249;

@@ -79,7 +79,7 @@ impl SampleCache {
     }
 }
 
-async fn read(settings: &Settings, spec: &ConsumerGroupDLQSpec, spans: &[Span]) -> Result<Samples, ReadError> {
+pub async fn read(settings: &Settings, spec: &ConsumerGroupDLQSpec, spans: &[Span]) -> Result<Samples, ReadError> {
     let mut spans = spans.to_vec();
     spans.sort_by_key(|span| Reverse(span.until - span.from));
     let mut wanted = BTreeSet::new();

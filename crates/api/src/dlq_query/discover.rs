@@ -1,0 +1,102 @@
+//! The `discover` query, which describes the groups of a queue's Kafka cluster.
+
+use super::{DLQQuerySpec, Question};
+use crate::{DeadLetterFormat, QueueKind, schema};
+use kube::KubeSchema;
+use serde::{Deserialize, Serialize};
+
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = Rule::new("!has(self.deadLetterTopic) || has(self.groupId)")
+    .message("deadLetterTopic requires groupId"))]
+pub struct DiscoverQuestion {
+    /// The only group to describe, whether or not it exists. Defaults to all groups that the Kafka user can describe.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::GroupId>")]
+    pub group_id: Option<String>,
+
+    /// The topic in which to detect a consumer group's format. Defaults to the topics that have Spring's default names. Naming
+    /// it requires the verb read on the deadlettertopics of that name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::TopicName>")]
+    pub dead_letter_topic: Option<String>,
+
+    /// The status.cursor of the previous page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 65536))]
+    pub cursor: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct DiscoverAnswer {
+    pub cluster_id: String,
+    /// Whether the brokers are new enough to write dead letters.
+    pub supports_share_group_dlq: bool,
+    /// What the name of a share group's dead-letter topic must start with.
+    pub topic_name_prefix: String,
+    /// Sorted by ID.
+    pub groups: Vec<DiscoveredGroup>,
+}
+
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", default)]
+pub struct DiscoveredGroup {
+    pub id: String,
+    /// The kind of queue that suits the group, or `None` if the group does not exist.
+    pub kind: Option<QueueKind>,
+    /// For a group that does not exist, a group with a similar name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub similar: Option<String>,
+    /// The dead-letter topic in a share group's configs, which it can have before it exists.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub configured_topic: Option<String>,
+    pub copy_records: bool,
+    pub read_committed: bool,
+    /// Why the group's configs or offsets cannot be read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// The topics that a consumer group may write its dead letters to.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub topics: Vec<DiscoveredTopic>,
+}
+
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+pub struct DiscoveredTopic {
+    pub name: String,
+    pub content: TopicContent,
+}
+
+/// What a topic's oldest and newest records are.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+pub enum TopicContent {
+    Missing,
+    Empty,
+    /// Holds the cause.
+    Unreadable(String),
+    DeadLetters(DeadLetterFormat),
+    /// Dead letters that all name another group or connector.
+    OtherOwner(DeadLetterFormat),
+    /// Dead letters that brokers wrote for a share group.
+    BrokerDeadLetters,
+    /// Records of a topic that the group reads, without the headers of a known format.
+    Input,
+    /// Records without the headers of a known format.
+    Unknown,
+}
+
+impl Question for DiscoverQuestion {
+    type Answer = DiscoverAnswer;
+
+    fn put(self, spec: &mut DLQQuerySpec) {
+        spec.discover = Some(self);
+    }
+
+    fn rest(self, _: &DiscoverAnswer, cursor: String) -> Option<Self> {
+        Some(Self { cursor: Some(cursor), ..self })
+    }
+
+    fn join(merged: &mut DiscoverAnswer, page: DiscoverAnswer) {
+        merged.groups.extend(page.groups);
+    }
+}
