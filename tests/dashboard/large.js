@@ -78,6 +78,9 @@ async function listsMostUrgentQueuesFirst() {
   ]);
   await createWithStatus(objects);
   await user.sees("3 queues need attention", /loyalty.*payouts.*invoices.*in 9 h.*orders.*Being replayed payments.*refunds.*Quiet No open messages emails/);
+  await user.sees("1 share group has no queue", /kubectl redrive create --all --like emails -n shop/);
+  const manifests = await user.page.locator("#declare .manifests").textContent();
+  assert.match(await kubectl("create --dry-run=server -o name -f -", manifests), /sharegroupdlq.redrive.dev\/loyalty/);
   const trend = user.page.getByRole("img", { name: "up to 1,204" }).locator("path");
   assert.match(await trend.getAttribute("d"), /^M3 28v-1M.*M135 28v-1M141 28v-28M147 28v-28$/);
   await user.audit("queues");

@@ -10,14 +10,14 @@ const TIMEOUT: (&str, &str) = ("java.net.SocketTimeoutException", "read timed ou
 const WRAPPER: &str = "org.springframework.kafka.listener.ListenerExecutionFailedException";
 
 /// A consumer group that reads the scenario's topic, and its dead-letter topic. Both are named `TOPIC-app`.
-struct Application<'a> {
+pub struct Application<'a> {
     scenario: &'a Scenario,
     name: String,
 }
 
 impl<'a> Application<'a> {
     /// Returns once the group has committed past the topic's first `records` records.
-    async fn start(scenario: &'a Scenario, records: i64) -> Self {
+    pub async fn start(scenario: &'a Scenario, records: i64) -> Self {
         let name = format!("{}-app", scenario.name);
         let clients = &scenario.clients;
         clients.create_topic(&name, 1, json!({})).await;
@@ -27,7 +27,7 @@ impl<'a> Application<'a> {
         Self { scenario, name }
     }
 
-    async fn dead_letter(&self, records: Vec<Value>) {
+    pub async fn dead_letter(&self, records: Vec<Value>) {
         self.scenario.clients.request("produce", json!({"topic": self.name, "records": records})).await;
     }
 
@@ -40,7 +40,7 @@ impl<'a> Application<'a> {
         user.shell(&format!("kubectl apply -f queue.json; kubectl wait cgdlq/{queue} --for condition=Ready"), 0).await;
     }
 
-    fn spring_record(&self, offset: i64, (class, text): (&str, &str)) -> Value {
+    pub fn spring_record(&self, offset: i64, (class, text): (&str, &str)) -> Value {
         let trace = format!(
             "{WRAPPER}: Listener failed\n\tat a.Container.run(Container.java:1)\nCaused by: {class}: {text}\n\tat shop.Billing.charge(Billing.java:42)\n"
         );

@@ -2,7 +2,9 @@
 
 mod access;
 mod auto_replay;
+mod connections;
 mod consumer_groups;
+mod creating;
 mod credentials;
 mod editing;
 mod explaining;

@@ -98,6 +98,11 @@ impl Cluster {
         api.create(&PostParams::default(), &namespace).await.expect("a new namespace");
     }
 
+    /// Returns the directory with the cluster's certificates and keys.
+    pub fn dir(&self) -> &Path {
+        self.kubeconfig.parent().expect("the kubeconfig is in a directory")
+    }
+
     /// Returns the API server's port on localhost.
     pub fn port(&self) -> u16 {
         let file = std::fs::read_to_string(&self.kubeconfig).expect("a kubeconfig");

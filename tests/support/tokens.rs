@@ -79,7 +79,7 @@ async fn issue_token(State(tokens): State<TokenServer>, request: Request) -> Res
 }
 
 /// Encodes an unsigned JSON Web Token.
-fn unsigned_jwt(claims: &Value) -> String {
+pub fn unsigned_jwt(claims: &Value) -> String {
     let part = |part: &Value| BASE64_URL_SAFE_NO_PAD.encode(part.to_string());
     format!("{}.{}.", part(&json!({"alg": "none"})), part(claims))
 }

@@ -3,13 +3,17 @@
 mod auto_replay;
 pub mod check;
 mod cluster;
+pub mod connect;
+mod create;
 pub mod credentials;
 mod diagnosis;
 mod edit;
 #[cfg(test)]
 pub mod fixtures;
+mod kubectl;
 mod live;
 mod lookup;
+pub mod new_queues;
 mod open;
 mod permissions;
 mod query;
@@ -19,6 +23,7 @@ mod remainder;
 mod replay;
 mod report;
 pub mod status;
+mod uncovered;
 mod watch;
 mod why;
 
@@ -30,8 +35,9 @@ pub use live::{Liveness, ping_queues};
 pub use lookup::QueueList;
 pub use open::{Freshness, OpenSummary};
 pub use permissions::Permission;
-pub use queue::{QueueView, groups_without_dlq};
+pub use queue::QueueView;
 pub use queue_id::QueueId;
 pub use redrive_api::successor::{Successor, successor};
 pub use remainder::narrow_remainder;
 pub use replay::Control;
+pub use uncovered::Uncovered;

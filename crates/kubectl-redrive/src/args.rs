@@ -3,6 +3,7 @@
 mod address;
 mod columns;
 mod connection;
+mod create;
 mod dashboard;
 mod edit;
 mod filters;
@@ -16,6 +17,7 @@ mod why;
 pub use address::{Address, OffsetRange, by_partition, resolve_dead_letter_topic};
 pub use columns::ColumnsFlag;
 pub use connection::{ConnectionFlags, invalid_kubeconfig};
+pub use create::{CreateArgs, KafkaFlags, is_topic_name};
 pub use dashboard::{DashboardOptions, host_name};
 pub use edit::{EditArgs, EditFlags};
 pub use filters::Filters;
@@ -24,13 +26,16 @@ pub use replay::{Overrides, StepFlags, TargetFlags};
 pub use values::distinct;
 pub use why::{TypedFilters, WhyArgs};
 
-use clap::{Args, Parser, Subcommand, ValueEnum, value_parser};
+use clap::{Arg, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum, value_parser};
 use name::replay_name;
 use std::path::PathBuf;
 use values::{rate, seconds};
 
+const BEARER_TOKEN: &str = "bearer_token";
+
 const AFTER_HELP: &str = "\
 Examples:
+  kubectl redrive create --all --bootstrap-server kafka.shop.svc:9092 -n shop
   kubectl redrive -A
   kubectl redrive why payments -n shop
   kubectl redrive messages payments -n shop
@@ -56,8 +61,36 @@ pub struct Cli {
     /// Output format: json, yaml, wide or name; for export, jsonl or csv
     #[arg(short, long, global = true, value_name = "FORMAT", hide_possible_values = true)]
     pub output: Option<Output>,
+    /// Print only the rows of a list to stdout (queues, messages and log only)
+    #[arg(long, global = true, hide_short_help = true)]
+    pub no_headers: bool,
     #[command(subcommand)]
     pub command: Option<Command>,
+}
+
+impl Cli {
+    /// Returns the parser. kubectl's `--token` cannot be a global flag, because `start` has a flag of that name.
+    pub fn parser() -> clap::Command {
+        let token = Arg::new(BEARER_TOKEN)
+            .long("token")
+            .value_name("TOKEN")
+            .help("Bearer token for the API server")
+            .help_heading(connection::HEADING)
+            .hide_short_help(true);
+        let with_token = |command: clap::Command| {
+            let is_taken = command.get_arguments().any(|argument| argument.get_long() == Some("token"));
+            if is_taken { command } else { command.arg(&token) }
+        };
+        with_token(Self::command().mut_subcommands(with_token))
+    }
+
+    pub fn from_command_line() -> Result<Self, clap::Error> {
+        let matches = Self::parser().try_get_matches()?;
+        let mut cli = Self::from_arg_matches(&matches)?;
+        let mut levels = matches.subcommand().map(|(_, matches)| matches).into_iter().chain([&matches]);
+        cli.connection.token = levels.find_map(|level| level.try_get_one(BEARER_TOKEN).ok()?.cloned());
+        Ok(cli)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -75,6 +108,9 @@ pub enum Command {
     /// List queues, most urgent first (default command)
     #[command(aliases = ["list", "ls"])]
     Queues,
+    /// Create a queue for one group, or for all groups that lack one
+    #[command(after_help = create::CREATE_HELP)]
+    Create(CreateArgs),
     /// Show a queue's open messages by cause, and its replays
     #[command(aliases = ["get", "describe"])]
     Show(QueueArg),

@@ -5,6 +5,7 @@ mod auto_replay;
 mod check;
 pub mod complete;
 mod control;
+mod create;
 mod diffs;
 mod edit;
 mod empty_columns;
@@ -29,7 +30,7 @@ mod show;
 mod stale;
 mod why;
 
-use crate::api::{Cluster, Control, Liveness, Scope, status};
+use crate::api::{Cluster, Control, Liveness, Scope, connect, status};
 use crate::args::{Cli, Command, ConnectionFlags, Output};
 use crate::dashboard;
 use crate::failure::Failure;
@@ -83,15 +84,16 @@ struct Session {
 }
 
 pub async fn run(cli: Cli) -> Result<Exit, Failure> {
-    let Cli { connection, all_namespaces, output, command } = cli;
+    let Cli { connection, all_namespaces, output, no_headers, command } = cli;
     let command = command.unwrap_or(Command::Queues);
-    let printer = Printer(output);
-    validate_global_flags(&command, all_namespaces, output)?;
+    let printer = Printer { output, no_headers };
+    validate_global_flags(&command, all_namespaces, printer)?;
     let scope = if all_namespaces { Scope::AllNamespaces } else { Scope::Namespace };
     // The future is lazy, so commands that do not await it never connect.
     let session = Session::open(&connection, scope, printer);
     match command {
         Command::Queues => queues::list(&session.await?).await,
+        Command::Create(args) => create::create(&session.await?, &args).await,
         Command::Show(queue) => show::show(&session.await?, &queue.name).await,
         Command::Why(args) => why::why(&session.await?, &args).await,
         Command::Messages(args) => messages::list(&session.await?, &args).await,
@@ -115,16 +117,16 @@ pub async fn run(cli: Cli) -> Result<Exit, Failure> {
         Command::Report { file } => check::report(&session.await?, file).await,
         Command::Version { client } => check::version(printer, (!client).then_some(&connection)).await,
         Command::Completion => complete::script(),
-        Command::Dashboard(mut options) => {
-            options.context_name = connection.context_name()?;
-            options.flags = connection.flags();
-            dashboard::run(connection.config().await?, options).await.map(|()| Exit::Success)
-        }
+        Command::Dashboard(options) => dashboard::run(&connection, options).await.map(|()| Exit::Success),
     }
 }
 
-fn validate_global_flags(command: &Command, all_namespaces: bool, output: Option<Output>) -> Result<(), Failure> {
+fn validate_global_flags(command: &Command, all_namespaces: bool, printer: Printer) -> Result<(), Failure> {
     use Command::*;
+    let Printer { output, no_headers } = printer;
+    if no_headers && !matches!(command, Queues | Messages(_) | Log { .. }) {
+        return Err(Failure::new("Only the commands queues, messages and log support --no-headers."));
+    }
     if all_namespaces && !matches!(command, Queues | Log { queue: None, .. } | Report { .. } | Dashboard(_)) {
         return Err(Failure::new("This command does not support -A. Specify the namespace with -n."));
     }
@@ -146,7 +148,7 @@ fn validate_global_flags(command: &Command, all_namespaces: bool, output: Option
 impl Session {
     async fn open(connection: &ConnectionFlags, scope: Scope, printer: Printer) -> Result<Self, Failure> {
         // Pinning the context makes a reconnect reach the same cluster, even if the user switches contexts meanwhile.
-        let pinned = ConnectionFlags { context: connection.context_name()?, ..connection.clone() };
+        let pinned = ConnectionFlags { context: connect::context_name(connection).await, ..connection.clone() };
         Ok(Self {
             cluster: Cluster::connect(connection).await?,
             connection: pinned,

@@ -45,22 +45,32 @@ mod routes;
 mod security;
 mod syntax;
 mod timeline;
+mod uncovered;
 mod value;
 mod view;
 
-use crate::args::DashboardOptions;
+use crate::api::connect;
+use crate::args::{ConnectionFlags, DashboardOptions};
 use crate::failure::Failure;
-use auth::Auth;
+use auth::{Auth, Server};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::{io, sync::Arc};
 use tokio::net::TcpListener;
 
-pub async fn run(config: kube::Config, options: DashboardOptions) -> Result<(), Failure> {
+pub async fn run(connection: &ConnectionFlags, mut options: DashboardOptions) -> Result<(), Failure> {
+    options.context_name = connect::context_name(connection).await;
+    let server = if options.shared {
+        Server::shared(connection).await?
+    } else {
+        options.flags = connection.flags();
+        // Pinning the context makes a new login reach the same cluster, even if the user switches contexts meanwhile.
+        Server::Local(ConnectionFlags { context: options.context_name.clone(), ..connection.clone() }.into())
+    };
     let port = options.port;
     let bind_failure =
         |error| Failure::new(format!("Could not listen on port {port}: {error}. Choose another with --port."));
     let listener = listen(&options).await.map_err(bind_failure)?;
-    let auth = Arc::new(Auth::new(config, options, listener.local_addr().map_err(bind_failure)?.port()));
+    let auth = Arc::new(Auth::new(server, options, listener.local_addr().map_err(bind_failure)?.port()));
     auth.announce().await?;
     // There is no graceful shutdown, because event streams never end. Replays keep running in the operator.
     let ended = tokio::select! {

@@ -64,11 +64,13 @@ impl Failure {
 
     /// `operation` completes the sentence "Could not ...", as in "replay payments".
     pub fn from_kube(operation: &str, error: &kube::Error) -> Self {
-        // Renewing the credentials fails inside a request.
-        if let kube::Error::Service(inner) = error
-            && let Some(failure) = inner.downcast_ref().cloned().or_else(|| inner.downcast_ref().map(Self::from_auth))
-        {
-            return failure;
+        // Renewing the credentials, or starting kubectl, fails inside a request. Clients are nested, and so are their errors.
+        if let kube::Error::Service(inner) = error {
+            let nested = || inner.downcast_ref().map(|error| Self::from_kube(operation, error));
+            let from_auth = || inner.downcast_ref().map(Self::from_auth);
+            if let Some(failure) = inner.downcast_ref().cloned().or_else(from_auth).or_else(nested) {
+                return failure;
+            }
         }
         match error {
             kube::Error::Api(status) => Self::from_status(operation, status.code, &status.message),

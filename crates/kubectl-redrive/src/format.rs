@@ -12,3 +12,4 @@ pub mod summary;
 pub mod terminal;
 pub mod text;
 pub mod uncertain;
+pub mod yaml;

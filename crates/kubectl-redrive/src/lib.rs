@@ -9,7 +9,6 @@ mod failure;
 mod format;
 
 use args::Cli;
-use clap::Parser;
 use commands::Exit;
 use failure::Failure;
 use format::terminal::{Page, Stream};
@@ -19,7 +18,7 @@ use std::process::ExitCode;
 pub async fn run() -> ExitCode {
     let exit = match commands::complete::requested_words() {
         Some(words) => commands::complete::complete(&words).await,
-        None => match Cli::try_parse() {
+        None => match Cli::from_command_line() {
             Ok(cli) => commands::run(cli).await,
             Err(error) => report_usage(&error),
         },

@@ -1,7 +1,7 @@
 //! A Kubernetes client bound to one namespace.
 
 use super::lookup::AmbiguousNames;
-use super::{credentials, status};
+use super::{connect, status};
 use crate::args::ConnectionFlags;
 use crate::failure::{Failure, FailureKind};
 use crate::format::text::{closest_match, sanitize, shell_quote};
@@ -15,6 +15,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::fmt::Debug;
+use std::sync::OnceLock;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
@@ -22,11 +23,14 @@ use tokio::time::{sleep, timeout};
 pub(super) const FIELD_MANAGER: &str = "redrive-cli";
 /// How long the operator may take to observe a new object. This is longer than a leader failover.
 pub const OPERATOR_TIMEOUT: Duration = Duration::from_secs(25);
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Watches are kept short because they can die silently, for example when a laptop sleeps.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(3);
 /// Delay between polls when a watch is not possible.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The value of `--request-timeout`.
+static REQUEST_TIMEOUT: OnceLock<Duration> = OnceLock::new();
 
 pub trait Object:
     Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + Serialize + DeserializeOwned
@@ -80,9 +84,8 @@ impl Cluster {
 
     /// Reloads the kubeconfig and authenticates again on every call.
     pub async fn connect(connection: &ConnectionFlags) -> Result<Cluster, Failure> {
-        let config = connection.config().await?;
-        let namespace = config.default_namespace.clone();
-        let client = credentials::client(config).await?;
+        let client = connect::client(connection).await?;
+        let namespace = client.default_namespace().to_owned();
         let implied_namespace = connection.namespace.is_none().then(|| namespace.clone());
         Ok(Cluster { implied_namespace, ..Cluster::new(client, namespace, connection.flags()) })
     }
@@ -220,16 +223,21 @@ impl Cluster {
     }
 }
 
+pub(super) fn set_request_timeout(timeout: Duration) {
+    REQUEST_TIMEOUT.get_or_init(|| timeout);
+}
+
 /// Runs one request with a timeout. For `operation`, see [`Failure::from_kube`].
 pub async fn call<T>(operation: &str, request: impl Future<Output = kube::Result<T>>) -> Result<T, Failure> {
     let timed_out = |_| {
         FailureKind::Unavailable
             .with_message(format!("The cluster is not responding: the request to {operation} timed out."))
     };
-    timeout(REQUEST_TIMEOUT, request).await.map_err(timed_out)?.map_err(|error| Failure::from_kube(operation, &error))
+    let limit = REQUEST_TIMEOUT.get().copied().unwrap_or(DEFAULT_REQUEST_TIMEOUT);
+    timeout(limit, request).await.map_err(timed_out)?.map_err(|error| Failure::from_kube(operation, &error))
 }
 
 /// Encodes a URL path segment. kube inserts names unescaped, so a `/` or `?` would change the request.
-fn encode_segment(name: &str) -> String {
+pub(super) fn encode_segment(name: &str) -> String {
     form_urlencoded::byte_serialize(name.as_bytes()).collect()
 }

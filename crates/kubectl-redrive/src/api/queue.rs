@@ -1,20 +1,22 @@
 //! The plugin's view of a queue of either kind. No I/O.
 
+use super::new_queues::Template;
 use super::{AutoReplayView, OpenSummary, QueueId, object_json, qualified_name, status};
 use crate::args::resolve_dead_letter_topic;
 use crate::failure::Failure;
 use crate::format::text::sentence;
 use jiff::Timestamp;
+use kube::ResourceExt;
 use redrive_api::dlq_query::OpenCount;
 use redrive_api::outcome::Reason;
 use redrive_api::{
-    Action, AutoReplay, Backlog, Condition, ConsumerGroupDLQ, CopyFidelity, DLQReplay, DLQReplaySpec, DeadLetterFormat,
-    DeadLetterTime, QueueResource, Selection, ShareGroupDLQ, ShareGroupDLQStatus, conditions,
+    Action, AutoReplay, Backlog, BrokerStatus, Condition, ConsumerGroupDLQ, CopyFidelity, DLQReplay, DLQReplaySpec,
+    DeadLetterFormat, DeadLetterTime, Kafka, Provisioner, QueueResource, Selection, ShareGroupDLQ, ShareGroupDLQStatus,
+    conditions,
 };
 use serde_json::Value;
 use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
 pub(super) enum QueueObject {
     Share(Box<ShareGroupDLQ>),
@@ -88,6 +90,33 @@ impl QueueView {
     /// Returns the dead-letter topic, or `None` if the operator has never reached Kafka for this queue.
     pub fn topic(&self) -> Option<&str> {
         Some(&self.status()?.topic.as_ref()?.name)
+    }
+
+    pub fn kafka(&self) -> &Kafka {
+        self.object.resource().kafka()
+    }
+
+    pub(super) fn broker(&self) -> Option<&BrokerStatus> {
+        self.status()?.broker.as_ref()
+    }
+
+    /// Returns the settings that `create --like` copies.
+    pub fn template(&self) -> Template {
+        let (provisioner, payload) = match &self.object {
+            QueueObject::Share(queue) => (queue.spec.topic.provisioner, &queue.spec.payload),
+            QueueObject::Consumer(queue) => (Provisioner::default(), &queue.spec.payload),
+        };
+        Template { kafka: self.kafka().clone(), provisioner, payload: payload.clone() }
+    }
+
+    pub(super) fn declared_topic(&self) -> Option<&str> {
+        self.object.resource().declared_topic()
+    }
+
+    /// Whether the operator has finished setting the queue up, or cannot without help.
+    pub fn has_settled(&self) -> bool {
+        let is_true = |type_| self.condition(type_).is_some_and(|condition| condition.status == "True");
+        is_true(conditions::READY) || is_true(conditions::STALLED)
     }
 
     /// Returns `None` for a share group.
@@ -204,9 +233,19 @@ impl QueueView {
     }
 
     /// Warns that a replay started now would send later, possibly when nobody is watching.
-    pub fn delay_warning(&self) -> Option<String> {
-        let reason = sentence(self.not_ready_message()?);
-        Some(format!("{} is not ready. A replay waits until it is, then starts automatically.\n{reason}", self.name()))
+    pub fn delay_warning(&self, replays: &[DLQReplay]) -> Option<String> {
+        if let Some(cause) = self.not_ready_message() {
+            let cause = sentence(cause);
+            return Some(format!(
+                "{} is not ready. A replay waits until it is, then starts automatically.\n{cause}",
+                self.name()
+            ));
+        }
+        let running = self.latest_replay(replays).filter(|replay| !status::is_finished(replay))?;
+        Some(format!(
+            "{} has not finished. A replay waits for it, then starts automatically, unless that one has sent any of the same messages.",
+            running.name_any()
+        ))
     }
 
     /// Returns a sort key that puts the queues that most need attention first.
@@ -247,11 +286,4 @@ impl QueueView {
 
 pub(super) fn names_topics(selection: &Selection) -> bool {
     !selection.source_offsets.is_empty() || !selection.exclude_source_offsets.is_empty()
-}
-
-/// Returns the share groups that have no dead-letter topic in the Kafka clusters of these queues, sorted by name.
-pub fn groups_without_dlq(queues: &[QueueView]) -> Vec<&str> {
-    let brokers = queues.iter().filter_map(|queue| queue.status()?.broker.as_ref());
-    let groups: BTreeSet<_> = brokers.flat_map(|broker| &broker.groups_without_dlq).map(String::as_str).collect();
-    groups.into_iter().collect()
 }

@@ -10,10 +10,11 @@ use std::fmt::Display;
 use std::path::PathBuf;
 use std::time::Duration;
 
+pub const HEADING: &str = "Connection (as in kubectl)";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Args, Clone, Debug, Default)]
-#[command(next_help_heading = "Connection (as in kubectl)")]
+#[command(next_help_heading = HEADING)]
 pub struct ConnectionFlags {
     /// Namespace [default: the context's namespace]
     #[arg(short, long, global = true)]
@@ -36,9 +37,38 @@ pub struct ConnectionFlags {
     /// Group to impersonate (requires --as)
     #[arg(long = "as-group", global = true, value_name = "GROUP", hide_short_help = true)]
     pub as_groups: Vec<String>,
+    /// UID to impersonate (requires --as)
+    #[arg(long, global = true, value_name = "UID", hide_short_help = true)]
+    pub as_uid: Option<String>,
+    /// Address of the API server
+    #[arg(short, long, global = true, value_name = "URL", hide_short_help = true)]
+    pub server: Option<String>,
+    /// CA certificates to trust for the API server
+    #[arg(long, global = true, value_name = "FILE", hide_short_help = true)]
+    pub certificate_authority: Option<String>,
+    /// Client certificate for the API server
+    #[arg(long, global = true, value_name = "FILE", hide_short_help = true)]
+    pub client_certificate: Option<String>,
+    /// Key of that certificate
+    #[arg(long, global = true, value_name = "FILE", hide_short_help = true)]
+    pub client_key: Option<String>,
+    /// Name to expect in the API server's certificate
+    #[arg(long, global = true, value_name = "NAME", hide_short_help = true)]
+    pub tls_server_name: Option<String>,
+    /// Do not verify the API server's certificate
+    #[arg(long, global = true, hide_short_help = true, value_name = "BOOL")]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub insecure_skip_tls_verify: Option<bool>,
+    /// How long to wait for each request to the API server, or 0 for no limit [default: 30s]
+    #[arg(long, global = true, value_name = "TIME", hide_short_help = true, value_parser = request_timeout)]
+    pub request_timeout: Option<Duration>,
+    /// See [`super::Cli::parser`].
+    #[arg(skip)]
+    pub token: Option<String>,
 }
 
 impl ConnectionFlags {
+    /// Loads the kubeconfig. This ignores the flags that only kubectl applies; see [`Self::has_overrides`].
     pub async fn config(&self) -> Result<Config, Failure> {
         let Self { context, cluster, user, .. } = self.clone();
         let options = KubeConfigOptions { context, cluster, user };
@@ -70,19 +100,62 @@ impl ConnectionFlags {
         Ok(self.context.clone().or(self.read()?.and_then(|file| file.current_context)))
     }
 
-    /// Returns the flags that a printed command needs to reach the same cluster as the same user. Each has a leading
-    /// space.
+    /// Whether the kubeconfig has a `proxy-url`. The loaded config cannot tell, because kube applies `NO_PROXY` to it.
+    pub fn has_proxy_url(&self) -> bool {
+        let clusters = self.read().into_iter().flatten().flat_map(|file| file.clusters);
+        clusters.filter_map(|named| named.cluster).any(|cluster| cluster.proxy_url.is_some())
+    }
+
+    /// Whether a flag overrides single settings of the kubeconfig. kubectl has its own rules for merging those.
+    pub fn has_overrides(&self) -> bool {
+        self.token.is_some() || self.insecure_skip_tls_verify.is_some() || self.overrides().next().is_some()
+    }
+
+    /// Returns the flags that a printed command needs to reach the same cluster as the same user, except for the token. Each
+    /// has a leading space.
     pub fn flags(&self) -> String {
-        let flags = [
+        let pairs = self.selectors().chain(self.overrides());
+        let flags = pairs.map(|(flag, value)| [" ", flag, " ", &shell_quote(value)].concat());
+        flags.chain(self.insecure_flag().map(|flag| format!(" {flag}"))).collect()
+    }
+
+    /// Returns the arguments that make kubectl connect in the same way.
+    pub fn kubectl_arguments(&self) -> Vec<String> {
+        let pairs = self.selectors().chain(self.overrides()).chain(self.token.iter().map(|token| ("--token", token)));
+        // kubectl takes a list of files only from the environment.
+        let pairs = pairs.filter(|(flag, _)| *flag != "--kubeconfig" || self.kubeconfig_list().is_none());
+        pairs.map(|(flag, value)| format!("{flag}={value}")).chain(self.insecure_flag()).collect()
+    }
+
+    /// Returns `--kubeconfig` if it names several files.
+    pub fn kubeconfig_list(&self) -> Option<&str> {
+        self.kubeconfig.as_deref().filter(|paths| env::split_paths(paths).count() > 1)
+    }
+
+    fn selectors(&self) -> impl Iterator<Item = (&'static str, &String)> {
+        pairs([
             ("--context", self.context.as_slice()),
             ("--kubeconfig", self.kubeconfig.as_slice()),
             ("--cluster", self.cluster.as_slice()),
             ("--user", self.user.as_slice()),
             ("--as", self.as_user.as_slice()),
             ("--as-group", &self.as_groups),
-        ];
-        let pairs = flags.into_iter().flat_map(|(flag, values)| values.iter().map(move |value| (flag, value)));
-        pairs.map(|(flag, value)| [" ", flag, " ", &shell_quote(value)].concat()).collect()
+        ])
+    }
+
+    fn overrides(&self) -> impl Iterator<Item = (&'static str, &String)> {
+        pairs([
+            ("--as-uid", self.as_uid.as_slice()),
+            ("--server", self.server.as_slice()),
+            ("--certificate-authority", self.certificate_authority.as_slice()),
+            ("--client-certificate", self.client_certificate.as_slice()),
+            ("--client-key", self.client_key.as_slice()),
+            ("--tls-server-name", self.tls_server_name.as_slice()),
+        ])
+    }
+
+    fn insecure_flag(&self) -> Option<String> {
+        self.insecure_skip_tls_verify.map(|is_skipped| format!("--insecure-skip-tls-verify={is_skipped}"))
     }
 
     fn read(&self) -> Result<Option<Kubeconfig>, Failure> {
@@ -100,6 +173,19 @@ impl ConnectionFlags {
             None => env::home_dir().map(|home| home.join(".kube/config")).into_iter().collect(),
         };
         listed.into_iter().filter(|path| path.exists()).collect()
+    }
+}
+
+fn pairs<'a>(flags: [(&'static str, &'a [String]); 6]) -> impl Iterator<Item = (&'static str, &'a String)> {
+    flags.into_iter().flat_map(|(flag, values)| values.iter().map(move |value| (flag, value)))
+}
+
+fn request_timeout(text: &str) -> Result<Duration, &'static str> {
+    let span = || text.parse::<jiff::SignedDuration>().ok()?.try_into().ok();
+    match text.parse().ok().map(Duration::from_secs).or_else(span) {
+        Some(Duration::ZERO) => Ok(Duration::MAX),
+        Some(timeout) => Ok(timeout),
+        None => Err("expected a duration such as 500ms, 10s or 2m"),
     }
 }
 

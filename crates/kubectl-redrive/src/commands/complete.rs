@@ -5,10 +5,10 @@ use crate::api::{Cluster, QueueView, Scope, call, status};
 use crate::args::{Cli, ConnectionFlags, queue_kind};
 use crate::failure::Failure;
 use crate::format::terminal::{Page, Stream};
-use clap::{Arg, Command, CommandFactory};
+use clap::{Arg, Command};
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, ResourceExt};
-use redrive_api::{Action, DLQReplay};
+use redrive_api::{Action, DLQReplay, DeadLetterFormat};
 use std::collections::BTreeMap;
 use std::env;
 use std::time::Duration;
@@ -30,7 +30,7 @@ pub fn requested_words() -> Option<Vec<String>> {
 
 pub async fn complete(words: &[String]) -> Result<Exit, Failure> {
     let (prefix, before) = words.split_last().map_or(("", words), |(prefix, before)| (prefix, before));
-    let mut root = Cli::command();
+    let mut root = Cli::parser();
     root.build();
     let mut line = CommandLine { command: &root, positionals: 0, values: BTreeMap::new(), pending_flag: None };
     before.iter().for_each(|word| line.consume(word));
@@ -99,6 +99,7 @@ impl<'a> CommandLine<'a> {
             None => self.command.get_subcommands().map(|command| command.get_name().into()).collect(),
             Some("FORMAT") if self.command.get_name() == "export" => ["jsonl", "csv"].map(String::from).into(),
             Some("FORMAT") => ["json", "yaml", "wide", "name"].map(String::from).into(),
+            Some("FRAMEWORK") => DeadLetterFormat::named().map(|format| format.to_string()).collect(),
             Some("CAUSE") => ["rejected", "delivery-limit", "other"].map(String::from).into(),
             Some("QUEUE") => queue_names(&cluster.await?.queues(Scope::Namespace).await?, prefix),
             Some("REPLAY" | "PREVIEW") => names(
@@ -128,7 +129,8 @@ impl<'a> CommandLine<'a> {
         let ids = ["namespace", "context", "kubeconfig", "cluster", "user", "as_user", "as_groups"];
         let [namespace, context, kubeconfig, cluster, user, as_user, group] =
             ids.map(|id| self.values.get(id).map(|value| (*value).to_owned()));
-        ConnectionFlags { namespace, context, kubeconfig, cluster, user, as_user, as_groups: Vec::from_iter(group) }
+        let as_groups = Vec::from_iter(group);
+        ConnectionFlags { namespace, context, kubeconfig, cluster, user, as_user, as_groups, ..Default::default() }
     }
 }
 

@@ -47,7 +47,7 @@ struct Counts {
 }
 
 pub async fn export(session: &Session, args: &ExportArgs) -> Result<Exit, Failure> {
-    let is_csv = session.printer.0 == Some(Output::Csv);
+    let is_csv = session.printer.output == Some(Output::Csv);
     if is_csv && args.raw {
         return Err(Failure::new("CSV cannot hold the exact bytes. Remove --raw, or remove -o csv to get JSON Lines."));
     }

@@ -14,6 +14,7 @@ use redrive_api::dlq_query::{Activity, ActivityQuestion};
 use serde::{Serialize, Serializer};
 use serde_json::json;
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 const MAX_CONCURRENT_QUERIES: usize = 8;
 
@@ -45,6 +46,9 @@ pub async fn log(session: &Session, queue: Option<&TypedName>, limit: u16) -> Re
         session.cluster.ensure_namespace_exists().await?;
     }
     let (mut entries, exit) = read_ledgers(&session.cluster, &queues, i32::from(limit) + 1).await?;
+    // Two queues on one topic and group read the same history.
+    let mut seen = BTreeSet::new();
+    entries.retain(|entry| seen.insert(entry.activity.uid.clone()));
     entries.sort_by_key(|entry| Reverse(entry.activity.started_at.0));
     let mut page = Page::new();
     let has_more = entries.len() > limit.into();

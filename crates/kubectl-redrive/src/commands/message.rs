@@ -6,7 +6,7 @@ use crate::args::MessageArgs;
 use crate::failure::Failure;
 use crate::format::payload::{self, Part, content_line, position};
 use crate::format::terminal::{Column::*, Page, Stream, Table, Tone};
-use crate::format::text::{ago, plural, sanitize, valid_time};
+use crate::format::text::{ago, plural, sanitize, valid_time, without_unknown_times};
 use crate::format::{application, uncertain};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Attempt, Message, MessageAnswer, MessageQuestion, MessageState, Origin, RecordLocation};
@@ -22,7 +22,11 @@ pub async fn show(session: &Session, args: &MessageArgs) -> Result<Exit, Failure
     if args.raw {
         raw(&answer.message)?;
     } else {
-        session.printer.print(&page(&answer, &queue, args.hex), &json!(answer), [position(&answer.message)])?;
+        session.printer.print(
+            &page(&answer, &queue, args.hex),
+            &without_unknown_times(json!(answer)),
+            [position(&answer.message)],
+        )?;
     }
     Ok(Exit::Success)
 }

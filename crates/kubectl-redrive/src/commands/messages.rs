@@ -8,7 +8,7 @@ use crate::failure::Failure;
 use crate::format::application;
 use crate::format::payload::{self, Part, position};
 use crate::format::terminal::{Column::*, Page, Table, Tone};
-use crate::format::text::{self, age, number, shell_quote};
+use crate::format::text::{self, age, number, shell_quote, without_unknown_times};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{
     Decoded, GroupsQuestion, Message, MessageState, MessagesAnswer, MessagesQuestion, QueryPager,
@@ -61,15 +61,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
             shell_quote(before)
         ));
     }
-    if answer.messages.iter().any(|message| message.original_timestamp) {
-        page.text(application::ORIGINAL_TIMESTAMPS);
-    }
-    add_decoding_problems(&mut page, &answer.messages);
-    if has_columns {
-        add_empty_columns(&mut page, &answer);
-    }
-    filter_notes::add(&mut page, answer.filters.as_ref());
-    hints::add_unsearchable(&mut page, answer.unsearchable);
+    add_notes(&mut page, &answer);
     if !args.filters.include_replayed
         && !args.filters.unconfirmed
         && let Some(uncertain) = &answer.uncertain
@@ -77,7 +69,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         hints::add_unconfirmed(&mut page, &session.cluster, queue, uncertain.count.cast_signed());
     }
     let data = json!({
-        "items": answer.messages,
+        "items": without_unknown_times(json!(answer.messages)),
         "columns": answer.columns,
         "matching": matching,
         "before": before,
@@ -87,6 +79,18 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     });
     session.printer.print(&page, &data, answer.messages.iter().map(position))?;
     Ok(Exit::Success)
+}
+
+fn add_notes(page: &mut Page, answer: &MessagesAnswer) {
+    if answer.messages.iter().any(|message| message.original_timestamp) {
+        page.text(application::ORIGINAL_TIMESTAMPS);
+    }
+    add_decoding_problems(page, &answer.messages);
+    if !answer.columns.is_empty() {
+        add_empty_columns(page, answer);
+    }
+    filter_notes::add(page, answer.filters.as_ref());
+    hints::add_unsearchable(page, answer.unsearchable);
 }
 
 /// Counts the matches if one query page is enough. Listing twenty messages should not wait for a scan of a million.

@@ -4,19 +4,23 @@ use crate::api::{Object, object_json, qualified_name};
 use crate::args::Output;
 use crate::failure::Failure;
 use crate::format::terminal::{Page, Stream};
-use crate::format::text::{escape_json, needs_escape};
+use crate::format::text::escape_json;
+use crate::format::yaml;
 use serde_json::Value;
 
 #[derive(Clone, Copy)]
-pub struct Printer(pub Option<Output>);
+pub struct Printer {
+    pub output: Option<Output>,
+    pub no_headers: bool,
+}
 
 impl Printer {
     pub fn is_wide(self) -> bool {
-        self.0 == Some(Output::Wide)
+        self.output == Some(Output::Wide)
     }
 
     pub fn is_text(self) -> bool {
-        matches!(self.0, None | Some(Output::Wide))
+        matches!(self.output, None | Some(Output::Wide))
     }
 
     /// Returns the stream for progress messages. With structured output, stdout carries only the data.
@@ -26,22 +30,17 @@ impl Printer {
 
     /// Prints `page`, `data` or `names`, depending on the output format.
     pub fn print(self, page: &Page, data: &Value, names: impl IntoIterator<Item = String>) -> Result<(), Failure> {
-        let text = match self.0 {
+        let text = match self.output {
+            None | Some(Output::Wide) if self.no_headers => return Stream::show_rows_apart(page),
             None | Some(Output::Wide) => return Stream::Out.show(page),
             Some(Output::Name) => return Stream::Out.show(Page::new().verbatim(Vec::from_iter(names).join("\n"))),
-            Some(Output::Json | Output::Jsonl | Output::Csv) => format!("{data:#}\n"),
-            Some(Output::Yaml) => yaml(data)?,
+            Some(Output::Json | Output::Jsonl | Output::Csv) => escape_json(&format!("{data:#}\n")),
+            Some(Output::Yaml) => yaml::document(data)?,
         };
-        Stream::Out.write(escape_json(&text).as_bytes())
+        Stream::Out.write(text.as_bytes())
     }
 
     pub fn print_object(self, page: &Page, object: &impl Object) -> Result<(), Failure> {
         self.print(page, &object_json(object), [qualified_name(object)])
     }
-}
-
-fn yaml(data: &Value) -> Result<String, Failure> {
-    let text = serde_saphyr::to_string(data).map_err(|error| Failure::new(format!("Could not write YAML: {error}")))?;
-    // YAML escapes work only inside double quotes. JSON quotes every string and is also valid YAML.
-    Ok(if text.contains(needs_escape) { format!("{data:#}\n") } else { text })
 }

@@ -2,7 +2,7 @@
 
 use super::{Exit, Session, or_dash, stale};
 use crate::api::{
-    Cluster, Freshness, Liveness, OpenSummary, QueueList, QueueView, Scope, groups_without_dlq, object_json, status,
+    Cluster, Freshness, Liveness, OpenSummary, QueueList, QueueView, Scope, Uncovered, object_json, status,
 };
 use crate::failure::Failure;
 use crate::format::terminal::{Column::*, Page, Table, Tone};
@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use redrive_api::dlq_query::{Group, GroupsQuestion, OpenCount};
 use redrive_api::{Cause, DLQReplay, QueueKind};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The list must be fast even if the operator is down, so only the first queues are queried.
@@ -65,9 +65,13 @@ pub async fn list(session: &Session) -> Result<Exit, Failure> {
         Row { queue, open, liveness, cause, replay: queue.latest_replay(&replays) }
     };
     let rows: Vec<_> = queues.iter().map(row).collect();
-    let without_dlq = groups_without_dlq(&queues);
-    let data = json!({"items": rows.iter().map(Row::data).collect::<Value>(), "groupsWithoutDLQ": without_dlq});
-    let mut page = page(session, &rows, &without_dlq);
+    let uncovered = Uncovered::find(&queues);
+    let data = json!({
+        "items": rows.iter().map(Row::data).collect::<Value>(),
+        "groupsWithoutDLQ": uncovered.iter().flat_map(|cluster| &cluster.names).collect::<BTreeSet<_>>(),
+        "groupsWithoutDLQCount": uncovered.iter().map(|cluster| cluster.count).sum::<usize>(),
+    });
+    let mut page = page(session, &rows, &uncovered);
     // Roles from before the second kind lack it, and their users have nothing to miss.
     if forbidden == Some(QueueKind::ShareGroupDLQ) {
         page.text("You are not allowed to list ShareGroupDLQs here, so they are left out.");
@@ -120,15 +124,20 @@ async fn main_cause(cluster: &Cluster, queue: &QueueView) -> Option<MainCause> {
     groups.iter().map(cause).max_by_key(count)
 }
 
-fn page(session: &Session, rows: &[Row<'_>], without_dlq: &[&str]) -> Page {
+fn page(session: &Session, rows: &[Row<'_>], uncovered: &[Uncovered<'_>]) -> Page {
     let mut page = Page::new();
-    match (rows, session.scope) {
-        ([], Scope::AllNamespaces) => page.text("No queues in this cluster. Create a ShareGroupDLQ to add one."),
-        ([], _) => {
-            page.text(format!("No queues in namespace {}. Add -A to list all namespaces.", session.cluster.namespace))
-        }
-        _ => page.table(table(session, rows)),
-    };
+    if rows.is_empty() {
+        let none = match session.scope {
+            Scope::AllNamespaces => "No queues in this cluster.".into(),
+            Scope::Namespace => {
+                format!("No queues in namespace {}. Add -A to list all namespaces.", session.cluster.namespace)
+            }
+        };
+        let create = session.cluster.command("create --all --bootstrap-server HOST:PORT");
+        page.text(format!("{none} To create them for your groups:\n  {create}"));
+    } else {
+        page.table(table(session, rows));
+    }
     add_freshness(&mut page, &session.cluster, rows);
     if rows.iter().any(|row| row.cause.is_none() && row.has_cause() && row.liveness != Liveness::Silent) {
         page.text("? marks a cause that this list could not count quickly. Use show to see it.");
@@ -139,10 +148,11 @@ fn page(session: &Session, rows: &[Row<'_>], without_dlq: &[&str]) -> Page {
     for row in rows {
         add_stale_replay(&mut page, &session.cluster.in_namespace(row.queue.namespace()), row);
     }
-    if !without_dlq.is_empty() {
-        let groups = text::sanitize(&without_dlq.join(", "));
-        page.blank_line()
-            .text(format!("Share groups without a dead-letter topic: {groups}. Their failed messages are lost."));
+    for groups in uncovered {
+        let warning =
+            format!("{}, so failed messages are lost: {}.", groups.headline(), text::sanitize(&groups.list()));
+        let command = session.cluster.in_namespace(groups.like.namespace()).command(&groups.command());
+        page.blank_line().colored(Tone::Bad, warning).text(format!("  {command}"));
     }
     page
 }

@@ -2,9 +2,9 @@
 
 use super::follow::{self, Interrupt};
 use super::{Exit, Session, control, filter_notes, operator_text, preview, sample};
-use crate::api::{Cluster, OPERATOR_TIMEOUT, QueueView, narrow_remainder, status};
+use crate::api::{Cluster, OPERATOR_TIMEOUT, narrow_remainder, status};
 use crate::args::{DismissArgs, Filters, Overrides, ReplayArgs, RestArgs, ScriptFlags, StartArgs, TypedName};
-use crate::failure::{Failure, FailureKind, unless_forbidden};
+use crate::failure::{Failure, FailureKind};
 use crate::format::terminal::{self, LiveView, Page, Stream, Tone};
 use crate::format::text::{plural, sentence};
 use jiff::Timestamp;
@@ -287,8 +287,7 @@ impl Launch<'_> {
 }
 
 async fn warn_about_delay(cluster: &Cluster, preview: &DLQReplay) -> Result<(), Failure> {
-    let queue = unless_forbidden(cluster.queue(&preview.spec.dlq_ref).await)?;
-    let Some(reason) = queue.as_ref().and_then(QueueView::delay_warning) else { return Ok(()) };
+    let Some(reason) = cluster.delay_warning(&preview.spec.dlq_ref).await? else { return Ok(()) };
     Stream::Err.show(Page::new().colored(Tone::Warning, format!("Warning: {}", cluster.with_connection_flags(&reason))))
 }
 

@@ -4,8 +4,8 @@
 use super::explanations::Explanations;
 use super::params::Params;
 use super::security::header;
-use crate::api::{Cluster, credentials};
-use crate::args::DashboardOptions;
+use crate::api::{Cluster, connect, credentials};
+use crate::args::{ConnectionFlags, DashboardOptions};
 use crate::failure::{Failure, FailureKind};
 use axum::extract::{RawQuery, State};
 use axum::response::{IntoResponse, Redirect, Response};
@@ -23,9 +23,30 @@ const MAX_CACHED_LOGINS: usize = 200;
 /// Browsers drop cookies larger than 4,096 bytes.
 const MAX_TOKEN_BYTES: usize = 4000;
 
+/// How a login reaches the API server.
+pub enum Server {
+    /// With the kubeconfig's credentials.
+    Local(Box<ConnectionFlags>),
+    /// With each user's token. The config has no credentials.
+    Shared(Box<Config>),
+}
+
+impl Server {
+    pub async fn shared(connection: &ConnectionFlags) -> Result<Self, Failure> {
+        if connection.has_overrides() {
+            return Err(Failure::new(
+                "--shared takes the server and its certificate only from the kubeconfig. Put them there.",
+            ));
+        }
+        let mut config = connection.config().await?;
+        config.auth_info = AuthInfo::default();
+        Ok(Self::Shared(config.into()))
+    }
+}
+
 pub struct Auth {
     pub options: DashboardOptions,
-    config: Config,
+    server: Server,
     port: u16,
     key: Mutex<Uuid>,
     session: Uuid,
@@ -42,14 +63,10 @@ pub struct Login {
 }
 
 impl Auth {
-    pub fn new(mut config: Config, mut options: DashboardOptions, port: u16) -> Self {
-        if options.shared {
-            config.auth_info = AuthInfo::default();
-            options.flags.clear();
-        }
+    pub fn new(server: Server, options: DashboardOptions, port: u16) -> Self {
         Self {
             options,
-            config,
+            server,
             port,
             key: Mutex::new(Uuid::new_v4()),
             session: Uuid::new_v4(),
@@ -105,12 +122,16 @@ impl Auth {
     }
 
     async fn connect(&self, token: Option<&str>) -> Result<Login, Failure> {
-        let mut config = self.config.clone();
-        if let Some(token) = token {
-            config.auth_info.token = Some(token.into());
-        }
-        let client = credentials::client(config).await?;
-        let cluster = Cluster::new(client, &self.config.default_namespace, &self.options.flags);
+        let client = match &self.server {
+            Server::Local(connection) => connect::client(connection).await?,
+            Server::Shared(config) => {
+                let mut config = Config::clone(config);
+                config.auth_info.token = token.map(Into::into);
+                credentials::client(config).await?
+            }
+        };
+        let namespace = client.default_namespace().to_owned();
+        let cluster = Cluster::new(client, namespace, &self.options.flags);
         Ok(Login {
             user: cluster.whoami().await?,
             cluster,
@@ -237,7 +258,7 @@ mod tests {
         let Some(Command::Dashboard(options)) = Cli::parse_from(["redrive", "dashboard"]).command else {
             unreachable!()
         };
-        Auth::new(Config::new(http::Uri::from_static("http://127.0.0.1")), options, 80)
+        Auth::new(Server::Local(Box::default()), options, 80)
     }
 
     #[test]

@@ -7,9 +7,10 @@ use super::fact::Fact;
 use super::health::{self, Health};
 use super::page::Page;
 use super::params::Params;
+use super::uncovered::UncoveredSection;
 use super::view::{self, Pager, Tone};
 use super::{events, queue};
-use crate::api::{Freshness, OpenSummary, QueueView, groups_without_dlq, status};
+use crate::api::{Freshness, OpenSummary, QueueView, status};
 use crate::failure::Failure;
 use crate::format::text;
 use askama::Template;
@@ -17,7 +18,6 @@ use jiff::Timestamp;
 use redrive_api::{DLQReplay, clip};
 
 const MAX_DETAIL_LENGTH: usize = 200;
-const MAX_LISTED_GROUPS: usize = 20;
 
 #[derive(Template)]
 #[template(path = "queues.html")]
@@ -33,9 +33,9 @@ struct QueuesPage {
     /// Whether any queue has automatic replay, which then gets a column.
     has_auto_replay: bool,
     pager: Pager,
-    flags: String,
-    /// Share groups without a dead-letter topic.
-    without_dlq: String,
+    uncovered: Vec<UncoveredSection>,
+    /// The command that creates the first queues.
+    create_command: String,
 }
 
 struct Row {
@@ -64,7 +64,8 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
     let visible = context.visible().await?;
     let now = Timestamp::now();
     let ranked = rank_queues(&visible, context.params.text("find"), now);
-    let title = title(&ranked, &visible);
+    let uncovered = UncoveredSection::all(&context.cluster, &visible.queues)?;
+    let title = title(&ranked, &visible, !uncovered.is_empty());
     let lead = lead(&ranked, now);
     let (shown, pager) = view::paged(ranked, &context.params, "/");
     let (quiet, shown): (Vec<_>, Vec<_>) =
@@ -82,8 +83,8 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
         quiet: quiet.into_iter().map(|ranked| row(ranked, now)).collect(),
         has_auto_replay: visible.queues.iter().any(|queue| queue.auto_replay().is_some()),
         pager,
-        flags: context.cluster.flags,
-        without_dlq: without_dlq(&visible.queues),
+        uncovered,
+        create_command: context.cluster.command("create --all --bootstrap-server HOST:PORT"),
     };
     Page::new(&page.title, events::url_for_all(&visible), &page)
 }
@@ -101,11 +102,12 @@ fn rank_queues<'a>(visible: &'a VisibleObjects, search: &str, now: Timestamp) ->
     ranked
 }
 
-fn title(ranked: &[RankedQueue<'_>], visible: &VisibleObjects) -> String {
+fn title(ranked: &[RankedQueue<'_>], visible: &VisibleObjects, has_uncovered_groups: bool) -> String {
     match ranked.iter().filter(|(health, ..)| health.heading().0 == Tone::Attention).count() {
         0 if visible.namespaces.as_ref().is_some_and(Vec::is_empty) => "Enter your namespace".into(),
         0 if visible.queues.is_empty() => "No queues yet".into(),
         0 if ranked.is_empty() => "No queues match".into(),
+        0 if has_uncovered_groups => "Not every group has a queue".into(),
         0 if ranked.iter().any(|(health, ..)| matches!(health, Health::Open | Health::Recovering)) => {
             "Nothing is urgent".into()
         }
@@ -186,10 +188,4 @@ fn open_notes(open: &OpenSummary, parked: i64) -> Vec<String> {
         .into_iter()
         .flatten()
         .collect()
-}
-
-fn without_dlq(queues: &[QueueView]) -> String {
-    let groups = groups_without_dlq(queues);
-    let more = (groups.len() >= MAX_LISTED_GROUPS).then_some("…");
-    groups.into_iter().take(MAX_LISTED_GROUPS).chain(more).collect::<Vec<_>>().join(", ")
 }

@@ -46,6 +46,13 @@ impl Stream {
         self.write(self.colorize(&self.lines(page)).as_bytes())
     }
 
+    /// Prints the rows of the page's tables to stdout, whole and without titles, and its text to stderr.
+    pub fn show_rows_apart(page: &Page) -> Result<(), Failure> {
+        let (rows, text) = page.split_rows();
+        Self::Out.show(&rows)?;
+        Self::Err.show(&text)
+    }
+
     fn lines(self, page: &Page) -> Vec<(Tone, String)> {
         page.lines(self.size().0.min(MAX_WIDTH))
     }

@@ -2,6 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::{Cause, Time};
+use serde_json::Value;
 
 /// Formats an age for a table column, as kubectl does: `12m`.
 pub fn age(time: Timestamp, now: Timestamp) -> String {
@@ -17,6 +18,21 @@ pub fn ago(time: Timestamp, now: Timestamp) -> String {
 /// Returns `None` for the epoch, which the operator reports if a record's timestamp is out of range, as one in microseconds is.
 pub fn valid_time(time: &Time) -> Option<Timestamp> {
     (time.0 != Timestamp::UNIX_EPOCH).then_some(time.0)
+}
+
+/// Replaces the times of messages that [`valid_time`] rejects with null.
+pub fn without_unknown_times(mut data: Value) -> Value {
+    match &mut data {
+        Value::Array(items) => items.iter_mut().for_each(|item| *item = without_unknown_times(item.take())),
+        Value::Object(fields) => {
+            for (name, value) in fields {
+                let is_unknown = name.ends_with("At") && *value == "1970-01-01T00:00:00Z";
+                *value = if is_unknown { Value::Null } else { without_unknown_times(value.take()) };
+            }
+        }
+        _ => {}
+    }
+    data
 }
 
 /// Formats a duration with a single unit: `12 min`.

@@ -57,6 +57,20 @@ impl Page {
         self
     }
 
+    /// Returns a page with the tables' rows, and one with everything else.
+    pub(super) fn split_rows(&self) -> (Self, Self) {
+        let mut rows = Self::new();
+        let mut rest = Self::new();
+        for block in &self.0 {
+            match block {
+                Block::Table(table) => rows.verbatim(table.lines(usize::MAX)[1..].join("\n")),
+                Block::Text(tone, text) => rest.colored(*tone, text),
+                Block::Verbatim(tone, text) => rest.colored_verbatim(*tone, text),
+            };
+        }
+        (rows, rest)
+    }
+
     /// Returns the text as a pipe would receive it.
     #[cfg(test)]
     pub fn plain(&self) -> String {

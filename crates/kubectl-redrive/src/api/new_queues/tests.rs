@@ -1,0 +1,86 @@
+use super::*;
+use crate::args::{Cli, Command};
+use DeadLetterFormat::{Connect, Spring, Streams};
+use clap::Parser;
+
+fn plan(words: &str, groups: Value) -> Plan {
+    let Some(Command::Create(args)) =
+        Cli::parse_from(["redrive", "create"].into_iter().chain(words.split(' '))).command
+    else {
+        panic!("another command")
+    };
+    let discovered = DiscoverAnswer {
+        cluster_id: "c1".into(),
+        supports_share_group_dlq: true,
+        topic_name_prefix: "dlq.".into(),
+        groups: serde_json::from_value(groups).expect("groups"),
+    };
+    Planner { args: &args, namespace: "shop", template: &Template::default(), existing: &[], discovered: &discovered }
+        .plan()
+}
+
+#[test]
+fn only_a_flag_changes_the_isolation_of_a_live_group() {
+    for (words, kind, is_set) in [
+        ("a", json!(null), true),
+        ("a", json!("ShareGroupDLQ"), false),
+        ("a --read-committed", json!("ShareGroupDLQ"), true),
+    ] {
+        let spec = &plan(words, json!([{"id": "a", "kind": kind}])).queues[0].manifest["spec"];
+        assert_eq!(spec["groupConfig"]["share.isolation.level"] == "read_committed", is_set, "{words} {kind}");
+        assert_eq!(spec["copyRecords"], true);
+    }
+}
+
+#[test]
+fn configured_topic_is_never_replaced() {
+    let groups = json!([{"id": "a", "kind": "ShareGroupDLQ", "configuredTopic": "dlq.legacy"}]);
+    let spec = &plan("a", groups.clone()).queues[0].manifest["spec"];
+    assert_eq!((&spec["topic"]["name"], &spec["copyRecords"]), (&json!("dlq.legacy"), &json!(false)));
+    for words in ["--all", "a --dead-letter-topic dlq.new"] {
+        let plan = plan(words, groups.clone());
+        assert_eq!((plan.queues.len(), plan.skipped.len()), (0, 1), "{words}");
+    }
+}
+
+#[test]
+fn hidden_group_is_not_taken_for_a_new_one() {
+    assert!(plan("a", json!([{"id": "a", "error": "denied"}])).queues.is_empty());
+}
+
+#[test]
+fn format_is_detected_or_given_but_never_guessed() {
+    for (group, flags, content, expected) in [
+        ("a", "", json!({"DeadLetters": "Streams"}), Some(Streams)),
+        ("a", " --format spring", json!({"DeadLetters": "Streams"}), None),
+        ("a", "", json!("Empty"), None),
+        ("a", " --format spring", json!("Empty"), Some(Spring)),
+        ("a", " --format spring", json!("Missing"), Some(Spring)),
+        ("a", " --format spring", json!("Unknown"), None),
+        ("a", "", json!("BrokerDeadLetters"), None),
+        ("connect-a", "", json!("Unknown"), Some(Connect)),
+        ("connect-a", "", json!("Missing"), None),
+        ("connect-a", " --format connect", json!("Input"), None),
+    ] {
+        let groups = json!([{"id": group, "kind": "ConsumerGroupDLQ", "topics": [{"name": "t", "content": content}]}]);
+        let plan = plan(&format!("{group} --dead-letter-topic t{flags}"), groups);
+        assert_eq!(
+            plan.queues.first().map(|queue| queue.settings),
+            expected.map(Settings::Consumer),
+            "{content}{flags}"
+        );
+        assert_eq!(plan.skipped.len(), usize::from(expected.is_none()));
+    }
+}
+
+#[test]
+fn all_covers_only_the_owner_of_a_topic() {
+    let group =
+        |id, content| json!({"id": id, "kind": "ConsumerGroupDLQ", "topics": [{"name": "t-dlt", "content": content}]});
+    let plan = plan(
+        "--all",
+        json!([group("a", json!({"DeadLetters": "Spring"})), group("b", json!({"OtherOwner": "Spring"}))]),
+    );
+    assert_eq!(Vec::from_iter(plan.queues.iter().map(|queue| queue.name.as_str())), ["a"]);
+    assert_eq!(plan.without_topic, ["b"]);
+}

@@ -1,0 +1,161 @@
+//! The arguments of `kubectl redrive create`.
+
+use super::TypedName;
+use clap::{ArgGroup, Args};
+use redrive_api::{
+    BindingSecret, CaSecret, ClientSecret, DeadLetterFormat, Kafka, Sasl, SaslMechanism, SaslSecret, StrimziCluster,
+    Tls,
+};
+use serde_json::json;
+
+pub const CREATE_HELP: &str = "\
+Examples:
+  kubectl redrive create --all --bootstrap-server kafka.shop.svc:9092 -n shop
+  kubectl redrive create refunds --like orders -n shop
+  kubectl redrive create billing --dead-letter-topic orders-dlt -n shop
+  kubectl redrive create --all --dry-run -o yaml -n shop > queues.yaml";
+
+#[derive(Args, Default)]
+#[command(group(ArgGroup::new("groups").required(true).multiple(true)))]
+pub struct CreateArgs {
+    /// The consumers' group.id; connect-NAME for a connector, or the application.id for Kafka Streams
+    #[arg(value_name = "GROUP", group = "groups", value_parser = group_id)]
+    pub group: Option<String>,
+    /// Cover every share group, and every consumer group whose dead-letter topic has Spring's default name
+    #[arg(long, group = "groups")]
+    pub all: bool,
+    /// The topic that the consumer group writes its dead letters to
+    #[arg(long, alias = "topic", value_name = "TOPIC", requires = "group", value_parser = topic)]
+    pub dead_letter_topic: Option<String>,
+    /// What writes them: Spring, SpringRetryTopics, SpringCloudStream, Connect, Streams or SmallRye [default: detected]
+    #[arg(long, value_name = "FRAMEWORK", requires = "dead_letter_topic", value_parser = format)]
+    pub format: Option<DeadLetterFormat>,
+    /// Name of GROUP's queue [default: derived from GROUP]
+    #[arg(long, requires = "group")]
+    pub name: Option<String>,
+    /// Set share.isolation.level to read_committed for share groups that already exist, too
+    #[arg(long)]
+    pub read_committed: bool,
+    /// Do not copy the key and value into a share group's dead letters
+    #[arg(long)]
+    pub no_copy_records: bool,
+    /// Create nothing; with -o yaml, print the manifests
+    #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "client", value_name = "MODE", value_parser = ["client", "server", "true"], hide_possible_values = true)]
+    pub dry_run: Option<String>,
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub yes: bool,
+    /// Exit without waiting until the queues are ready
+    #[arg(long)]
+    pub no_wait: bool,
+    #[command(flatten)]
+    pub kafka: KafkaFlags,
+}
+
+#[derive(Args, Default)]
+#[command(next_help_heading = "Kafka [default: that of the namespace's queues]")]
+#[command(group(ArgGroup::new("kafka_source")))]
+pub struct KafkaFlags {
+    /// Use this queue's connection, topic provisioner and schemas
+    #[arg(long, value_name = "QUEUE", group = "kafka_source", value_parser = TypedName::parse)]
+    pub like: Option<TypedName>,
+    /// Brokers, as the operator reaches them
+    #[arg(long, alias = "bootstrap-servers", value_name = "HOST:PORT", group = "kafka_source")]
+    bootstrap_server: Option<String>,
+    /// A Strimzi Kafka resource
+    #[arg(long, value_name = "[NAMESPACE/]NAME", group = "kafka_source")]
+    strimzi_cluster: Option<String>,
+    /// Its listener [default: the only internal one]
+    #[arg(long, value_name = "NAME", requires = "strimzi_cluster")]
+    listener: Option<String>,
+    /// A Secret with all connection settings (servicebinding.io/kafka)
+    #[arg(long, value_name = "SECRET", group = "kafka_source")]
+    binding_secret: Option<String>,
+    /// Use TLS with the system's root CAs
+    #[arg(long)]
+    tls: bool,
+    /// Use TLS with the CA certificates in this Secret
+    #[arg(long, value_name = "SECRET")]
+    ca_secret: Option<String>,
+    /// Present the client certificate in this Secret
+    #[arg(long, value_name = "SECRET")]
+    client_secret: Option<String>,
+    /// Log in with the username and password in this Secret
+    #[arg(long, value_name = "SECRET")]
+    sasl_secret: Option<String>,
+    /// SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN [default: SCRAM-SHA-512]
+    #[arg(long, value_name = "MECHANISM", requires = "sasl_secret", value_parser = mechanism)]
+    sasl_mechanism: Option<SaslMechanism>,
+}
+
+impl KafkaFlags {
+    /// Returns the connection that the flags describe, or `None` if it is to be copied from a queue.
+    pub fn connection(&self) -> Result<Option<Kafka>, &'static str> {
+        let kafka = Kafka {
+            bootstrap_servers: self.bootstrap_server.as_ref().map(|servers| servers.trim().into()),
+            strimzi_cluster: self.strimzi_cluster.as_deref().map(|name| self.strimzi_cluster(name)),
+            binding_secret: self.binding_secret.clone().map(|name| BindingSecret { name }),
+            tls: self.tls(),
+            sasl: self.sasl_secret.clone().map(|name| Sasl {
+                mechanism: self.sasl_mechanism.unwrap_or(SaslMechanism::ScramSha512),
+                secret: SaslSecret { name, username_key: "username".into(), password_key: "password".into() },
+                oauth: None,
+            }),
+        };
+        let has_address = kafka.bootstrap_servers.is_some() || kafka.strimzi_cluster.is_some();
+        if !has_address && (kafka.tls.is_some() || kafka.sasl.is_some()) {
+            return Err("The TLS and SASL flags need --bootstrap-server or --strimzi-cluster.");
+        }
+        Ok((kafka != Kafka::default()).then_some(kafka))
+    }
+
+    fn strimzi_cluster(&self, text: &str) -> StrimziCluster {
+        let (namespace, name) = text.split_once('/').map_or((None, text), |(namespace, name)| (Some(namespace), name));
+        StrimziCluster { name: name.into(), namespace: namespace.map(Into::into), listener: self.listener.clone() }
+    }
+
+    fn tls(&self) -> Option<Tls> {
+        let client_secret = |name| ClientSecret { name, cert_key: "user.crt".into(), key_key: "user.key".into() };
+        let tls = Tls {
+            ca_secret: self.ca_secret.clone().map(|name| CaSecret { name, key: None }),
+            client_secret: self.client_secret.clone().map(client_secret),
+        };
+        (self.tls || tls != Tls::default()).then_some(tls)
+    }
+}
+
+fn group_id(text: &str) -> Result<String, &'static str> {
+    match text.trim() {
+        "" => Err("the group is empty"),
+        id if id.len() > 249 => Err("a queue's group has at most 249 bytes"),
+        id => Ok(id.into()),
+    }
+}
+
+fn topic(text: &str) -> Result<String, &'static str> {
+    let name = text.trim();
+    if is_topic_name(name) {
+        Ok(name.into())
+    } else {
+        Err("expected one topic name of letters, digits, '.', '_' and '-'")
+    }
+}
+
+pub fn is_topic_name(name: &str) -> bool {
+    (1..=249).contains(&name.len()) && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
+}
+
+fn format(text: &str) -> Result<DeadLetterFormat, &'static str> {
+    let typed = text.replace(['-', '_', ' '], "");
+    DeadLetterFormat::named().find(|format| format.to_string().eq_ignore_ascii_case(&typed)).ok_or(
+        "expected Spring, SpringRetryTopics, SpringCloudStream, Connect, Streams or SmallRye. A custom format needs a manifest",
+    )
+}
+
+fn mechanism(text: &str) -> Result<SaslMechanism, &'static str> {
+    match serde_json::from_value(json!(text.to_uppercase().replace('_', "-"))) {
+        Ok(SaslMechanism::OauthBearer) => Err("for OAuth, write the first queue's manifest, then use --like"),
+        Ok(mechanism) => Ok(mechanism),
+        Err(_) => Err("expected SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN"),
+    }
+}
