@@ -45,11 +45,11 @@ use crate::scan::select::Matcher;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use jiff::Timestamp;
-use kube::ResourceExt;
 use kube::core::PartialObjectMeta;
 use kube::runtime::controller::{self, Action};
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::{Controller as KubeController, WatchStreamExt, watcher};
+use kube::{Resource, ResourceExt};
 use parking_lot::Mutex;
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -437,6 +437,10 @@ fn reconcile(object: Arc<Guarded>, controller: Arc<Controller>) -> BoxFuture<'st
 
 fn on_error(object: Arc<Guarded>, error: &ReconcileError, controller: Arc<Controller>) -> Action {
     let delay = controller.backoff.next_delay(&object.uid().unwrap_or_default());
+    if matches!(error, ReconcileError::TaskFailed) {
+        let note = "the operator hit an internal error, so the status may be missing or out of date. It will retry. This is a bug, and the operator's log has the details";
+        controller.context.events.warning(&object.object_ref(&()), "InternalError", "Reconcile", note);
+    }
     let ReconcileError::StatusRejected(cause) = error else { return Action::requeue(delay) };
     writer::report_rejected_status(&controller.context, &*object, cause);
     Action::requeue(REJECTED_STATUS_BACKOFF_FACTOR * delay)
