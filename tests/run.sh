@@ -52,7 +52,7 @@ fi
 
 skip_without Kafka '^(?!simulation::)|^simulation::(conformance|schemas)::' kafka/classpath
 skip_without Kubernetes '^(?!simulation::)' cluster/bin/{kube-apiserver,kube-controller-manager,helm}
-skip_without Prometheus '^install::alerts::' tools/bin/{prometheus,promtool}
+skip_without Prometheus '^install::alerts::' tools/{bin/prometheus,bin/promtool,jmx-exporter.jar}
 skip_without "Node.js, Playwright and Chromium" '^dashboard::' tools/{bin/node,node_modules/complete,bin/chromium}
 skip_without confluent-kafka '^replay::librdkafka::|^payload::' tools/confluent-kafka/complete
 skip_without "Apicurio Registry" '^payload::' registry/serializer.jar

@@ -1,7 +1,7 @@
 # An empty section keeps its defaults. docs/how-to/install.md has examples.
 
 image:
-  # Required. There is no published image, so build and push your own.
+  # A released chart defaults to the release's image. In a checkout, build and push your own.
   repository: ""
   # Defaults to the chart's appVersion.
   tag: ""
@@ -90,6 +90,7 @@ securityContext:
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
 
+# These apply to the pods of the operator and of the dashboard.
 podAnnotations: {}
 podLabels: {}
 nodeSelector: {}
@@ -146,7 +147,17 @@ prometheusRule:
   openForSeconds: 14400
   # Alert when retention will make an open message impossible to replay this soon.
   expiresWithinSeconds: 86400
-  runbookUrl: https://github.com/redrive/redrive/blob/main/docs/monitoring.md
+  # Alert when a queue gains this many open messages within ten minutes.
+  failureBurst: 100
+  # The address of docs/monitoring.md, or of your copy. A released chart links to its own version. If empty, alerts have no link.
+  runbookUrl: ""
+
+# Adds an alert and Grafana panels for the dead letters that brokers fail to write. The brokers must export these metrics with
+# files/monitoring/jmx-exporter.yaml (docs/monitoring.md).
+brokerMetrics:
+  enabled: false
+  # Label matchers for the brokers' series, if Prometheus scrapes several Kafka clusters. Example: job="kafka-prod"
+  selector: ""
 
 # A ConfigMap for Grafana's sidecar.
 grafanaDashboard:

@@ -101,9 +101,17 @@ chromium_from_playwright() {
   ln -sfn "$(node -p 'require("playwright-core").chromium.executablePath()')" "$cache/bin/chromium"
 }
 
+jmx_exporter() {
+  local artifact=jmx_prometheus_javaagent version=1.0.1
+  if [ -e "$cache/jmx-exporter.jar" ]; then return; fi
+  mvn -q -B -Dstyle.color=never dependency:copy "-Dartifact=io.prometheus.jmx:$artifact:$version" "-DoutputDirectory=$cache" || return 1
+  mv "$cache/$artifact-$version.jar" "$cache/jmx-exporter.jar"
+}
+
 provide() { # TOOL
   case $1 in
     node_modules) node_modules; return ;;
+    jmx-exporter) jmx_exporter; return ;;
     # grpcio-tools provides protoc.
     confluent-kafka) from_pypi "$1" 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2' grpcio-tools==1.86.0; return ;;
   esac
@@ -116,6 +124,7 @@ provide() { # TOOL
   fi
 
   case $1 in
+    cargo-auditable) cargo install --quiet --locked --root "$cache" cargo-auditable --version 0.7.7 ;;
     cargo-deny) from_conda_forge "$1" cargo-deny=0.19 ;;
     chromium) chromium_from_debian || chromium_from_playwright ;;
     kcat) kcat_from_debian ;;

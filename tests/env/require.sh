@@ -8,7 +8,8 @@ how_to_install() {
     cargo-fmt) echo "Run: rustup component add rustfmt" ;;
     cargo-clippy) echo "Run: rustup component add clippy" ;;
     cargo-deny) echo "Run: cargo install cargo-deny --locked" ;;
-    syft) echo "Install Syft: https://github.com/anchore/syft" ;;
+    cargo-auditable) echo "Run: cargo install cargo-auditable --locked" ;;
+    jmx-exporter) echo "It comes from Maven Central, which needs Maven" ;;
     go) echo "Install Go 1.26 or newer: https://go.dev/dl" ;;
     kubernetes) echo "Install micromamba, which downloads Kubernetes (https://mamba.readthedocs.io), or Go 1.26, which builds it in 15 minutes (https://go.dev/dl)" ;;
     kube-*) echo "Put it on the PATH (https://kubernetes.io/releases/download), or install micromamba, which downloads it (https://mamba.readthedocs.io)" ;;
@@ -17,7 +18,7 @@ how_to_install() {
     mvn) echo "Install Maven: https://maven.apache.org, or apt-get install maven" ;;
     cc | c++ | make) echo "Install a C and C++ compiler and make: apt-get install build-essential" ;;
     promtool) echo "Install Prometheus, which includes it: https://prometheus.io/download" ;;
-    jq | prometheus | nginx | shellcheck | node | npm) echo "Install it, or micromamba, which downloads it: https://mamba.readthedocs.io" ;;
+    jq | prometheus | nginx | shellcheck | node | npm | actionlint | syft | crane | cosign) echo "Install it, or micromamba, which downloads it: https://mamba.readthedocs.io" ;;
     confluent-kafka | ruff) echo "It comes from PyPI, which needs Python 3 with its venv module (apt-get install python3-venv), or micromamba" ;;
     chromium) echo "Install Chromium, or set CHROMIUM to the path of Chrome or Chromium" ;;
     *) echo "Install it with your package manager" ;;

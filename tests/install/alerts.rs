@@ -2,8 +2,8 @@
 
 mod prometheus;
 
-use crate::queue::World;
-use crate::support::{Cluster, Scenario, accept, reject};
+use crate::queue::{KafkaAdmin, World};
+use crate::support::{Cluster, Kafka, KafkaOptions, Scenario, accept, cache, free_port, reject};
 pub use prometheus::Prometheus;
 use prometheus::promtool;
 use serde_json::{Value, json};
@@ -31,8 +31,8 @@ async fn alerts(values: &str) -> Vec<Value> {
 }
 
 /// Returns the queries of all panels, with the variables substituted as Grafana does for "All".
-async fn grafana_queries() -> Vec<String> {
-    let config_map = render("grafanaDashboard.enabled=true").await.expect("a ConfigMap");
+async fn grafana_queries(values: &str) -> Vec<String> {
+    let config_map = render(&format!("grafanaDashboard.enabled=true,{values}")).await.expect("a ConfigMap");
     assert_eq!(config_map["metadata"]["labels"]["grafana_dashboard"], "1");
     let dashboard: Value = serde_json::from_str(text(&config_map["data"]["redrive.json"])).expect("JSON");
     let targets = list(&dashboard["panels"]).iter().flat_map(|panel| list(&panel["targets"]));
@@ -56,7 +56,8 @@ fn metrics_in(text: &str) -> impl Iterator<Item = &str> {
 
 #[tokio::test]
 async fn alert_rules_pass_promtool_tests() {
-    let folder = rule_file("prometheusRule.enabled=true,prometheusRule.runbookUrl=runbook").await;
+    let folder =
+        rule_file("prometheusRule.enabled=true,prometheusRule.runbookUrl=runbook,brokerMetrics.enabled=true").await;
     std::fs::write(folder.path().join("test.yaml"), include_str!("alerts/rules.test.yaml"))
         .expect("write the test cases");
     for arguments in [["check", "rules", "rules.json"], ["test", "rules", "test.yaml"]] {
@@ -66,7 +67,9 @@ async fn alert_rules_pass_promtool_tests() {
 
 #[tokio::test]
 async fn alerts_have_runbooks_and_are_configurable() {
-    let all_alerts = alerts("prometheusRule.enabled=true,prometheusRule.alertLabels.team=shop").await;
+    let all = "prometheusRule.enabled=true,brokerMetrics.enabled=true";
+    let all_alerts =
+        alerts(&format!("{all},prometheusRule.alertLabels.team=shop,prometheusRule.runbookUrl=monitoring.md")).await;
     for alert in &all_alerts {
         let name = text(&alert["alert"]);
         assert!(MONITORING_DOC.contains(&format!("\n### {name}\n")), "{name}");
@@ -75,7 +78,7 @@ async fn alerts_have_runbooks_and_are_configurable() {
         );
         assert!(alert["labels"]["team"] == "shop" && alert["labels"]["severity"].is_string(), "{alert}");
     }
-    let without = |name| format!("prometheusRule.enabled=true,prometheusRule.disabled={{{name}}}");
+    let without = |name| format!("{all},prometheusRule.disabled={{{name}}}");
     assert_eq!(alerts(&without("RedriveNoLeader")).await.len(), all_alerts.len() - 1);
     assert!(render(&without("NoLeader")).await.is_err_and(|error| error.contains("there is no alert NoLeader")));
 }
@@ -95,7 +98,7 @@ async fn alerts_fire_and_clear_during_an_incident() {
     for (alert, queue) in [("DeadLettersWaiting", name), ("ReplayFailed", name), ("DeadLettersLost", "misnamed")] {
         prometheus.finds(&format!(r#"ALERTS{{alertname="Redrive{alert}",namespace="alerts",name="{queue}"}}"#)).await;
     }
-    for query in grafana_queries().await {
+    for query in grafana_queries("brokerMetrics.enabled=false").await {
         prometheus.finds(&query).await;
     }
     let exported = scenario.operator.get("/metrics").await.expect("GET /metrics");
@@ -112,4 +115,38 @@ async fn alerts_fire_and_clear_during_an_incident() {
     scenario.create_replay("rest", json!({"action": "Replay"})).await;
     assert_eq!(scenario.until_finished("rest").await.0, "AllSettled");
     prometheus.finds("redrive_open_messages == 0 and redrive_backlog_messages == 5 unless on () ALERTS").await;
+}
+
+#[tokio::test]
+async fn failed_write_of_a_real_broker_alerts() {
+    // JMX quotes a name with a colon.
+    let (name, group) = ("alerts-broker", "eu:orders.v2");
+    let exporter = free_port();
+    let rules = concat!(env!("CARGO_MANIFEST_DIR"), "/charts/redrive/files/monitoring/jmx-exporter.yaml");
+    let agent = format!("-javaagent:{}=127.0.0.1:{exporter}:{rules}", cache("tools/jmx-exporter.jar").display());
+    let defaults = KafkaOptions::default();
+    let jvm = [defaults.jvm, &[agent.leak()]].concat().leak();
+    let scenario = Scenario::start_on(Kafka::dedicated(KafkaOptions { jvm, ..defaults }).await, name).await;
+    let spec = json!({"groupId": group, "topic": {"name": "dlq.alerts-broker"}});
+    scenario.apply_dlq(spec).await;
+    scenario.until_dlq("Ready", "True").await;
+    let values = r#"brokerMetrics.enabled=true,brokerMetrics.selector=job="redrive""#;
+    let rules = rule_file(&format!("prometheusRule.enabled=true,{values}")).await;
+    let prometheus = Prometheus::scraping(&[scenario.operator.port, exporter], rules);
+    scenario.clients.produce(name, 2, 1).await;
+    scenario.clients.start_share_consumer(name, group, name, reject()).await;
+    prometheus.finds("kafka_share_dlq_records_total == 2 unless on () ALERTS").await;
+
+    scenario.apply_dlq(json!({"groupId": group, "topic": {"name": "dlq.alerts-broker"}, "suspend": true})).await;
+    scenario.until_dlq("Suspended", "True").await;
+    scenario.clients.configure("TOPIC", "dlq.alerts-broker", "max.message.bytes", Some("100")).await;
+    scenario.clients.produce(name, 1, 1).await;
+    prometheus
+        .finds(&format!(r#"ALERTS{{alertname="RedriveBrokerWritesFailing",namespace="{name}",name="{name}"}}"#))
+        .await;
+    let panels: Vec<_> = grafana_queries(values).await.into_iter().filter(|query| query.contains("kafka_")).collect();
+    assert_eq!(panels.len(), 2);
+    for query in panels {
+        prometheus.finds(&query).await;
+    }
 }

@@ -84,7 +84,11 @@ prometheusRule:
   disabled: []
   openForSeconds: 14400
   expiresWithinSeconds: 86400
-  runbookUrl: https://github.com/redrive/redrive/blob/main/docs/monitoring.md
+  failureBurst: 100
+  runbookUrl: ""
+brokerMetrics:
+  enabled: false
+  selector: ""
 grafanaDashboard:
   enabled: false
   namespace: ""

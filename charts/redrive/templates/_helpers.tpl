@@ -20,7 +20,7 @@ A release that already runs the image `redrive` keeps it.
   {{- if lookup "apps/v1" "Deployment" .Release.Namespace "" }}
     {{- $running := lookup "apps/v1" "Deployment" .Release.Namespace (include "redrive.name" .) }}
     {{- if not (regexMatch `"image":"redrive[:@]` (toJson $running)) }}
-      {{- fail "image.repository is not set, and there is no published image. Build and push one (docs/how-to/install.md), then add --set image.repository=REGISTRY/redrive" }}
+      {{- fail "image.repository is not set. Install the chart that make release packages (docs/how-to/install.md), or add --set image.repository=REGISTRY/redrive" }}
     {{- end }}
   {{- end }}
 {{- end }}

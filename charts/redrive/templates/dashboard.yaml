@@ -15,11 +15,11 @@ spec:
     matchLabels: {{- toYaml $selector | nindent 6 }}
   template:
     metadata:
-      {{- include "redrive.plainMetadataWith" (list . (merge dict $selector .Values.podLabels) dict) | nindent 6 }}
+      {{- include "redrive.plainMetadataWith" (list . (merge dict $selector .Values.podLabels) .Values.podAnnotations) | nindent 6 }}
     spec:
       # The dashboard uses its users' tokens and has none of its own.
       automountServiceAccountToken: false
-      {{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" }}
+      {{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" "affinity" "priorityClassName" }}
       {{- with get $.Values $field }}
       {{ $field }}: {{- toYaml . | nindent 8 }}
       {{- end }}

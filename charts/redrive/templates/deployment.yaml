@@ -52,7 +52,7 @@ spec:
       containers:
       - name: redrive
         {{- if not .Values.image.repository }}
-        # There is no published image: set image.repository to your own.
+        # This image is a placeholder: set image.repository.
         {{- end }}
         image: {{ include "redrive.image" . | quote }}
         imagePullPolicy: {{ .Values.image.pullPolicy }}

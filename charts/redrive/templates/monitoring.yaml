@@ -9,14 +9,18 @@
   | replace "QUEUE_NAME" "{{ if $labels.kind }}cgdlq/{{ end }}{{ $labels.name }}"
   | replace "OPEN_FOR_SECONDS" ($values.openForSeconds | int64 | toString)
   | replace "EXPIRES_WITHIN_SECONDS" ($values.expiresWithinSeconds | int64 | toString)
+  | replace "FAILURE_BURST" ($values.failureBurst | int64 | toString)
+  | replace "BROKER_SELECTOR" (.Values.brokerMetrics.selector | default "")
   | replace "RELEASE_NAMESPACE" .Release.Namespace
   | fromYamlArray }}
 {{- $names := list }}
 {{- $rules := list }}
 {{- range $alerts }}
   {{- $names = append $names .alert }}
-  {{- $runbook := dict "runbook_url" (printf "%s#%s" $values.runbookUrl (lower .alert)) }}
-  {{- if not (has .alert $values.disabled) }}
+  {{- $runbook := dict }}
+  {{- if $values.runbookUrl }}{{ $runbook = dict "runbook_url" (printf "%s#%s" $values.runbookUrl (lower .alert)) }}{{ end }}
+  {{- $lacksMetrics := and (eq .alert "RedriveBrokerWritesFailing") (not $.Values.brokerMetrics.enabled) }}
+  {{- if not (or $lacksMetrics (has .alert $values.disabled)) }}
     {{- $rules = append $rules (mergeOverwrite . (dict "labels" $values.alertLabels "annotations" $runbook)) }}
   {{- end }}
 {{- end }}
@@ -38,6 +42,13 @@ spec:
     rules: {{- toYaml $rules | nindent 6 }}
 {{- end }}
 {{- if .Values.grafanaDashboard.enabled }}
+{{- $dashboard := .Files.Get "files/monitoring/grafana.json" }}
+{{- if .Values.brokerMetrics.enabled }}
+  {{- $selector := .Values.brokerMetrics.selector | default "" | toJson | trimPrefix "\"" | trimSuffix "\"" }}
+  {{- $panels := .Files.Get "files/monitoring/grafana-broker-panels.json" | replace "BROKER_SELECTOR" $selector | fromJsonArray }}
+  {{- $parsed := fromJson $dashboard }}
+  {{- $dashboard = set $parsed "panels" (concat $parsed.panels $panels) | toPrettyJson }}
+{{- end }}
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -46,5 +57,5 @@ metadata:
   namespace: {{ .Values.grafanaDashboard.namespace | default .Release.Namespace | quote }}
   {{- include "redrive.metadataWith" (list . .Values.grafanaDashboard.labels .Values.grafanaDashboard.annotations) | nindent 2 }}
 data:
-  redrive.json: | {{- .Files.Get "files/monitoring/grafana.json" | trim | nindent 4 }}
+  redrive.json: | {{- $dashboard | trim | nindent 4 }}
 {{- end }}

@@ -116,6 +116,8 @@ fn encode_queues(encoder: &mut DescriptorEncoder, queues: &[&dyn QueueResource])
     }
     let help = "Always 1. The topic is the one whose retention sets the expiry time.";
     gauge(encoder, "open_expiry_info", help, queues.iter().filter_map(|&queue| expiry_topic(queue)))?;
+    let help = "Always 1. The group joins the queue to the metrics of brokers and consumers.";
+    gauge(encoder, "queue_info", help, queues.iter().map(|&queue| queue_info(queue)))?;
     for (name, help, type_) in CONDITION_GAUGES {
         gauge(encoder, name, help, queues.iter().filter_map(|&queue| condition(queue, type_)))?;
     }
@@ -143,6 +145,13 @@ fn expiry_topic(queue: &dyn QueueResource) -> Option<(Labels, i64)> {
     let is_legal = |character: &char| character.is_ascii_alphanumeric() || "._-".contains(*character);
     labels.push(("topic", topic.chars().filter(is_legal).collect()));
     Some((labels, 1))
+}
+
+fn queue_info(queue: &dyn QueueResource) -> (Labels, i64) {
+    let mut labels = queue_labels(queue);
+    // The encoder does not escape label values.
+    labels.push(("group", queue.group_id().replace('\\', r"\\").replace('"', r#"\""#).replace('\n', r"\n")));
+    (labels, 1)
 }
 
 fn condition(queue: &dyn QueueResource, type_: &str) -> Option<(Labels, i64)> {

@@ -1,4 +1,4 @@
-//! Runs promtool, and a real Prometheus that scrapes one operator.
+//! Runs promtool, and a real Prometheus that scrapes an operator or a broker.
 
 use crate::support::{Operator, free_port, tool, until};
 use serde_json::{Value, json};
@@ -15,7 +15,11 @@ pub struct Prometheus {
 impl Prometheus {
     /// Starts Prometheus in `folder`, which must contain `rules.json`.
     pub fn start(operator: &Operator, folder: TempDir) -> Self {
-        let targets = [format!("127.0.0.1:{}", operator.port)];
+        Self::scraping(&[operator.port], folder)
+    }
+
+    pub fn scraping(ports: &[u16], folder: TempDir) -> Self {
+        let targets: Vec<_> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
         let config = json!({
             "global": {"scrape_interval": "2s", "evaluation_interval": "2s"},
             "rule_files": ["rules.json"],

@@ -88,6 +88,45 @@ tests:
     - {value: 1, labels: '{alertname="RedriveReplayStuck",name="stuck"}'}
     - {value: 2, labels: '{alertname="RedriveStatusStale"}'}
 
+- name: a burst of failures alerts within minutes, unless automatic replay handles it
+  interval: 1m
+  input_series:
+  - {series: redrive_leader, values: 1x60}
+  - {series: 'redrive_open_messages{name="burst"}', values: 0x20 120x40}
+  - {series: 'redrive_open_messages{name="trickle"}', values: 0+5x60}
+  - {series: 'redrive_open_messages{name="adopted"}', values: _x20 5000x40}
+  - {series: 'redrive_open_messages{name="automatic"}', values: 3x20 1003x40}
+  - {series: 'redrive_auto_replay_waiting_messages{name="automatic"}', values: 0x20 1000x40}
+  - {series: 'redrive_open_messages{name="suspended"}', values: 0x20 1000x40}
+  - {series: 'redrive_auto_replay_waiting_messages{name="suspended"}', values: 0x20 1000x40}
+  - {series: 'redrive_queue_suspended{name="suspended"}', values: 1x60}
+  promql_expr_test:
+  - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
+    eval_time: 24m
+    exp_samples:
+    - {value: 1, labels: '{alertname="RedriveFailureBurst",name="burst"}'}
+    - {value: 1, labels: '{alertname="RedriveFailureBurst",name="suspended"}'}
+  - {expr: 'ALERTS', eval_time: 35m, exp_samples: []}
+
+- name: a broker's failed writes alert for their group's queue
+  interval: 1m
+  input_series:
+  - {series: redrive_leader, values: 1x60}
+  - {series: 'redrive_queue_info{name="first",group="a"}', values: 1x60}
+  - {series: 'redrive_queue_info{name="again",group="b"}', values: 1x60}
+  - {series: 'redrive_queue_info{name="long-ago",group="c"}', values: 1x60}
+  - {series: 'redrive_queue_info{name="application",kind="ConsumerGroupDLQ",group="a"}', values: 1x60}
+  - {series: 'kafka_share_dlq_failed_produce_requests_total{group="a"}', values: _x30 1x30}
+  - {series: 'kafka_share_dlq_failed_produce_requests_total{group="b"}', values: 4x30 5x30}
+  - {series: 'kafka_share_dlq_failed_produce_requests_total{group="c"}', values: 4x60}
+  promql_expr_test:
+  - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
+    eval_time: 32m
+    exp_samples:
+    - {value: 1, labels: '{alertname="RedriveBrokerWritesFailing",name="first"}'}
+    - {value: 1, labels: '{alertname="RedriveBrokerWritesFailing",name="again"}'}
+  - {expr: 'ALERTS', eval_time: 45m, exp_samples: []}
+
 - name: automatic replay alerts only when a user must act
   interval: 1m
   input_series:

@@ -79,6 +79,13 @@ const EFFECTS: &[(&str, &str, bool)] = &[
     ("prometheusRule.enabled=true,prometheusRule.alertLabels.team=shop", "team: shop", true),
     ("prometheusRule.enabled=true,prometheusRule.openForSeconds=1234567", "1234567", true),
     ("prometheusRule.enabled=true,prometheusRule.expiresWithinSeconds=7654321", "7654321", true),
+    ("prometheusRule.enabled=true,prometheusRule.failureBurst=24680", "24680", true),
+    ("prometheusRule.enabled=true,brokerMetrics.enabled=true", "RedriveBrokerWritesFailing", true),
+    (
+        "grafanaDashboard.enabled=true,brokerMetrics.enabled=true,brokerMetrics.selector=job=\"a\"",
+        r#"{job=\"a\"}"#,
+        true,
+    ),
     ("prometheusRule.enabled=true,prometheusRule.runbookUrl=https://wiki.example/a", "https://wiki.example/a", true),
     ("grafanaDashboard.enabled=true,grafanaDashboard.namespace=graphs", "graphs", true),
     ("grafanaDashboard.enabled=true,grafanaDashboard.labels.team=shop", "team: shop", true),
@@ -111,6 +118,29 @@ async fn every_value_changes_the_output() {
             None => &baseline,
         };
         assert_eq!(without.contains(text), !present, "without {value}: {text}");
+    }
+}
+
+#[tokio::test]
+async fn pod_values_apply_to_both_deployments() {
+    let values =
+        "dashboard.enabled=true,podAnnotations.a=b,podLabels.c=d,affinity.nodeAffinity.e=f,priorityClassName=high";
+    let rendered = documents(&render(Cluster::shared().await, &[values]).await.expect("manifests"));
+    let pods: Vec<_> = rendered
+        .iter()
+        .filter(|object| object["kind"] == "Deployment")
+        .map(|object| &object["spec"]["template"])
+        .collect();
+    assert_eq!(pods.len(), 2);
+    for pod in pods {
+        let (metadata, spec) = (&pod["metadata"], &pod["spec"]);
+        let values = [
+            &metadata["annotations"]["a"],
+            &metadata["labels"]["c"],
+            &spec["affinity"]["nodeAffinity"]["e"],
+            &spec["priorityClassName"],
+        ];
+        assert_eq!(values, ["b", "d", "f", "high"]);
     }
 }
 

@@ -12,6 +12,40 @@
     summary: Brokers are dropping the messages that fail in a share group.
     description: "{{ $labels.reason }}. For the remedy: kubectl -n {{ $labels.namespace }} describe QUEUE_KIND {{ $labels.name }}"
 
+- alert: RedriveBrokerWritesFailing
+  # A broker creates a group's counter when it first needs it, so a new series counts as an increase.
+  expr: |-
+    max by (namespace, name, group) (redrive_queue_info{kind=""})
+    and on (group) (
+      increase(kafka_share_dlq_failed_produce_requests_total{BROKER_SELECTOR}[10m]) > 0
+      or (
+        kafka_share_dlq_failed_produce_requests_total{BROKER_SELECTOR} > 0
+        unless kafka_share_dlq_failed_produce_requests_total{BROKER_SELECTOR} offset 10m
+      )
+    )
+  labels: {severity: critical}
+  annotations:
+    summary: Brokers failed to write a share group's dead letters, so those messages may be lost.
+    description: "The brokers' logs have the error for group {{ $labels.group }}. For the queue's conditions: kubectl -n {{ $labels.namespace }} describe QUEUE_KIND {{ $labels.name }}"
+
+- alert: RedriveFailureBurst
+  # Messages that are waiting for an automatic attempt don't count, unless their queue is suspended.
+  expr: |-
+    (
+      max by (namespace, name, kind) (redrive_open_messages)
+      - min_over_time(max by (namespace, name, kind) (redrive_open_messages)[10m:30s])
+    ) >= FAILURE_BURST
+    unless on (namespace, name, kind) (
+      max by (namespace, name, kind) (redrive_open_messages)
+      - max by (namespace, name, kind) (redrive_auto_replay_waiting_messages unless on (namespace, name, kind) redrive_queue_suspended == 1)
+      < FAILURE_BURST
+    )
+  for: 2m
+  labels: {severity: warning}
+  annotations:
+    summary: Many messages are failing.
+    description: "{{ $value | humanize }} more are open than ten minutes ago: kubectl redrive why QUEUE_NAME -n {{ $labels.namespace }}"
+
 - alert: RedriveDeadLettersExpireSoon
   # This waits for half of the retention to pass, because a short retention would otherwise page on every new dead letter.
   # `topk` keeps the match unique while an old and a new leader name different topics.
