@@ -17,7 +17,7 @@ kafka_tools := java javac mvn setpriv
 programs := etcd kube-apiserver kubectl kube-controller-manager helm
 
 .PHONY: help demo test test-pods test-version bench test-environment cluster helm kafka old-kafka frameworks registry test-tools gitops released build test-build \
-  dist crds lint audit sbom clean rust-tools
+  release dist publish crds lint audit sbom clean rust-tools
 
 help:
 	@echo "make demo              Run an incident on a real API server and Kafka broker"
@@ -28,9 +28,11 @@ help:
 	@echo "make bench             Benchmark against Kafka's own tools (docs/performance.md)"
 	@echo "make test-environment  Download and build what the tests run on"
 	@echo "make build             Build target/debug/redrive and target/debug/kubectl-redrive"
-	@echo "make dist              Package the plugin for krew in dist/"
+	@echo "make release REGISTRY=registry.example   Build the image, chart, install.yaml and plugin into dist/ (docs/how-to/release.md)"
+	@echo "make publish REGISTRY=registry.example   Push the image and the chart in dist/"
+	@echo "make dist              Package only the plugin in dist/, on any platform"
 	@echo "make crds              Regenerate the CRDs, the API reference and the manifests that come from the chart"
-	@echo "make lint              Check formatting, clippy, scripts, Python, JavaScript types, the chart and generated files"
+	@echo "make lint              Check formatting, clippy, scripts, workflows, Python, JavaScript types, the chart and generated files"
 	@echo "make audit             Check the licenses, sources and advisories of all crates (deny.toml)"
 	@echo "make sbom IMAGE=redrive   Write that image's SBOM to dist/redrive.spdx.json"
 	@echo "make clean             Remove everything that was built or downloaded"
@@ -51,6 +53,7 @@ test-pods:
 	@tests/env/node/run.sh --check
 	@$(if $(has_release),$(MAKE) released,echo "Skipping the upgrade test. To include it, run: git fetch --unshallow")
 	@$(MAKE) cluster kafka test-build programs="$(programs) kube-scheduler kube-proxy kubelet"
+	@$(fetch) syft
 	@tests/env/node/run.sh $(target)/debug cargo test --offline --workspace --test redrive -- install::pods::$(PODS) --ignored --test-threads=1 \
 	  $(if $(has_release),,--skip upgrade)
 
@@ -98,7 +101,7 @@ registry:
 	@tests/env/registry/build.sh $(REDRIVE_CACHE)/registry
 
 test-tools:
-	@$(fetch) jq prometheus promtool nginx node node_modules chromium confluent-kafka
+	@$(fetch) jq prometheus promtool jmx-exporter nginx node node_modules chromium confluent-kafka
 
 gitops:
 	@tests/env/gitops/build.sh
@@ -113,9 +116,30 @@ build: rust-tools
 test-build: rust-tools
 	@cargo test --workspace --no-run
 
-dist: rust-tools
+# cargo-auditable records the crates in each binary, where Syft and other scanners find them.
+release: export PATH := $(PATH):$(cluster)/bin:$(tools)/bin
+release: rust-tools
+	@bash release/common.sh
+	@$(MAKE) cluster programs="kubectl helm"
+	@$(fetch) cargo-auditable syft
+	cargo auditable build --locked --profile image --workspace --bins
+	rm -rf dist
+	release/build.sh $(target)/image dist
+
+# This also runs on macOS and Windows.
+dist:
+	@bash release/common.sh
+	@$(require) cargo
 	cargo build --locked --profile image -p kubectl-redrive
-	crates/kubectl-redrive/dist.sh $(target)/image/kubectl-redrive dist
+	release/plugin.sh "$(target)/image" dist
+	release/index.sh dist
+
+# The index is written again because dist may have gained the files of other platforms.
+publish: export PATH := $(PATH):$(cluster)/bin:$(tools)/bin
+publish: helm
+	@$(fetch) crane $(if $(SIGN),cosign)
+	release/index.sh dist
+	release/publish.sh dist
 
 # The chart holds a copy of the CRDs because Helm can't read files outside a chart. The admission policies in manifests/ are rendered
 # from the chart, without blank lines because those differ between Helm versions.
@@ -130,14 +154,15 @@ crds: test-build helm
 	$(target)/debug/redrive reference > docs/reference/api.md
 	for name in $(rendered); do $(call render,$$name) > manifests/$$name.yaml; done
 
-scripts = .ci/run tests/env/cluster/testcluster $(shell find crates demo gitops manifests tests -name '*.sh')
+scripts = .ci/run tests/env/cluster/testcluster $(shell find demo gitops manifests release tests -name '*.sh')
 lint: export PATH := $(PATH):$(tools)/bin
 lint: test-build helm
 	@$(require) cargo-fmt cargo-clippy
-	@$(fetch) shellcheck ruff node node_modules
+	@$(fetch) shellcheck actionlint ruff node node_modules
 	cargo fmt --check
 	cargo clippy --workspace --all-targets -- -D warnings
 	shellcheck --external-sources --source-path=SCRIPTDIR $(scripts)
+	actionlint .github/workflows/*.yaml
 	ruff check --no-cache --line-length 120 --extend-select ANN,B,E,I,UP tests
 	ruff format --no-cache --line-length 120 --check $(shell find tests -name '*.py')
 	$(tools)/node_modules/.bin/tsc --allowJs --checkJs --strict --noEmit --target es2022 --lib es2022,dom,dom.iterable \
@@ -161,9 +186,10 @@ audit:
 	@$(fetch) cargo-deny
 	cargo deny --locked --workspace check $(CHECKS)
 
+sbom: export PATH := $(PATH):$(tools)/bin
 sbom:
 	@[ -n "$(IMAGE)" ] || { echo "Name an image: make sbom IMAGE=redrive" >&2; exit 1; }
-	@$(require) syft
+	@$(fetch) syft
 	SYFT_CHECK_FOR_APP_UPDATE=false syft scan "$(IMAGE)" -o spdx-json=dist/redrive.spdx.json
 
 clean:

@@ -109,6 +109,8 @@ Everything is still running. To explore:
 To add an application that writes its own dead letters, and an incident in it:
     demo/app.sh $work spring
     demo/app.sh $work connect
+Redrive is already installed here, so skip the README's helm install. No pod can run on this API server. To add queues:
+    kubectl redrive create --all -n shop
 Kafka is at $bootstrap. Its command-line tools are available as Java classes (also ConfigCommand, consumer.ConsoleShareConsumer and
 consumer.group.ShareGroupCommand):
     java -cp '$kafka/libs/*' org.apache.kafka.tools.TopicCommand --bootstrap-server $bootstrap --list

@@ -5,9 +5,10 @@ use super::{install, kafka, on_call, pem};
 use crate::plugin::manual::PAGES;
 
 /// Patterns for the commands that no test runs, each with the reason.
-const EXEMPT: [(&str, &str); 8] = [
+const EXEMPT: [(&str, &str); 9] = [
     ("([A-Z_]+=[^ ]+ )*(make|cargo|git) ", "fetches or builds Redrive, or runs these tests"),
     ("docker ", "needs a daemon and a registry; tests/install/image.rs builds the image"),
+    ("kubectl krew ", "needs krew; plugin::install checks the manifest against the archive"),
     ("flux ", "needs the Flux controllers"),
     ("DEMO=|demo/(shop|stop).sh ", "needs a running demo; demo/run.sh runs the same scripts"),
     ("demo/app.sh ", "needs a running demo; tests/frameworks runs the same applications"),
@@ -19,6 +20,8 @@ const EXEMPT: [(&str, &str); 8] = [
 /// Patterns for the commands that a test runs without a pattern list of its own, each with that test's module.
 const RUN_ELSEWHERE: &[(&str, &str)] = &[
     ("README.md: kubectl ", "plugin::manual"),
+    ("helm install redrive dist/|kubectl apply --server-side -f dist/", "install::pods::dist"),
+    ("docs/how-to/create.md: |text: kubectl redrive create", "plugin::creating"),
     ("docs/tutorial/first-replay.md: kubectl ", "docs::tutorial"),
     ("docs/reference/kubectl-redrive.md: ", "plugin::replaying"),
     ("docs/how-to/read-and-export.md: ", "plugin::exporting"),

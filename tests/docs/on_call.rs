@@ -15,7 +15,7 @@ pub const DURING_REPLAY: &[&str] = &[
 ];
 
 pub const AFTER_REPLAY: &[&str] = &[
-    "text: kubectl redrive (-n|messages|show|log|version)",
+    "text: kubectl redrive (-n|messages|show|why|log|version)",
     "text: kubectl redrive rest ",
     "text: kubectl redrive replay ",
     "text: kubectl redrive dismiss ",

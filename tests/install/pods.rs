@@ -1,5 +1,6 @@
 //! Tests that need real pods. `make test-pods` runs them one at a time on the two nodes of tests/env/node.
 
+mod dist;
 mod release;
 mod shop;
 

@@ -7,11 +7,16 @@ use std::fs;
 #[tokio::test]
 async fn archive_matches_krew_manifest_and_provides_completion() {
     let user = User::without_cluster();
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/crates/kubectl-redrive/dist.sh");
-    let install = format!("'{script}' \"$(command -v kubectl-redrive)\" dist; mkdir bin; tar -C bin -xf dist/*.tar.gz");
+    let release = concat!(env!("CARGO_MANIFEST_DIR"), "/release");
+    let install = format!(
+        "export REGISTRY=ghcr.io REPOSITORY=Acme/redrive
+         '{release}/plugin.sh' \"$(dirname \"$(command -v kubectl-redrive)\")\" dist; '{release}/index.sh' dist
+         mkdir bin; tar -C bin -xf dist/*.tar.gz"
+    );
     user.shell(&install, 0).await;
-    let read = |name: &str| fs::read(user.path("dist").join(name)).expect("dist.sh wrote the file");
+    let read = |name: &str| fs::read(user.path("dist").join(name)).expect("the scripts wrote the file");
     let manifest: Value = serde_saphyr::from_slice(&read("redrive.yaml")).expect("the manifest is YAML");
+    assert_eq!(manifest["spec"]["homepage"], "https://github.com/Acme/redrive");
     let platform = &manifest["spec"]["platforms"][0];
     let archive = platform["uri"].as_str().and_then(|uri| uri.rsplit('/').next()).expect("the URI names the archive");
     assert_eq!(platform["sha256"], hex::encode(Sha256::digest(read(archive))));

@@ -39,8 +39,9 @@ async fn set_up_incident(name: &str) -> (Scenario, User) {
 async fn readme_commands_resolve_an_incident() {
     let (scenario, user) = set_up_incident("readme").await;
     let readme = read_renamed("README.md", "readme").replace("kafka.readme.svc:9092", &scenario.kafka.proxied());
-    user.write("queue.yaml", code_blocks(&readme, "yaml").next().expect("the README declares a queue"));
-    user.shell("kubectl apply -f queue.yaml", 0).await;
+    // Other tests' groups are on the same broker. The test of `--all` is in `creating`.
+    let readme = readme.replace("create --all", "create readme --yes");
+    user.shell("kubectl delete sgdlq readme", 0).await;
     scenario.clients.stop_share_consumer("readme").await;
     for block in code_blocks(&readme, "sh") {
         let mut terminal = user.on_terminal(block);

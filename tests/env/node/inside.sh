@@ -6,7 +6,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 programs=$1
 shift
 state=/run/cluster
-export PATH=$REDRIVE_CACHE/cluster/bin:$PATH KUBECONFIG=$state/api/kubeconfig REDRIVE_NODES_KUBECONFIG=$state/api/kubeconfig
+export PATH=$REDRIVE_CACHE/cluster/bin:$PATH:$REDRIVE_CACHE/tools/bin KUBECONFIG=$state/api/kubeconfig REDRIVE_NODES_KUBECONFIG=$state/api/kubeconfig
 
 # The kubelet and containerd use some paths that are not configurable.
 isolate_folders() {
@@ -59,11 +59,18 @@ until_works() {
   done
 }
 
+# The current image comes from a release of the given binaries, which the tests find in REDRIVE_DIST.
 images() {
-  "$here/image.sh" $state/pause.tar localhost/pause:1 "$(command -v sleep)" <<<'ENTRYPOINT ["/usr/bin/sleep", "infinity"]'
-  "$here/image.sh" $state/current.tar localhost/redrive:current "$programs"/{redrive,kubectl-redrive} <"$here/../../../Dockerfile"
+  local release=$here/../../../release
+  "$release/image.sh" $state/pause.tar localhost/pause:1 "$(command -v sleep)" <<<'ENTRYPOINT ["/usr/bin/sleep", "infinity"]'
+  if [ -z "${REDRIVE_DIST:-}" ]; then
+    export REDRIVE_DIST=$state/dist
+    mkdir $state/programs
+    install -s -t $state/programs "$programs"/{redrive,kubectl-redrive}
+    REGISTRY=localhost REPOSITORY=redrive SOURCE_URL=https://git.example/redrive "$release/build.sh" $state/programs "$REDRIVE_DIST" >/dev/null
+  fi
   [ -e "$REDRIVE_CACHE/released/redrive" ] || return 0
-  "$here/image.sh" $state/released.tar localhost/redrive:released "$REDRIVE_CACHE/released/redrive" <"$here/../../../Dockerfile"
+  "$release/image.sh" $state/released.tar localhost/redrive:released "$REDRIVE_CACHE/released/redrive" <"$release/../Dockerfile"
 }
 
 node() { # NUMBER
@@ -74,7 +81,8 @@ node() { # NUMBER
   start "containerd-$1" containerd --config "$folder/containerd.toml"
   local ctr=(ctr --address "$folder/containerd.sock" --namespace k8s.io)
   until_works "${ctr[@]}" version
-  for image in "$state"/*.tar; do "${ctr[@]}" images import "$image" >/dev/null; done
+  for image in "$state"/*.tar "$REDRIVE_DIST"/*.oci.tar; do "${ctr[@]}" images import "$image" >/dev/null; done
+  "${ctr[@]}" images tag "$(sed -n 's/^ *image: //p' "$REDRIVE_DIST/install.yaml")" localhost/redrive:current >/dev/null
   start "kubelet-$1" kubelet --config="$folder/kubelet.yaml" --kubeconfig="$KUBECONFIG" --root-dir="$folder/kubelet" \
     --cert-dir="$folder/pki" --hostname-override="$name" --node-ip="10.200.0.$1"
   until_works kubectl wait "node/$name" --for=condition=Ready

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # run.sh PROGRAMS COMMAND...: runs COMMAND next to a two-node Kubernetes cluster that runs real pods.
-# The image localhost/redrive:current holds the binaries in the folder PROGRAMS. `run.sh --check` reports missing prerequisites.
+# The image localhost/redrive:current holds the binaries in the folder PROGRAMS, or is that of the release in REDRIVE_DIST.
+# `run.sh --check` reports missing prerequisites.
 #
 # The cluster and COMMAND share private network, mount, PID and cgroup namespaces. They see no other process, reach no other host, and
 # exit with this script.

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
 /// The broker listens on the first node's address, which pods can reach.
-const BROKER: &str = "10.200.0.1:9092";
+pub const BROKER: &str = "10.200.0.1:9092";
 /// At one message per second, a replay of this many outlasts any disruption in a test.
 const MESSAGES: usize = 600;
 
@@ -23,7 +23,7 @@ pub struct Shop {
     replays: Api<DLQReplay>,
 }
 
-async fn clients() -> Clients {
+pub async fn clients() -> Clients {
     let properties = format!(
         "listeners=DIRECT://{BROKER},CONTROLLER://127.0.0.1:9093\nadvertised.listeners=DIRECT://{BROKER}\n\
          controller.quorum.voters=1@127.0.0.1:9093\nbroker.session.timeout.ms=60000\n"

@@ -1,0 +1,42 @@
+//! Installs a release as a user would: in a folder outside the checkout, with nothing but the files of `make release`.
+
+use super::release::{Release, run};
+use super::shop::{BROKER, clients};
+use crate::support::{accept, reject, until};
+use serde_json::json;
+
+const NAME: &str = "adopt";
+const MESSAGES: usize = 20;
+
+#[tokio::test]
+#[ignore = "make test-pods"]
+async fn dist_alone_leads_to_a_finished_replay() {
+    let release = Release::uninstalled().await;
+    let home = tempfile::tempdir().expect("a directory");
+    let prefix = format!("cd '{}' && PATH=$PWD/bin:$PATH", home.path().display());
+    let shell = async |command: &str| run(&format!("{prefix} && {command}")).await;
+    shell("mkdir bin && cp -R \"$REDRIVE_DIST\" dist && cd dist && sha256sum --check SHA256SUMS && grep -q libc6 *.spdx.json").await;
+    release.cluster.create_namespace(NAME).await;
+    let clients = clients().await;
+    clients.create_topic(NAME, 1, json!({})).await;
+    clients.request("alterShareOffsets", json!({"group": NAME, "topic": NAME, "partition": 0, "offset": 0})).await;
+    clients.start_share_consumer(NAME, NAME, NAME, reject()).await;
+
+    shell("helm install redrive dist/redrive-*.tgz -n redrive-system --create-namespace --wait").await;
+    shell("tar -xf dist/kubectl-redrive_*_linux_*.tar.gz -C bin kubectl-redrive").await;
+    shell(&format!("kubectl redrive create {NAME} --bootstrap-server {BROKER} -n {NAME} --yes")).await;
+    clients.produce(NAME, MESSAGES, 1).await;
+    let count = async || clients.read(&format!("dlq.{NAME}"), "read_uncommitted").await.len();
+    until("the dead letters", count, |count| *count == MESSAGES).await;
+    clients.change_rules(NAME, accept()).await;
+    shell(&format!("kubectl redrive replay {NAME} -n {NAME} --yes")).await;
+    assert_eq!(clients.read(NAME, "read_committed").await.len(), 2 * MESSAGES);
+    clients.stop_share_consumer(NAME).await;
+
+    release.uninstall().await;
+    shell("kubectl apply --server-side --force-conflicts -f dist/install.yaml").await;
+    release.until_ready().await;
+    let log = shell(&format!("kubectl redrive log -n {NAME} -o json")).await;
+    shell("kubectl delete -f dist/install.yaml -l app.kubernetes.io/name=redrive").await;
+    assert!(log.contains("AllSettled"), "{log}");
+}
