@@ -14,7 +14,7 @@ use crate::ledger::ReplayRef;
 use crate::payload::{PayloadError, Payloads, RecordRef};
 use futures::stream::{self, BoxStream, StreamExt};
 use redrive_payload::edit::{self, Outcome};
-use redrive_payload::{DecodedMessage, Decoder, Value};
+use redrive_payload::{DecodedMessage, Decoder};
 use serde_json::json;
 use sha2::{Digest, Sha256};
 use std::sync::Arc;
@@ -102,11 +102,7 @@ pub enum Applied {
     Unchanged,
     /// The record returned from a replay with the same edit. Applying a rule twice could corrupt it.
     AlreadyEdited,
-    /// `value` is the decoded new value, unless only headers have changed.
-    Changed {
-        record: Record,
-        value: Option<Value>,
-    },
+    Changed(Record),
 }
 
 enum ValueChange {
@@ -171,15 +167,14 @@ impl Editor {
             ValueChange::Unavailable => return Err(EditFailure::Unavailable),
         };
         let headers = headers::apply(&editable.record.headers, &self.set_headers, &self.remove_headers);
-        let (bytes, value) = match outcome {
+        let value = match outcome {
             Outcome::Failed(failure) => return Err(EditFailure::Value(failure)),
             Outcome::Unchanged if headers.is_none() => return Ok(Applied::Unchanged),
-            Outcome::Unchanged => (editable.record.value.clone(), None),
-            Outcome::Changed(edited) => (Some(edited.bytes.into()), Some(edited.value)),
+            Outcome::Unchanged => editable.record.value.clone(),
+            Outcome::Changed(edited) => Some(edited.bytes.into()),
         };
         let headers = headers.unwrap_or_else(|| editable.record.headers.clone());
-        let record = Record { key: editable.record.key.clone(), value: bytes, headers, ..editable.record };
-        Ok(Applied::Changed { record, value })
+        Ok(Applied::Changed(Record { key: editable.record.key.clone(), value, headers, ..editable.record }))
     }
 
     /// The header survives later replays, and the ledger covers an embedded payload, which has no headers. Anyone can write the

@@ -20,7 +20,7 @@ pub(crate) use decoded::Body;
 pub use decoded::{Decoded, Format, Note};
 pub use error::{DecodeError, Defect, Limit};
 use framing::Frame;
-pub(crate) use json::{parse as parse_json, plain_length};
+pub(crate) use json::{Comparison, parse as parse_json, plain_length};
 pub use limits::{MAX_BYTES, MAX_DEPTH, MAX_ITEMS, MAX_TEXT_BYTES};
 pub use message::{DecodedMessage, to_hex};
 pub use text::Encoding;

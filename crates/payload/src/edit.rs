@@ -29,7 +29,7 @@ pub use failure::{Cause, Failure};
 
 use crate::filter::with_suggestion;
 use crate::schema::Compiled;
-use crate::{DecodedMessage, FilterError, Format, MAX_BYTES, Value};
+use crate::{DecodedMessage, FilterError, Format, MAX_BYTES};
 use draft::Draft;
 use rule::Operation;
 
@@ -70,8 +70,6 @@ pub enum Outcome {
 pub struct Edited {
     /// The record's whole new value, including any prefix.
     pub bytes: Vec<u8>,
-    /// What `bytes` decodes to.
-    pub value: Value,
 }
 
 impl Edit {
@@ -134,8 +132,8 @@ fn encode(message: &DecodedMessage<'_>, draft: &Draft<'_>, max_bytes: usize) -> 
     if bytes.len() > max_bytes {
         return Err(Cause::TooLarge.into());
     }
-    let value = verify::read_back(message, &bytes, draft)?;
-    Ok(if bytes == payload { Outcome::Unchanged } else { Outcome::Changed(Edited { bytes, value }) })
+    verify::read_back(message, &bytes, draft)?;
+    Ok(if bytes == payload { Outcome::Unchanged } else { Outcome::Changed(Edited { bytes }) })
 }
 
 /// Hides the rules, because their constants can be payload data.
@@ -148,6 +146,6 @@ impl fmt::Debug for Edit {
 /// Hides the bytes, so that payload data cannot reach a log by accident.
 impl fmt::Debug for Edited {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{:?} in {} bytes", self.value, self.bytes.len())
+        write!(formatter, "<{} bytes>", self.bytes.len())
     }
 }

@@ -8,7 +8,7 @@ use crate::payload::PayloadError;
 use crate::scan::edit::{Applied, EditFailure, Editable, Editor};
 use crate::scan::scanner::incremental::ResolvedMessage;
 use redrive_payload::edit::{self, MAX_DIFF_CHARS};
-use redrive_payload::{Value, quote};
+use redrive_payload::{Decoder, quote};
 use std::collections::BTreeSet;
 
 /// Limits the changed fields that are listed for one message.
@@ -41,11 +41,10 @@ pub fn diff(editor: &Editor, resolved: &ResolvedMessage<Record>, decoding: &Deco
     let Some(editable) = editable(resolved) else { return failed(NO_PAYLOAD.into()) };
     match editor.apply(&decoding.decoder, &editable) {
         Ok(Applied::Unchanged | Applied::AlreadyEdited) => EditDiff::default(),
-        Ok(Applied::Changed { record, value }) => {
-            let before = editable.decode(&decoding.decoder);
-            let of_value = |after| value_diff(before.value().value.as_ref().ok(), &after, &editable.record, &record);
-            let mut diff = value.map(of_value).unwrap_or_default();
-            diff.changes.extend(header_changes(&editable.record, &record));
+        Ok(Applied::Changed(record)) => {
+            let edited = Editable { record, topic: editable.topic.clone(), replay: None, ..editable };
+            let mut diff = value_diff(&editable, &edited, &decoding.decoder);
+            diff.changes.extend(header_changes(&editable.record, &edited.record));
             diff
         }
         Err(EditFailure::Value(failure)) => failed(explain(&failure, decoding)),
@@ -60,10 +59,17 @@ fn explain(failure: &edit::Failure, decoding: &Decoding) -> String {
 }
 
 /// Compares the fields if it can. Otherwise, or if only the layout or encoding has changed, it compares the bytes as text.
-fn value_diff(before: Option<&Value>, after: &Value, old: &Record, new: &Record) -> EditDiff {
-    let fields = before.map(|before| edit::diff(before, after, MAX_CHANGES)).filter(|diff| !diff.changes.is_empty());
-    let Some(edit::Diff { changes, omitted }) = fields else {
-        let (old, new) = (old.value.as_deref().unwrap_or_default(), new.value.as_deref().unwrap_or_default());
+fn value_diff(old: &Editable, new: &Editable, decoder: &Decoder) -> EditDiff {
+    if old.record.value == new.record.value {
+        return EditDiff::default();
+    }
+    let fields = match (&old.decode(decoder).value().value, &new.decode(decoder).value().value) {
+        (Ok(before), Ok(after)) => Some(edit::diff(before, after, MAX_CHANGES)),
+        _ => None,
+    };
+    let Some(edit::Diff { changes, omitted }) = fields.filter(|diff| !diff.changes.is_empty()) else {
+        let old = old.record.value.as_deref().unwrap_or_default();
+        let new = new.record.value.as_deref().unwrap_or_default();
         let common = old.iter().zip(new).take_while(|(old, new)| old == new).count();
         let start = common.saturating_sub(MAX_DIFF_CHARS / 4);
         let change = Change { path: ".".into(), before: Some(excerpt(old, start)), after: Some(excerpt(new, start)) };

@@ -47,7 +47,7 @@ impl BatchEditor {
 
 fn to_send(applied: Result<Applied, EditFailure>) -> Edited {
     match applied {
-        Ok(Applied::Changed { record, .. }) => Ok(Some(record)),
+        Ok(Applied::Changed(record)) => Ok(Some(record)),
         Ok(Applied::Unchanged | Applied::AlreadyEdited) => Ok(None),
         Err(failure) => Err(UnsendableReason::EditFailed(failure.to_string())),
     }

@@ -155,7 +155,7 @@ struct SizeCheck {
 impl SizeCheck {
     fn judge(&self, editable: &Editable, applied: Result<Applied, EditFailure>) -> Verdict {
         match applied {
-            Ok(Applied::Changed { record, .. }) => {
+            Ok(Applied::Changed(record)) => {
                 Verdict::Changed { fits: self.fits(&editable.topic, &record), again: editable.is_from_edit() }
             }
             Ok(Applied::Unchanged) => Verdict::Unchanged,

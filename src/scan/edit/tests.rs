@@ -22,7 +22,7 @@ fn editor(spec: serde_json::Value) -> Editor {
 
 fn changed(editor: &Editor, editable: &Editable) -> Option<Record> {
     match editor.apply(&Decoder::default(), editable).expect("the message can be edited") {
-        Applied::Changed { record, .. } => Some(record),
+        Applied::Changed(record) => Some(record),
         Applied::Unchanged | Applied::AlreadyEdited => None,
     }
 }

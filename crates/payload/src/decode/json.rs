@@ -1,5 +1,9 @@
 //! A strict JSON parser. Unlike serde_json, it keeps the text of numbers and duplicate keys, and reports byte positions.
 
+mod compare;
+
+pub use compare::Comparison;
+
 use super::limits::Budget;
 use super::{DecodeError, Defect, Format};
 use crate::{Number, Text, Value};
@@ -8,7 +12,7 @@ use crate::{Number, Text, Value};
 const INITIAL_FIELDS: usize = 8;
 
 pub fn parse(text: &str) -> Result<Value, DecodeError> {
-    let mut parser = Parser { text, position: 0, budget: Budget::default() };
+    let mut parser = Parser::new(text);
     let value = parser.value()?;
     match parser.next_token() {
         None => Ok(value),
@@ -37,7 +41,11 @@ struct Parser<'a> {
     budget: Budget,
 }
 
-impl Parser<'_> {
+impl<'a> Parser<'a> {
+    fn new(text: &'a str) -> Self {
+        Self { text, position: 0, budget: Budget::default() }
+    }
+
     fn value(&mut self) -> Result<Value, DecodeError> {
         match self.next_token() {
             Some(b'"') => self.string().map(Value::String),

@@ -103,9 +103,9 @@ fn replace_text(message: &DecodedMessage<'_>, payload: &[u8], mut document: &str
     }
     let bytes = [prefix, document.as_bytes()].concat();
     let after = message.decode_as_value(&bytes);
-    let value = after.value.map_err(Cause::InvalidResult)?;
+    after.value.map_err(Cause::InvalidResult)?;
     if after.schema_id != before.schema_id {
         return Err(Cause::ReadsBackDifferently.into());
     }
-    Ok(if bytes == payload { Outcome::Unchanged } else { Outcome::Changed(Edited { bytes, value }) })
+    Ok(if bytes == payload { Outcome::Unchanged } else { Outcome::Changed(Edited { bytes }) })
 }

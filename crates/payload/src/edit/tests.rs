@@ -6,7 +6,7 @@ mod rules;
 
 use super::*;
 use crate::decode::tests::{ID, TOPIC, compile, prefixed, seeded, with_registry};
-use crate::{Decoder, IdType, SchemaKind};
+use crate::{Decoder, IdType, SchemaKind, Value};
 
 fn message<'a>(decoder: &'a Decoder, bytes: &'a [u8]) -> DecodedMessage<'a> {
     decoder.message(TOPIC, None, Some(bytes), [])
@@ -25,6 +25,11 @@ fn apply(decoder: &Decoder, rule: &str, bytes: &[u8]) -> Outcome {
 fn changed(outcome: Outcome) -> Edited {
     let Outcome::Changed(edited) = outcome else { panic!("{outcome:?}") };
     edited
+}
+
+#[track_caller]
+fn decoded(decoder: &Decoder, edited: &Edited) -> Value {
+    message(decoder, &edited.bytes).value().value.clone().unwrap()
 }
 
 /// Returns the path, which is empty for the whole value, and the cause.

@@ -4,19 +4,40 @@ use std::collections::HashMap;
 
 use super::draft::{Draft, Member};
 use super::{Cause, Failure, convert};
-use crate::{DecodedMessage, Format, Object, Value};
+use crate::decode::Comparison;
+use crate::{Decoded, DecodedMessage, Format, Object, Value};
 
-/// Returns what `bytes` decodes to.
-pub fn read_back(message: &DecodedMessage<'_>, bytes: &[u8], draft: &Draft<'_>) -> Result<Value, Failure> {
+pub fn read_back(message: &DecodedMessage<'_>, bytes: &[u8], draft: &Draft<'_>) -> Result<(), Failure> {
     let before = message.value();
+    if is_plain_json_of(before, &bytes[before.body.start..], draft) {
+        return Ok(());
+    }
     let after = message.decode_as_value(bytes);
     let value = after.value.map_err(Cause::InvalidResult)?;
     require((after.format, after.schema_id, after.body) == (before.format, before.schema_id, before.body))?;
     match after.format {
-        Format::Avro | Format::Protobuf => compare(draft, &value, after.format)?,
-        _ => require(draft.is_identical_to(&value))?,
+        Format::Avro | Format::Protobuf => compare(draft, &value, after.format),
+        _ => require(draft.is_identical_to(&value)),
     }
-    Ok(value)
+}
+
+/// The fast path for a JSON object in UTF-8, which cannot be mistaken for another format.
+fn is_plain_json_of(before: &Decoded, body: &[u8], draft: &Draft<'_>) -> bool {
+    if before.format != Format::Json || !before.notes.is_empty() || !matches!(draft, Draft::Object(_)) {
+        return false;
+    }
+    let Ok(text) = str::from_utf8(body) else { return false };
+    let mut json = Comparison::new(text);
+    compare_json(&mut json, draft) && json.is_at_end()
+}
+
+fn compare_json(json: &mut Comparison<'_>, draft: &Draft<'_>) -> bool {
+    match draft {
+        Draft::Original(value) => json.value(value),
+        Draft::Scalar(value) => json.value(value),
+        Draft::Array(items) => json.array(items.iter().map(|item| &item.value), compare_json),
+        Draft::Object(fields) => json.object(fields.iter().map(|field| (&*field.name, &field.value)), compare_json),
+    }
 }
 
 fn require(is_same: bool) -> Result<(), Failure> {

@@ -79,6 +79,18 @@ proptest! {
     }
 
     #[test]
+    fn comparison_agrees_with_the_parser(json in any_object(), runs in prop::collection::vec(any_mutations(), 20)) {
+        let expected = Value::parse_json(&json.to_string()).unwrap();
+        let pretty = format!("{json:#}");
+        let mutated = runs.iter().filter_map(|mutations| String::from_utf8(mutate(pretty.as_bytes(), mutations)).ok());
+        for text in mutated.chain([pretty.clone()]) {
+            let mut comparison = Comparison::new(&text);
+            let parses_the_same = Value::parse_json(&text).is_ok_and(|value| value.to_json() == expected.to_json());
+            prop_assert_eq!(comparison.value(&expected) && comparison.is_at_end(), parses_the_same, "{}", text);
+        }
+    }
+
+    #[test]
     fn every_truncation_is_malformed(json in any_object()) {
         let bytes = json.to_string().into_bytes();
         for length in 1..bytes.len() {

@@ -96,7 +96,7 @@ fn logical_types_are_encoded() {
         let actual = match outcome(&schema, &format!(". = {literal}"), b"\0") {
             Outcome::Changed(edited) => {
                 read_with_apache_avro(&schema, &edited.bytes[5..]);
-                Ok(edited.value.to_json())
+                Ok(decoded(&registry(SchemaKind::Avro, &schema), &edited).to_json())
             }
             other => Err(failed(other).1),
         };
@@ -178,7 +178,7 @@ proptest! {
             let Ok(text) = document(&message(&decoder, &mutated)) else { continue };
             match replace(&message(&decoder, &original), &text) {
                 Outcome::Changed(edited) => {
-                    prop_assert_eq!(edited.value, Value::parse_json(&text).unwrap());
+                    prop_assert_eq!(decoded(&decoder, &edited), Value::parse_json(&text).unwrap());
                     read_with_apache_avro(&schema, &edited.bytes[5..]);
                 }
                 Outcome::Unchanged => {}

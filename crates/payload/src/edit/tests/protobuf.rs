@@ -17,13 +17,14 @@ const ORDER: &str = r#"syntax = "proto3";
       google.protobuf.Int32Value count = 10; google.protobuf.Any detail = 11; confluent.type.Decimal total = 12;
     }"#;
 
+static ORDERS: std::sync::LazyLock<Decoder> = std::sync::LazyLock::new(|| registry(SchemaKind::Protobuf, ORDER));
+
 /// Names the second message of the file.
 fn framed(body: &[u8]) -> Vec<u8> {
     prefixed(&[b"\x02\x02", body].concat())
 }
 
 fn outcome(rule: &str, body: &[u8]) -> Outcome {
-    static ORDERS: std::sync::LazyLock<Decoder> = std::sync::LazyLock::new(|| registry(SchemaKind::Protobuf, ORDER));
     apply(&ORDERS, rule, &framed(body))
 }
 
@@ -84,9 +85,9 @@ fn well_known_types_are_encoded() {
     ];
     for (field, first, rule, second) in cases {
         let created = changed(outcome(&format!(".{field} = {first}"), b""));
-        assert_eq!(created.value.get(field).unwrap().to_json(), first);
+        assert_eq!(decoded(&ORDERS, &created).get(field).unwrap().to_json(), first);
         let edited = changed(outcome(rule, &created.bytes[framed(b"").len()..]));
-        assert_eq!(edited.value.get(field).unwrap().to_json(), second);
+        assert_eq!(decoded(&ORDERS, &edited).get(field).unwrap().to_json(), second);
     }
 }
 
