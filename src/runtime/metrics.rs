@@ -237,7 +237,7 @@ mod tests {
             assert!(encoded.contains(line), "{line} is not in\n{encoded}");
         }
         watch.apply_watcher_event(&Event::Apply(queue("False")));
-        assert!(!metrics.encode()?.contains("orders"));
+        assert!(!metrics.encode()?.contains("redrive_backlog_messages{"));
         watch.apply_watcher_event(&Event::Apply(queue("True")));
         metrics.set_leader(false);
         assert!(!metrics.encode()?.contains("orders"), "a follower exports no backlog");
