@@ -120,7 +120,7 @@ test-build: rust-tools
 release: export PATH := $(PATH):$(cluster)/bin:$(tools)/bin
 release: rust-tools
 	@bash release/common.sh
-	@$(MAKE) cluster programs="kubectl helm"
+	@{ command -v kubectl && command -v helm; } >/dev/null || $(MAKE) cluster programs="kubectl helm"
 	@$(fetch) cargo-auditable syft
 	cargo auditable build --locked --profile image --workspace --bins
 	rm -rf dist
@@ -136,7 +136,8 @@ dist:
 
 # The index is written again because dist may have gained the files of other platforms.
 publish: export PATH := $(PATH):$(cluster)/bin:$(tools)/bin
-publish: helm
+publish:
+	@command -v helm >/dev/null || $(MAKE) helm
 	@$(fetch) crane $(if $(SIGN),cosign)
 	release/index.sh dist
 	release/publish.sh dist

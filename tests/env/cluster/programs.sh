@@ -48,9 +48,10 @@ missing() {
   done
 }
 
+# OUT/bin may be on the PATH, but is no source: it holds only the links that an earlier run made.
 if [ -z "$wanted" ] && [ -x "${KUBEBUILDER_ASSETS:-}/kube-apiserver" ]; then
   from=KUBEBUILDER_ASSETS folder=$KUBEBUILDER_ASSETS
-elif [ -z "$wanted" ] && command -v etcd >/dev/null && server=$(command -v kube-apiserver); then
+elif [ -z "$wanted" ] && command -v etcd >/dev/null && server=$(command -v kube-apiserver) && [ ! "${server%/*}" -ef "$out/bin" ]; then
   from="the PATH" folder=$(dirname "$server")
 elif [ "$wanted" != go ] && conda_forge "${wanted:-1.34}"; then
   from=conda-forge folder=$out/conda-forge-${wanted:-1.34}/bin
