@@ -916,6 +916,7 @@ spec:
                               SASL extensions to send to the brokers with the token (KIP-342), at most 16.
                               Confluent Cloud needs logicalCluster and identityPoolId.
                             maxProperties: 16
+                            minProperties: 1
                             type: object
                             x-kubernetes-validations:
                             - message: "the name of an extension consists of letters and is not auth. Omit the prefix extension_ that Java clients use: logicalCluster"

@@ -159,7 +159,7 @@ pub struct Oauth {
     /// SASL extensions to send to the brokers with the token (KIP-342), at most 16. Confluent Cloud needs logicalCluster and
     /// identityPoolId.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    #[schemars(extend("maxProperties" = 16, "additionalProperties" = {"type": "string", "minLength": 1, "maxLength": 1024}))]
+    #[schemars(extend("minProperties" = 1, "maxProperties" = 16, "additionalProperties" = {"type": "string", "minLength": 1, "maxLength": 1024}))]
     #[x_kube(validation = Rule::new("self.all(name, name.matches('^[A-Za-z]+$') && name != 'auth')")
         .message("the name of an extension consists of letters and is not auth. Omit the prefix extension_ that Java clients use: logicalCluster"))]
     #[x_kube(validation = Rule::new("self.all(name, self[name].matches('^[!-~]([ -~]*[!-~])?$'))")
