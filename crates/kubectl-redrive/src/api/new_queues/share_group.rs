@@ -1,0 +1,72 @@
+//! Plans the queue of a share group.
+
+use super::{Isolation, Names, Plan, Planner, Settings, check_group, names, new_group_warning};
+use redrive_api::dlq_query::DiscoveredGroup;
+use redrive_api::{Provisioner, QueueKind};
+use serde_json::json;
+
+impl Planner<'_> {
+    pub(super) fn add_share_group(
+        &self,
+        group: &DiscoveredGroup,
+        names: &mut Names,
+        plan: &mut Plan,
+    ) -> Result<(), String> {
+        if let Some(covered) = self.existing_queue(&group.id, QueueKind::ShareGroupDLQ, None) {
+            plan.covered.push(covered);
+            return Ok(());
+        }
+        self.check_share_group(group)?;
+        let named_topic = self.args.dead_letter_topic.as_ref().filter(|_| self.is_named(group));
+        let prefix = &self.discovered.topic_name_prefix;
+        let default_topic = format!("{prefix}{}", group.id);
+        let topic = group.configured_topic.as_ref().or(named_topic).cloned();
+        let topic = topic.unwrap_or_else(|| names::topic(prefix, &group.id));
+        // Copies need a larger size limit than an existing topic may have.
+        let copy_records = !self.args.no_copy_records && (group.configured_topic.is_none() || group.copy_records);
+        let isolation = match group.kind {
+            _ if self.args.read_committed => Isolation::Set,
+            None => Isolation::Set,
+            Some(_) if group.read_committed => Isolation::AlreadyReadCommitted,
+            Some(_) => Isolation::Kept,
+        };
+        let mut spec = json!({"topic": {"create": "Always"}, "copyRecords": copy_records});
+        if topic != default_topic {
+            spec["topic"]["name"] = json!(topic);
+        }
+        if self.template.provisioner != Provisioner::default() {
+            spec["topic"]["provisioner"] = json!(self.template.provisioner);
+        }
+        if isolation == Isolation::Set {
+            spec["groupConfig"] = json!({"share.isolation.level": "read_committed"});
+        }
+        plan.warnings.extend(new_group_warning(group, "share group"));
+        let name = self.queue_name(group, &group.id, names)?;
+        plan.queues.push(self.new_queue(name, group, topic, Settings::Share { copy_records, isolation }, spec));
+        Ok(())
+    }
+
+    fn check_share_group(&self, group: &DiscoveredGroup) -> Result<(), String> {
+        check_group(group)?;
+        if !self.discovered.supports_share_group_dlq {
+            let consumer_group = "If it is a consumer group, check its name and add --dead-letter-topic.";
+            let hint = if group.kind.is_none() { consumer_group } else { "Upgrade Kafka." };
+            return Err(format!("a share group's queue needs Kafka 4.4 on every broker. {hint}"));
+        }
+        if self.is_named(group) && self.args.format.is_some() {
+            return Err("it is a share group, whose dead letters the brokers write. Remove --format.".into());
+        }
+        let Some(configured) = &group.configured_topic else { return Ok(()) };
+        if !self.is_named(group) {
+            return Err(format!(
+                "its dead letters already go to {configured}, so another installation may manage it. If none does, name the group."
+            ));
+        }
+        if self.args.dead_letter_topic.as_ref().is_some_and(|topic| topic != configured) {
+            return Err(format!(
+                "its dead letters already go to {configured}. Remove --dead-letter-topic to keep that topic."
+            ));
+        }
+        Ok(())
+    }
+}
