@@ -55,6 +55,21 @@ async fn replayed_and_dismissed_dead_letters_are_not_open() {
 }
 
 #[tokio::test]
+async fn new_dead_letters_show_before_the_next_resync() {
+    let name = "dlq-arrivals";
+    let kafka = Kafka::shared().await;
+    Cluster::shared().await.create_namespace(name).await;
+    kafka.clients().create_topic(name, 1, json!({})).await;
+    let resync = WAIT_TIMEOUT.as_secs() + 30;
+    let operator = Operator::start(name, &["--resync-seconds", &resync.to_string()]).await;
+    let scenario = Scenario::start_with_operator(kafka, name, 1, operator).await.add_dead_letters(3, json!({})).await;
+    scenario.until_backlog(3, 3).await;
+    scenario.clients.produce(name, 2, 1).await;
+    scenario.reject_until(5).await;
+    scenario.until_backlog(5, 5).await;
+}
+
+#[tokio::test]
 async fn duplicate_dead_letters_count_once() {
     let name = "dlq-doubled";
     let scenario = Scenario::with_dead_letters(name, 4).await;

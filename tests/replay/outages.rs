@@ -125,7 +125,7 @@ async fn drop_dead_letters(name: &str, take_over: bool) {
     Cluster::shared().await.create_namespace(name).await;
     kafka.clients().create_topic(name, 2, json!({})).await;
     // A long resync interval keeps the operator from repairing the topic config before the replay has seen it.
-    let operator = Operator::start(name, &["--resync-seconds", "600"]).await;
+    let operator = Operator::start(name, &["--resync-seconds", "3600"]).await;
     let scenario = Scenario::start_with_operator(kafka, name, 2, operator).await.add_dead_letters(30, json!({})).await;
     scenario.start_consumer(json!({"default": "HOLD"})).await;
     let canary = json!({"stepTimeoutSeconds": 20});
@@ -144,7 +144,7 @@ async fn drop_dead_letters(name: &str, take_over: bool) {
     let _next = if take_over {
         scenario.operator.kill();
         scenario.operator.until_exited().await;
-        Some(Operator::start(name, &["--resync-seconds", "600"]).await)
+        Some(Operator::start(name, &["--resync-seconds", "3600"]).await)
     } else {
         None
     };

@@ -95,12 +95,12 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
     let tasks = watches.into_iter().map(|watch| controller.clone().run_watch(watch, shutdown.clone()));
     tokio::select! {
         _ = join_all(tasks) => {}
-        () = controller.caches.counter.poll_ledgers(&controller.context) => {}
+        () = controller.caches.counter.poll(&controller.context) => {}
         () = enqueue_outdated(outdated, &triggers) => {}
     }
 }
 
-/// Reconciles each queue whose count has finished or whose ledger entries have changed.
+/// Reconciles each queue whose count has finished, or that has new dead letters or ledger entries.
 async fn enqueue_outdated(mut outdated: mpsc::UnboundedReceiver<QueueName>, triggers: &[Trigger]) {
     while let Some(queue) = outdated.recv().await {
         let object = ObjectRef::new(&queue.name).within(&queue.namespace);

@@ -1,5 +1,6 @@
 //! Reads the backlog, the open count, the source topics and the health of the schemas.
 
+mod arrivals;
 pub mod backlog;
 pub mod count_inputs;
 mod count_state;
@@ -9,6 +10,7 @@ pub mod open_counts;
 pub mod snapshot;
 pub mod sources;
 
+use self::arrivals::Arrivals;
 use self::count_inputs::{CountInputs, Retention};
 use self::ledger_cache::{LedgerCache, LedgerView};
 use self::open_counts::{OpenCounts, QueueName};
@@ -26,12 +28,19 @@ use tokio::sync::mpsc;
 pub struct Counter {
     pub ledgers: LedgerCache,
     pub open_counts: OpenCounts,
+    arrivals: Arrivals,
 }
 
 impl Counter {
     /// A queue is sent to `outdated` when it needs a reconcile.
     pub fn new(kind: QueueKind, outdated: mpsc::UnboundedSender<QueueName>) -> Self {
-        Self { ledgers: LedgerCache::default(), open_counts: OpenCounts::new(kind, outdated) }
+        let arrivals = Arrivals::new(outdated.clone());
+        Self { ledgers: LedgerCache::default(), open_counts: OpenCounts::new(kind, outdated), arrivals }
+    }
+
+    /// Notices new dead letters and ledger entries between resyncs. Runs until it is dropped.
+    pub async fn poll(&self, context: &Context) {
+        tokio::join!(self.arrivals.poll(context), self.poll_ledgers(context));
     }
 
     /// Returns `None` if the topic is missing or the ledger is unreadable. The status then only omits the open count.
@@ -64,6 +73,12 @@ impl Counter {
         view: &LedgerView,
     ) -> OpenCount {
         let (Some(stats), Some(topic)) = (kafka.backlog, kafka.topic.found()) else { return OpenCount::Unknown };
+        let name = QueueName {
+            namespace: object.queue_namespace().into(),
+            name: object.queue_name().into(),
+            group: object.group_id().into(),
+        };
+        self.arrivals.record(name.clone(), &settings, &topic.name, &stats.spans);
         if stats.messages == 0 {
             self.forget(object);
             return OpenCount::Counted { summary: OpenSummary::default(), is_provisional: false };
@@ -83,11 +98,6 @@ impl Counter {
                 recorded_sources: queue.sources.clone(),
                 source_ids: kafka.source_ids.clone(),
                 needed_sources: BTreeMap::new(),
-            };
-            let name = QueueName {
-                namespace: object.queue_namespace().into(),
-                name: object.queue_name().into(),
-                group: queue.group.clone(),
             };
             self.open_counts.get(context, name, queue, topic.id, inputs).await
         };

@@ -139,7 +139,7 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
     // The triggers keep running during the last reconciles, which may be waiting for a ledger poll's lock.
     tokio::select! {
         _ = futures::future::join_all(tasks) => {}
-        () = controller.caches.counter.poll_ledgers(&controller.context) => {}
+        () = controller.caches.counter.poll(&controller.context) => {}
         () = controller.enqueue_outdated(outdated) => {}
     }
 }
@@ -211,7 +211,7 @@ impl Controller {
         let _ = self.triggers[*watch].send(object.clone().into());
     }
 
-    /// Reconciles each queue whose count has finished or whose ledger entries have changed.
+    /// Reconciles each queue whose count has finished, or that has new dead letters or ledger entries.
     async fn enqueue_outdated(&self, mut outdated: mpsc::UnboundedReceiver<QueueName>) {
         while let Some(queue) = outdated.recv().await {
             for key in &self.index.in_group(&queue.group) {

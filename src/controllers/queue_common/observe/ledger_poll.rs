@@ -15,7 +15,7 @@ const LEDGER_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 impl Counter {
     /// Runs until it is dropped.
-    pub async fn poll_ledgers(&self, context: &Context) {
+    pub(super) async fn poll_ledgers(&self, context: &Context) {
         let mut ticks = interval(LEDGER_POLL_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         // Each cluster has its own poll, so that an unreachable one does not delay the others.

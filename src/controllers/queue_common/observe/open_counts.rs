@@ -38,7 +38,7 @@ pub struct QueueName {
 type Key = (String, String);
 
 impl QueueName {
-    fn key(&self) -> Key {
+    pub(super) fn key(&self) -> Key {
         (self.namespace.clone(), self.name.clone())
     }
 }
