@@ -10,20 +10,29 @@ fail() { echo "$*" >&2; exit 1; }
 
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 version=$(sed -n 's/^version = "\([^"]*\)".*/\1/p' "$repo/Cargo.toml" | head -n 1)
-registry=${REGISTRY:-localhost}
+lowercase() { echo "$1" | tr '[:upper:]' '[:lower:]'; }
+
+registry=$(lowercase "${REGISTRY:-localhost}")
 registry=${registry%/}
 repository=${REPOSITORY:-redrive}
+component='[a-zA-Z0-9]+(([._]|__|-+)[a-zA-Z0-9]+)*'
+[[ $registry =~ ^$component(:[1-9][0-9]{0,4})?(/$component)*$ ]] || fail "REGISTRY must be a host without https://, such as ghcr.io or registry.example:5000."
+[[ $repository =~ ^$component(/$component)*$ && ! $repository =~ ^[^/]*\.[^/]*/ ]] ||
+  fail "REPOSITORY must be a path without a host or a tag, such as acme/redrive. The host goes in REGISTRY."
+# GitHub allows capitals in an owner's name, and registries don't.
+image=$(lowercase "$registry/$repository")
+
 source_url=${SOURCE_URL:-}
-if [ -z "$source_url" ] && [ "$registry" = ghcr.io ]; then source_url=https://github.com/$repository; fi
+if [[ $image = ghcr.io/* ]]; then
+  [[ $image = ghcr.io/*/* ]] || fail "On ghcr.io, REPOSITORY must start with the owner, such as acme/redrive."
+  source_url=${source_url:-https://github.com/$(echo "$registry/$repository" | cut -d/ -f2,3)}
+fi
 source_url=${source_url%/}
 source_url=${source_url%.git}
-# GitHub allows capitals in an owner's name, and registries don't.
-image=$(echo "$registry/$repository" | tr '[:upper:]' '[:lower:]')
-
-component='[a-zA-Z0-9]+([._-]+[a-zA-Z0-9]+)*'
-[[ $registry =~ ^$component(:[0-9]+)?(/$component)*$ ]] || fail "REGISTRY must be a host without https://, such as ghcr.io or registry.example:5000."
-[[ $repository =~ ^$component(/$component)*$ ]] || fail "REPOSITORY must be a path without a host or a tag, such as acme/redrive."
-[[ $source_url =~ ^(https?://[a-zA-Z0-9._:/~-]+)?$ ]] || fail "SOURCE_URL must be a web address without a login, such as https://git.example/acme/redrive."
+web_address='^(https?://[a-zA-Z0-9._:/~%-]+)?$'
+[[ $source_url =~ $web_address && ! $source_url =~ /(tree|blob)/ ]] ||
+  fail "SOURCE_URL must be a repository's web address, without a login or a branch, such as https://git.example/acme/redrive."
+[[ ${DIST_URL:-} =~ $web_address ]] || fail "DIST_URL must be a web address without a login or a query, such as https://downloads.example/redrive."
 
 case $(uname -s) in
   Linux) os=linux ;;

@@ -6,6 +6,7 @@ set -euo pipefail
 . "$(dirname "$0")/common.sh"
 cd "${1:?index.sh FOLDER}"
 url=${DIST_URL:-${source_url:+$source_url/releases/download/v$version}}
+url=${url%/}
 
 {
   cat <<END
