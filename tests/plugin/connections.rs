@@ -127,6 +127,7 @@ fn flag_cases(port: u16, token: &str) -> Vec<Case> {
         Case { user: json!({"token": "wrong"}), ..case("", &plain, &format!("--token {token}")) },
         fails(Case { user: json!({"token": token}), ..case("", &plain, "--token wrong") }),
         fails(case("", &plain, "--as nobody --as-uid 1")),
+        fails(case("", &plain, "--user nobody")),
         case(
             "KUBECONFIG=absent",
             &plain,
@@ -152,7 +153,11 @@ async fn login_cases(user: &User, token: &str) -> Vec<Case> {
         "client-id": "a", "client-secret": "b", "refresh-token": "c", "id-token": unsigned_jwt(&json!({"exp": 1})),
         "idp-issuer-url": start_issuer(token.into()).await,
     });
+    user.write("token", &format!("{token}\r\n"));
     vec![
+        login(json!({"tokenFile": "token"})),
+        Case { succeeds: false, ..login(json!({"token": format!("{token}\n")})) },
+        Case { succeeds: false, ..login(credential("exec-line-break", json!({"token": format!("{token}\n")}))) },
         login(json!({"client-certificate": "v1.crt", "client-key": "v1.key"})),
         login(json!({"auth-provider": {"name": "oidc", "config": oidc}})),
         login(credential(

@@ -80,7 +80,10 @@ impl Failure {
             )),
             // No request was sent, because a name that the user typed is not valid in a URL.
             kube::Error::BuildRequest(error) => Self::new(format!("Could not {operation}: {error}")),
-            _ => FailureKind::Unavailable.with_message(format!("The cluster is not responding: {}", root_cause(error))),
+            _ => FailureKind::Unavailable.with_message(format!(
+                "The cluster is not responding: {}. Check your network and your kubeconfig's server.",
+                root_cause(error)
+            )),
         }
     }
 

@@ -13,7 +13,7 @@ use kube::client::Body;
 use kube::{Client, Config};
 use std::error::Error;
 use std::sync::Arc;
-use std::{env, io};
+use std::{env, fs, io};
 use tokio::sync::OnceCell;
 use tower::BoxError;
 
@@ -55,7 +55,9 @@ pub async fn context_name(flags: &ConnectionFlags) -> Option<String> {
 fn is_plain(flags: &ConnectionFlags, config: &Config) -> bool {
     let has_proxy_variable =
         PROXY_VARIABLES.iter().any(|name| env::var_os(name).is_some_and(|value| !value.is_empty()));
-    !has_proxy_variable && !flags.has_proxy_url() && config.auth_info.auth_provider.is_none()
+    // kubectl trims a token file, and kube does not.
+    let token = config.auth_info.token_file.as_ref().and_then(|path| fs::read_to_string(path).ok()).unwrap_or_default();
+    !has_proxy_variable && !flags.has_proxy_url() && config.auth_info.auth_provider.is_none() && token.trim() == token
 }
 
 /// Handles a kubeconfig that kube rejects. `failure` stands unless kubectl can read it, or `--server` makes it unnecessary.

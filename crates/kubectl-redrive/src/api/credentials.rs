@@ -4,10 +4,12 @@
 use crate::args::invalid_kubeconfig;
 use crate::failure::{Failure, FailureKind};
 use base64::{Engine, prelude::BASE64_STANDARD};
+use http::HeaderValue;
 use jiff::{SignedDuration, Timestamp};
 use kube::client::Body;
 use kube::config::{ExecConfig, ExecInteractiveMode};
 use kube::{Client, Config};
+use secrecy::ExposeSecret;
 use serde::Deserialize;
 use serde_json::json;
 use std::io::{ErrorKind, IsTerminal, stdin};
@@ -61,6 +63,13 @@ pub async fn client(mut config: Config) -> Result<Client, Failure> {
 }
 
 fn plain_client(config: Config) -> Result<Client, Failure> {
+    // kube panics on such a token.
+    if config.auth_info.token.as_ref().is_some_and(|token| HeaderValue::from_str(token.expose_secret()).is_err()) {
+        return Err(FailureKind::Unauthenticated.with_message(
+            "Authentication failed: the token has a line break or another control character. Remove it in the kubeconfig, or in \
+             the credential plugin's output.",
+        ));
+    }
     Client::try_from(config).map_err(|error| match error {
         kube::Error::Auth(_) => Failure::from_kube("log in", &error),
         _ => invalid_kubeconfig(error),

@@ -74,6 +74,7 @@ impl ConnectionFlags {
         let options = KubeConfigOptions { context, cluster, user };
         let mut config = match self.read()? {
             Some(file) => {
+                self.check_names(&file)?;
                 Config::from_custom_kubeconfig(with_schemes(file), &options).await.map_err(invalid_kubeconfig)?
             }
             None => match Config::incluster() {
@@ -94,6 +95,22 @@ impl ConnectionFlags {
             return Err(Failure::new("--as-group requires --as."));
         }
         Ok(config)
+    }
+
+    /// kube would connect anonymously for a mistyped user.
+    fn check_names(&self, file: &Kubeconfig) -> Result<(), Failure> {
+        let flags: [(_, _, Vec<_>); 3] = [
+            ("context", &self.context, file.contexts.iter().map(|named| &named.name).collect()),
+            ("cluster", &self.cluster, file.clusters.iter().map(|named| &named.name).collect()),
+            ("user", &self.user, file.auth_infos.iter().map(|named| &named.name).collect()),
+        ];
+        for (flag, value, known) in flags {
+            if let Some(name) = value.as_ref().filter(|name| !known.contains(name)) {
+                let hint = format!("List them with: kubectl config get-{flag}s");
+                return Err(Failure::new(format!("The kubeconfig has no {flag} {name}. {hint}")));
+            }
+        }
+        Ok(())
     }
 
     pub fn context_name(&self) -> Result<Option<String>, Failure> {
@@ -159,7 +176,11 @@ impl ConnectionFlags {
     }
 
     fn read(&self) -> Result<Option<Kubeconfig>, Failure> {
-        let files = self.paths().into_iter().map(Kubeconfig::read_from);
+        let paths = self.paths();
+        if let Some(missing) = paths.iter().find(|path| !path.exists()) {
+            return Err(invalid_kubeconfig(format!("{} does not exist. Check --kubeconfig.", missing.display())));
+        }
+        let files = paths.into_iter().map(Kubeconfig::read_from);
         files.reduce(|all, next| all?.merge(next?)).transpose().map_err(invalid_kubeconfig)
     }
 

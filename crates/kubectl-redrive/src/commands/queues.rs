@@ -46,8 +46,9 @@ impl MainCause {
 
 pub async fn list(session: &Session) -> Result<Exit, Failure> {
     let Session { cluster, scope, .. } = session;
-    let (QueueList { mut queues, forbidden }, replays) =
-        tokio::try_join!(cluster.queue_list(*scope), cluster.replays(*scope))?;
+    // If both requests fail, the error should be about the queues.
+    let (queues, replays) = tokio::join!(cluster.queue_list(*scope), cluster.replays(*scope));
+    let (QueueList { mut queues, forbidden }, replays) = (queues?, replays?);
     if queues.is_empty() && *scope == Scope::Namespace {
         cluster.ensure_namespace_exists().await?;
     }
