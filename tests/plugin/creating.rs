@@ -56,7 +56,12 @@ async fn one_command_covers_a_cluster() {
     let live = spec(&user, "sgdlq/orders").await;
     assert_eq!((&live["copyRecords"], &live["groupConfig"]), (&json!(true), &Value::Null));
     user.expect_output("create orders", 0, &["already has the queue kr-create/orders"]).await;
-    user.run("create refunds --yes", 0).await;
+    user.expect_output("create orders --dead-letter-topic dlq.other", 1, &["with another topic"]).await;
+    user.shell("kubectl create rolebinding v --clusterrole redrive-previewer --user previewer", 0).await;
+    let as_previewer = || user.run("create refunds --dry-run=server --as previewer", 1);
+    until("the role to take effect", as_previewer, |output| output.contains("redrive-admin")).await;
+    user.run("create refunds --dry-run=server", 0).await;
+    user.expect_output("create refunds --yes", 0, &["Created 1 queue."]).await;
     assert_eq!(spec(&user, "sgdlq/refunds").await["groupConfig"]["share.isolation.level"], "read_committed");
 
     let list = user.run("", 0).await;

@@ -78,6 +78,7 @@ async fn add_share_configs(admin: &Admin, groups: &mut [DiscoveredGroup]) -> Res
                 group.configured_topic = configs.value(TOPIC_NAME).filter(|name| !name.is_empty()).map(str::to_owned);
                 group.copy_records = configs.is_true(COPY_RECORD);
                 group.read_committed = configs.value(ISOLATION_LEVEL) == Some("read_committed");
+                group.isolation_is_set = configs.is_set(ISOLATION_LEVEL);
             }
             Some(Err(broker_error)) => {
                 let acl = required_acl("DescribeConfigs", "group", &group.id);

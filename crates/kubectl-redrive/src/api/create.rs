@@ -32,6 +32,7 @@ impl Cluster {
         // Only a share group's queue has a provisioner.
         queues.sort_by_key(|queue| queue.id().is_consumer_group());
         let Some(first) = queues.first() else {
+            self.ensure_namespace_exists().await?;
             return Err(Failure::new(format!(
                 "Namespace {} has no queue to copy the Kafka connection from. Add --bootstrap-server HOST:PORT, --strimzi-cluster \
                  or --binding-secret.",
@@ -82,7 +83,7 @@ impl Cluster {
         }
         let metadata = json!({"generateName": format!("{PROBE}-")});
         let manifest = json!({"apiVersion": "redrive.dev/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec});
-        match self.post("create a queue", kind, &manifest).await {
+        match self.post("create a queue", kind, &manifest, false).await {
             Ok(created) => Ok(DlqRef { kind, name: created.name_any() }),
             Err(failure) if failure.kind == FailureKind::NotFound => {
                 self.ensure_namespace_exists().await?;
@@ -98,7 +99,12 @@ impl Cluster {
     }
 
     pub async fn create_queue(&self, queue: &NewQueue) -> Result<(), Failure> {
-        self.post(&format!("create queue {}", queue.name), queue.kind(), &queue.manifest).await.map(drop)
+        self.post(&format!("create queue {}", queue.name), queue.kind(), &queue.manifest, false).await.map(drop)
+    }
+
+    /// Has the API server check the queue without storing it.
+    pub async fn validate_queue(&self, queue: &NewQueue) -> Result<(), Failure> {
+        self.post(&format!("create queue {}", queue.name), queue.kind(), &queue.manifest, true).await.map(drop)
     }
 
     /// Returns the queues once each is ready or stalled, or as they are after a minute.
@@ -115,9 +121,15 @@ impl Cluster {
         }
     }
 
-    async fn post(&self, operation: &str, kind: QueueKind, manifest: &Value) -> Result<DynamicObject, Failure> {
+    async fn post(
+        &self,
+        operation: &str,
+        kind: QueueKind,
+        manifest: &Value,
+        dry_run: bool,
+    ) -> Result<DynamicObject, Failure> {
         let object = serde_json::from_value(manifest.clone()).expect("the manifest has metadata");
-        let params = PostParams { field_manager: Some(FIELD_MANAGER.into()), ..PostParams::default() };
+        let params = PostParams { field_manager: Some(FIELD_MANAGER.into()), dry_run };
         call(operation, self.queue_api(kind).create(&params, &object)).await
     }
 

@@ -81,7 +81,10 @@ impl Planner<'_> {
         let local = self.existing.iter().filter(|queue| queue.namespace() == self.namespace);
         let mut names = Names::new(local.map(QueueView::name));
         let mut plan = Plan::default();
-        for group in &self.discovered.groups {
+        // A group whose ID is a valid name comes first, so that `orders` and not `Orders` gets the queue of that name.
+        let mut groups: Vec<_> = self.discovered.groups.iter().collect();
+        groups.sort_by_key(|group| names::simplify(&group.id) != group.id);
+        for group in groups {
             let names_topic = self.is_named(group) && self.args.dead_letter_topic.is_some();
             let result = match group.kind {
                 Some(QueueKind::ConsumerGroupDLQ) => self.add_consumer_group(group, &mut names, &mut plan),
@@ -98,15 +101,14 @@ impl Planner<'_> {
     }
 
     /// Returns the group's queue on this cluster. A consumer group has one for each dead-letter topic.
-    fn existing_queue(&self, group: &str, kind: QueueKind, topic: Option<&str>) -> Option<(String, String)> {
+    fn existing_queue(&self, group: &str, kind: QueueKind, topic: Option<&str>) -> Option<&QueueView> {
         let is_same_cluster = |queue: &QueueView| match queue.broker().and_then(|broker| broker.cluster_id.as_ref()) {
             Some(id) => *id == self.discovered.cluster_id,
             None => queue.namespace() == self.namespace && *queue.kafka() == self.template.kafka,
         };
         let of_group = self.existing.iter().filter(|queue| queue.group_id() == group && queue.id().kind == kind);
         let mut matching = of_group.filter(|queue| topic.is_none() || queue.declared_topic() == topic);
-        let queue = matching.find(|queue| is_same_cluster(queue))?;
-        Some((group.into(), format!("{}/{}", queue.namespace(), queue.id().label())))
+        matching.find(|queue| is_same_cluster(queue))
     }
 
     fn queue_name(&self, group: &DiscoveredGroup, stem: &str, names: &mut Names) -> Result<String, String> {
@@ -138,6 +140,10 @@ impl Planner<'_> {
         });
         queue
     }
+}
+
+fn full_name(queue: &QueueView) -> String {
+    format!("{}/{}", queue.namespace(), queue.id().label())
 }
 
 fn check_group(group: &DiscoveredGroup) -> Result<(), String> {

@@ -120,6 +120,18 @@ impl Cluster {
         }
     }
 
+    /// The kinds of the new queues are not known yet, so either is enough.
+    pub async fn ensure_may_create_queues(&self) -> Result<(), Failure> {
+        let may_create = |resource| self.is_allowed("create", resource, "");
+        if may_create("sharegroupdlqs").await? || may_create("consumergroupdlqs").await? {
+            return Ok(());
+        }
+        Err(FailureKind::Forbidden.with_message(format!(
+            "You are not allowed to create queues. Ask for the role redrive-admin in namespace {}.",
+            self.namespace
+        )))
+    }
+
     pub async fn whoami(&self) -> Result<String, Failure> {
         let api = Api::all(self.client.clone());
         let review = SelfSubjectReview::default();

@@ -116,7 +116,9 @@ impl QueueView {
     /// Whether the operator has finished setting the queue up, or cannot without help.
     pub fn has_settled(&self) -> bool {
         let is_true = |type_| self.condition(type_).is_some_and(|condition| condition.status == "True");
-        is_true(conditions::READY) || is_true(conditions::STALLED)
+        // A consumer group's queue has nothing to set up, so its first result stands.
+        let is_observed = self.id().is_consumer_group() && self.condition(conditions::READY).is_some();
+        is_observed || is_true(conditions::READY) || is_true(conditions::STALLED)
     }
 
     /// Returns `None` for a share group.

@@ -7,6 +7,8 @@ use redrive_api::{
     Tls,
 };
 use serde_json::json;
+use std::net::Ipv6Addr;
+use std::num::NonZeroU16;
 
 pub const CREATE_HELP: &str = "\
 Examples:
@@ -21,7 +23,7 @@ pub struct CreateArgs {
     /// The consumers' group.id; connect-NAME for a connector, or the application.id for Kafka Streams
     #[arg(value_name = "GROUP", group = "groups", value_parser = group_id)]
     pub group: Option<String>,
-    /// Cover every share group, and every consumer group whose dead-letter topic has Spring's default name
+    /// Cover every share group, and every consumer group whose dead-letter topic has Spring's default name, besides GROUP
     #[arg(long, group = "groups")]
     pub all: bool,
     /// The topic that the consumer group writes its dead letters to
@@ -39,7 +41,7 @@ pub struct CreateArgs {
     /// Do not copy the key and value into a share group's dead letters
     #[arg(long)]
     pub no_copy_records: bool,
-    /// Create nothing; with -o yaml, print the manifests
+    /// Create nothing; with -o yaml, print the manifests. With =server, the API server checks them
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "client", value_name = "MODE", value_parser = ["client", "server", "true"], hide_possible_values = true)]
     pub dry_run: Option<String>,
     /// Skip the confirmation prompt
@@ -69,19 +71,19 @@ pub struct KafkaFlags {
     #[arg(long, value_name = "NAME", requires = "strimzi_cluster")]
     listener: Option<String>,
     /// A Secret with all connection settings (servicebinding.io/kafka)
-    #[arg(long, value_name = "SECRET", group = "kafka_source")]
+    #[arg(long, value_name = "SECRET", group = "kafka_source", value_parser = secret)]
     binding_secret: Option<String>,
     /// Use TLS with the system's root CAs
     #[arg(long)]
     tls: bool,
     /// Use TLS with the CA certificates in this Secret
-    #[arg(long, value_name = "SECRET")]
+    #[arg(long, value_name = "SECRET", value_parser = secret)]
     ca_secret: Option<String>,
     /// Present the client certificate in this Secret
-    #[arg(long, value_name = "SECRET")]
+    #[arg(long, value_name = "SECRET", value_parser = secret)]
     client_secret: Option<String>,
     /// Log in with the username and password in this Secret
-    #[arg(long, value_name = "SECRET")]
+    #[arg(long, value_name = "SECRET", value_parser = secret)]
     sasl_secret: Option<String>,
     /// SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN [default: SCRAM-SHA-512]
     #[arg(long, value_name = "MECHANISM", requires = "sasl_secret", value_parser = mechanism)]
@@ -91,6 +93,7 @@ pub struct KafkaFlags {
 impl KafkaFlags {
     /// Returns the connection that the flags describe, or `None` if it is to be copied from a queue.
     pub fn connection(&self) -> Result<Option<Kafka>, &'static str> {
+        self.check_addresses()?;
         let kafka = Kafka {
             bootstrap_servers: self.bootstrap_server.as_ref().map(|servers| servers.trim().into()),
             strimzi_cluster: self.strimzi_cluster.as_deref().map(|name| self.strimzi_cluster(name)),
@@ -109,6 +112,36 @@ impl KafkaFlags {
         Ok((kafka != Kafka::default()).then_some(kafka))
     }
 
+    /// Returns each address with its protocol prefix, which is in uppercase or empty.
+    fn addresses(&self) -> impl Iterator<Item = (String, &str)> {
+        let words = self.bootstrap_server.iter().flat_map(|list| list.split(|c: char| c == ',' || c.is_whitespace()));
+        words.filter(|word| !word.is_empty()).map(|word| {
+            let (protocol, address) = word.split_once("://").unwrap_or(("", word));
+            (protocol.to_uppercase(), address)
+        })
+    }
+
+    /// The errors do not quote the value, because a pasted URL can hold a password.
+    fn check_addresses(&self) -> Result<(), &'static str> {
+        const EXPECTED: &str =
+            "--bootstrap-server takes HOST:PORT, or several separated by commas, such as kafka-0:9092,kafka-1:9092.";
+        if self.bootstrap_server.is_some() && self.addresses().next().is_none() {
+            return Err(EXPECTED);
+        }
+        for (protocol, address) in self.addresses() {
+            if address.contains('@') {
+                return Err("--bootstrap-server takes no login. Put it in a Secret, and add --sasl-secret.");
+            }
+            if protocol.starts_with("HTTP") || !is_host_and_port(address) {
+                return Err(EXPECTED);
+            }
+            if protocol.starts_with("SASL") && self.sasl_secret.is_none() {
+                return Err("The address in --bootstrap-server is for SASL. Add --sasl-secret with the login.");
+            }
+        }
+        Ok(())
+    }
+
     fn strimzi_cluster(&self, text: &str) -> StrimziCluster {
         let (namespace, name) = text.split_once('/').map_or((None, text), |(namespace, name)| (Some(namespace), name));
         StrimziCluster { name: name.into(), namespace: namespace.map(Into::into), listener: self.listener.clone() }
@@ -120,7 +153,28 @@ impl KafkaFlags {
             ca_secret: self.ca_secret.clone().map(|name| CaSecret { name, key: None }),
             client_secret: self.client_secret.clone().map(client_secret),
         };
-        (self.tls || tls != Tls::default()).then_some(tls)
+        // The operator ignores the prefix, and would connect in plain text.
+        let has_tls_prefix = self.addresses().any(|(protocol, _)| protocol.ends_with("SSL"));
+        (self.tls || has_tls_prefix || tls != Tls::default()).then_some(tls)
+    }
+}
+
+fn is_host_and_port(address: &str) -> bool {
+    let Some((host, port)) = address.rsplit_once(':') else { return false };
+    let is_ipv6 = || host.strip_prefix('[')?.strip_suffix(']')?.parse::<Ipv6Addr>().ok();
+    let is_name = !host.is_empty() && host.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+    (is_name || is_ipv6().is_some()) && port.parse::<NonZeroU16>().is_ok()
+}
+
+fn secret(text: &str) -> Result<String, &'static str> {
+    let name = text.trim().trim_start_matches("secret/");
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || ".-".contains(c);
+    if name.starts_with(|c: char| c.is_ascii_alphanumeric()) && name.chars().all(is_allowed) {
+        Ok(name.into())
+    } else {
+        Err(
+            "expected the name of a Secret in the queues' namespace, not a file. Create one with kubectl create secret generic",
+        )
     }
 }
 
@@ -157,5 +211,29 @@ fn mechanism(text: &str) -> Result<SaslMechanism, &'static str> {
         Ok(SaslMechanism::OauthBearer) => Err("for OAuth, write the first queue's manifest, then use --like"),
         Ok(mechanism) => Ok(mechanism),
         Err(_) => Err("expected SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn address_is_checked_and_its_prefix_is_honored() {
+        for (address, uses_tls) in [
+            ("a:1, [::1]:2,", Some(false)),
+            ("PLAINTEXT://a:1", Some(false)),
+            ("ssl://a:1", Some(true)),
+            ("SASL_SSL://a:1", None),
+            ("kafka://user:hunter2@a:1", None),
+            ("http://a:1", None),
+            ("bootstrap.servers=a:1", None),
+            ("a:99999", None),
+            ("a", None),
+            (" ", None),
+        ] {
+            let flags = KafkaFlags { bootstrap_server: Some(address.into()), ..KafkaFlags::default() };
+            assert_eq!(flags.connection().ok().flatten().map(|kafka| kafka.tls.is_some()), uses_tls, "{address}");
+        }
     }
 }

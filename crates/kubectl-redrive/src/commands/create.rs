@@ -25,6 +25,10 @@ pub async fn create(session: &Session, args: &CreateArgs) -> Result<Exit, Failur
         Err(failure) if failure.is_invisible() && args.dry_run.is_some() => Vec::new(),
         queues => queues?,
     };
+    let is_server_dry_run = args.dry_run.as_deref() == Some("server");
+    if args.dry_run.is_none() || is_server_dry_run {
+        cluster.ensure_may_create_queues().await?;
+    }
     let template = cluster.template(&args.kafka, &local).await?;
     let discovered = discover(cluster, args, &template, &local).await?;
     // A group's queue may be in another namespace, which most users may not list.
@@ -36,6 +40,11 @@ pub async fn create(session: &Session, args: &CreateArgs) -> Result<Exit, Failur
     let plan = Planner { args, namespace, template: &template, existing: &existing, discovered: &discovered }.plan();
     if let (false, [(group, cause)], []) = (args.all, plan.skipped.as_slice(), plan.queues.as_slice()) {
         return Err(Failure::new(format!("No queue was created for {group}: {cause}")));
+    }
+    if is_server_dry_run {
+        for queue in &plan.queues {
+            cluster.validate_queue(queue).await?;
+        }
     }
     printer.stream().show(&page::plan(cluster, args, &plan))?;
     if args.dry_run.is_some() || plan.queues.is_empty() {
@@ -125,7 +134,8 @@ async fn apply(session: &Session, args: &CreateArgs, plan: &Plan) -> Result<Exit
     }
     print_manifests(*printer, &plan.queues)?;
     let created = plural(plan.queues.len() as i64, "queue");
-    printer.stream().show(Page::new().blank_line().text(format!("Created {created}.")))?;
+    let waiting = if args.no_wait { "" } else { " Waiting up to a minute for the operator." };
+    printer.stream().show(Page::new().blank_line().text(format!("Created {created}.{waiting}")))?;
     if args.no_wait {
         return Ok(Exit::Success);
     }

@@ -1,6 +1,6 @@
 //! Plans the queues of a consumer group, which has one for each dead-letter topic.
 
-use super::{Names, Plan, Planner, Settings, check_group, check_group_id, new_group_warning};
+use super::{Names, Plan, Planner, Settings, check_group, check_group_id, full_name, new_group_warning};
 use crate::format::text::shell_quote;
 use redrive_api::dlq_query::{DiscoveredGroup, DiscoveredTopic, TopicContent};
 use redrive_api::{DeadLetterFormat, QueueKind};
@@ -25,7 +25,7 @@ impl Planner<'_> {
         let topics: Vec<_> = group.topics.iter().filter(may_be_own).collect();
         if topics.is_empty() {
             match self.existing_queue(&group.id, QueueKind::ConsumerGroupDLQ, None) {
-                Some(covered) => plan.covered.push(covered),
+                Some(queue) => plan.covered.push((group.id.clone(), full_name(queue))),
                 None if self.is_named(group) => {
                     check_group(group)?;
                     return Err(
@@ -36,8 +36,8 @@ impl Planner<'_> {
             }
         }
         for topic in &topics {
-            if let Some(covered) = self.existing_queue(&group.id, QueueKind::ConsumerGroupDLQ, Some(&topic.name)) {
-                plan.covered.push(covered);
+            if let Some(queue) = self.existing_queue(&group.id, QueueKind::ConsumerGroupDLQ, Some(&topic.name)) {
+                plan.covered.push((group.id.clone(), full_name(queue)));
                 continue;
             }
             check_group_id(&group.id)?;

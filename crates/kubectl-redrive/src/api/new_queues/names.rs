@@ -45,7 +45,7 @@ pub fn topic(prefix: &str, group: &str) -> String {
 }
 
 /// Keeps ASCII letters and digits, in lowercase, and puts hyphens in place of the rest.
-fn simplify(id: &str) -> String {
+pub fn simplify(id: &str) -> String {
     id.to_ascii_lowercase().replace(|c: char| !c.is_ascii_alphanumeric(), "-").trim_matches('-').into()
 }
 

@@ -1,6 +1,6 @@
 //! Plans the queue of a share group.
 
-use super::{Isolation, Names, Plan, Planner, Settings, check_group, names, new_group_warning};
+use super::{Isolation, Names, Plan, Planner, Settings, check_group, full_name, names, new_group_warning};
 use redrive_api::dlq_query::DiscoveredGroup;
 use redrive_api::{Provisioner, QueueKind};
 use serde_json::json;
@@ -12,12 +12,18 @@ impl Planner<'_> {
         names: &mut Names,
         plan: &mut Plan,
     ) -> Result<(), String> {
-        if let Some(covered) = self.existing_queue(&group.id, QueueKind::ShareGroupDLQ, None) {
-            plan.covered.push(covered);
+        let named_topic = self.args.dead_letter_topic.as_ref().filter(|_| self.is_named(group));
+        if let Some(queue) = self.existing_queue(&group.id, QueueKind::ShareGroupDLQ, None) {
+            if named_topic.is_some_and(|topic| queue.topic().or(queue.declared_topic()) != Some(topic)) {
+                return Err(format!(
+                    "it already has the queue {}, with another topic. A topic cannot be changed, so replace that queue.",
+                    full_name(queue)
+                ));
+            }
+            plan.covered.push((group.id.clone(), full_name(queue)));
             return Ok(());
         }
         self.check_share_group(group)?;
-        let named_topic = self.args.dead_letter_topic.as_ref().filter(|_| self.is_named(group));
         let prefix = &self.discovered.topic_name_prefix;
         let default_topic = format!("{prefix}{}", group.id);
         let topic = group.configured_topic.as_ref().or(named_topic).cloned();
@@ -26,9 +32,9 @@ impl Planner<'_> {
         let copy_records = !self.args.no_copy_records && (group.configured_topic.is_none() || group.copy_records);
         let isolation = match group.kind {
             _ if self.args.read_committed => Isolation::Set,
-            None => Isolation::Set,
-            Some(_) if group.read_committed => Isolation::AlreadyReadCommitted,
-            Some(_) => Isolation::Kept,
+            None if !group.isolation_is_set => Isolation::Set,
+            _ if group.read_committed => Isolation::AlreadyReadCommitted,
+            _ => Isolation::Kept,
         };
         let mut spec = json!({"topic": {"create": "Always"}, "copyRecords": copy_records});
         if topic != default_topic {
@@ -55,6 +61,13 @@ impl Planner<'_> {
         }
         if self.is_named(group) && self.args.format.is_some() {
             return Err("it is a share group, whose dead letters the brokers write. Remove --format.".into());
+        }
+        let prefix = &self.discovered.topic_name_prefix;
+        if self.is_named(group) && self.args.dead_letter_topic.as_ref().is_some_and(|topic| !topic.starts_with(prefix))
+        {
+            return Err(format!(
+                "it is a share group, whose dead-letter topic must have the prefix \"{prefix}\". Remove --dead-letter-topic for the default."
+            ));
         }
         let Some(configured) = &group.configured_topic else { return Ok(()) };
         if !self.is_named(group) {

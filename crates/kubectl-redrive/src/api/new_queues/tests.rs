@@ -33,6 +33,25 @@ fn only_a_flag_changes_the_isolation_of_a_live_group() {
 }
 
 #[test]
+fn isolation_that_was_set_for_a_new_group_is_kept() {
+    assert_eq!(
+        plan("a", json!([{"id": "a", "isolationIsSet": true}])).queues[0].manifest["spec"].get("groupConfig"),
+        None
+    );
+}
+
+#[test]
+fn topic_without_the_prefix_is_refused() {
+    assert!(plan("a --dead-letter-topic a", json!([{"id": "a", "kind": "ShareGroupDLQ"}])).queues.is_empty());
+}
+
+#[test]
+fn exact_id_gets_the_plain_name() {
+    let plan = plan("--all", json!([{"id": "A", "kind": "ShareGroupDLQ"}, {"id": "a", "kind": "ShareGroupDLQ"}]));
+    assert!(plan.queues.iter().all(|queue| (queue.name == "a") == (queue.group == "a")));
+}
+
+#[test]
 fn configured_topic_is_never_replaced() {
     let groups = json!([{"id": "a", "kind": "ShareGroupDLQ", "configuredTopic": "dlq.legacy"}]);
     let spec = &plan("a", groups.clone()).queues[0].manifest["spec"];

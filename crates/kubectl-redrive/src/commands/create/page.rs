@@ -43,7 +43,9 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
 
 fn nothing_to_create(args: &CreateArgs, plan: &Plan) -> String {
     match plan.covered.first() {
-        Some((group, queue)) if !args.all => format!("Group {group} already has the queue {queue}."),
+        Some((group, queue)) if !args.all => format!(
+            "Group {group} already has the queue {queue}, which stays as it is. To change its settings, use kubectl edit."
+        ),
         None if plan.skipped.is_empty() && plan.without_topic.is_empty() => {
             "Kafka lists no groups that this Kafka user may describe. To prepare for a new group, name it.".into()
         }
@@ -95,10 +97,13 @@ pub fn outcome(cluster: &Cluster, queues: &[QueueView]) -> Page {
     let ready = queues.len() - not_ready.len();
     let tone = if not_ready.is_empty() { Tone::Good } else { Tone::Warning };
     page.colored(tone, format!("Ready: {} of {}.", number(ready as i64), number(queues.len() as i64)));
-    let warned: Vec<_> =
-        queues.iter().filter(|queue| queue.warning().is_some()).map(|queue| queue.name().into()).collect();
-    if !warned.is_empty() {
-        page.colored(Tone::Warning, format!("With warnings: {}.", list(&warned)));
+    let warned: Vec<_> = queues.iter().filter_map(|queue| Some((queue.name(), queue.warning()?))).collect();
+    if let [(name, warning), others @ ..] = warned.as_slice() {
+        page.colored(Tone::Warning, format!("{name} has a warning: {}", cluster.with_connection_flags(warning)));
+        if !others.is_empty() {
+            let names: Vec<_> = others.iter().map(|(name, _)| (*name).into()).collect();
+            page.colored(Tone::Warning, format!("Also with warnings: {}.", list(&names)));
+        }
     }
     let next = match queues {
         [queue] => ("Show it", format!("show {}", queue.id())),
