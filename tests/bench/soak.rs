@@ -51,10 +51,11 @@ async fn report(scenario: &Scenario, gate: &ApiGate, incidents: usize) {
     let automatic = automatic.expect("list the replays").items.len();
     assert!(automatic <= MAX_AUTOMATIC_REPLAYS, "{automatic} automatic DLQReplays exist");
     let memory = scenario.operator.peak_memory() >> 20;
+    let allocated = scenario.operator.allocated_memory() as f64 / f64::from(1 << 20);
     let files = scenario.operator.open_files();
     let kafka: usize = scenario.kafka.proxy.take_request_counts().values().sum();
     let api = gate.take_requests().len();
-    println!("| {incidents} | {memory} MiB | {files} | {kafka} | {api} | {automatic} |");
+    println!("| {incidents} | {memory} MiB | {allocated:.1} MiB | {files} | {kafka} | {api} | {automatic} |");
 }
 
 #[tokio::test]
@@ -74,7 +75,7 @@ async fn sustained_load_fires_no_alerts() {
     let mut interval = tokio::time::interval(Duration::from_secs(60) / INCIDENTS_PER_MINUTE as u32);
     interval.tick().await;
     println!(
-        "\n| incidents | peak memory | open files | requests to Kafka | to the API server | automatic DLQReplays |"
+        "\n| incidents | peak memory | allocated | open files | requests to Kafka | to the API server | automatic DLQReplays |"
     );
     for (index, queue) in (1..=incidents).zip(names.iter().cycle()) {
         let name = format!("incident-{index}");
