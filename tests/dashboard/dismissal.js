@@ -144,7 +144,7 @@ async function unconfirmedMessageCanBeDismissedAfterCrash() {
   await user.press("Show them, to send or dismiss");
   await user.sees("0@11", "1 of 1", "may never have been processed");
   await user.open(`/replays/${NAME}/cut`);
-  await user.sees("Send the unconfirmed message again", "No other messages are open");
+  await user.sees("Send the unconfirmed message again", "Only this replay's messages are open");
   await user.audit("unconfirmed");
   await user.press("Dismiss 1…");
   await user.press("Dismiss 1 message");

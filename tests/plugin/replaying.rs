@@ -67,6 +67,7 @@ async fn replay_does_not_depend_on_an_identical_earlier_preview() {
     user.shell("kubectl delete dlqreplay earlier", 0).await;
     scenario.clients.change_rules(&scenario.name, accept()).await;
     user.expect_output(&format!("{} --yes", suggested_command(&stopped, "rest")), 0, &["Done: 4 messages."]).await;
+    user.expect_output("message kr-twin 0@4", 0, &["That replay finished without a failure."]).await;
 }
 
 #[tokio::test]

@@ -8,6 +8,7 @@ use super::snapshot::Snapshot;
 use super::time;
 use super::view::{View, record_location};
 use crate::api::dlq_query::{Attempt, MessageAnswer, MessageQuestion, Recipient, RecordLocation};
+use crate::api::outcome::Reason;
 use crate::kafka::Coordinates;
 use crate::kafka::offset_set::by_partition;
 use crate::kafka::record::Record;
@@ -116,6 +117,7 @@ fn attempts_at(snapshot: &Snapshot<'_>, at: &Coordinates, returned_record: Optio
             came_back: returned_record.is_some() && target.as_ref() == returned_record,
             target,
             edited: start.edit.is_some(),
+            all_settled: replay.end.as_ref().is_some_and(|end| end.reason.parse() == Ok(Reason::AllSettled)),
             cut_off: replay.uncertain_moves().any(|(sent, ..)| target_of(sent, at).is_some()),
         })
     };

@@ -192,6 +192,9 @@ pub struct Attempt {
     /// The replay had an edit.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub edited: bool,
+    /// The replay ended as `AllSettled`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub all_settled: bool,
 }
 
 impl MessageAnswer {

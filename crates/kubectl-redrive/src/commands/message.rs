@@ -168,6 +168,7 @@ fn describe_attempt(attempt: &Attempt, kind: QueueKind, now: Timestamp) -> Strin
             " Most consumers read uncommitted records, so it probably arrived."
         }
         (false, true) => " Consumers with read_committed did not receive that record.",
+        (false, false) if attempt.all_settled => " That replay finished without a failure.",
         (false, false) if attempt.target.is_some() => " If it returned, it has a newer dead letter.",
         (false, false) => "",
     };

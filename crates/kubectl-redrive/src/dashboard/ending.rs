@@ -5,14 +5,14 @@ use super::choices::{self, Choice, Leftovers};
 use super::context::RequestContext;
 use super::page::{Fragment, render};
 use super::params::Params;
-use super::{queue, view};
+use super::{headline, queue, view};
 use crate::api::{OpenSummary, Permission, QueueId, QueueView, Scope, Successor, status, successor};
 use crate::failure::{Failure, FailureKind, unless_forbidden};
 use crate::format::{open, summary, text};
 use askama::Template;
 use kube::ResourceExt;
 use redrive_api::dlq_query::{GroupsAnswer, GroupsQuestion, OpenCount};
-use redrive_api::{Action, DLQReplay, DlqRef, Selection};
+use redrive_api::{Action, DLQReplay, Diagnosis, DlqRef, Selection};
 
 pub struct Ending {
     /// Whether later replays have taken everything that this one left.
@@ -74,9 +74,12 @@ pub async fn from_objects(context: &RequestContext, replay: &DLQReplay) -> Resul
     let later = successor(replay, &neighbors.replays);
     let live = match &neighbors.queue {
         Some(queue) if read_denial.is_none() && is_countable(replay) => {
-            // Results that arrive after the end change the diagnosis, and with it the choices.
             let version = format!("{} {:?}", queue::version(queue, &neighbors.replays), status::progress(replay));
-            Some((format!("{}/ending", view::replay_path(replay)), version))
+            // Results that arrive after the end can change the diagnosis. A new URL replaces the choices at once, whereas a new
+            // version waits, and until then they would contradict the headline.
+            let is_consumer_at_fault = headline::blame(replay) == Some(Diagnosis::Consumer);
+            let query = if is_consumer_at_fault { "?fault=consumer" } else { "" };
+            Some((format!("{}/ending{query}", view::replay_path(replay)), version))
         }
         _ => None,
     };
@@ -227,7 +230,11 @@ impl OtherOpen {
     fn current(replay: &DLQReplay, queue: &QueueId, open: &OpenSummary, left: Leftovers) -> Self {
         let mut panel = Self::at_end(replay, queue);
         let others = (open.messages - left.total()).max(0);
-        panel.headline = open::others(others);
+        panel.headline = if others == 0 && left.total() > 0 {
+            "Only this replay's messages are open.".into()
+        } else {
+            open::others(others)
+        };
         let note = if others > 0 { "Nothing on this page sends or dismisses them." } else { "" };
         panel.note = open::freshness_note(open.freshness).unwrap_or(note);
         if open.unconfirmed > left.unconfirmed {

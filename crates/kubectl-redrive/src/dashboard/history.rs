@@ -38,6 +38,8 @@ fn describe_attempt(attempt: &Attempt) -> String {
     let reason = attempt.reason.as_ref().map(|reason| format!(": “{reason}”")).unwrap_or_default();
     let outcome = if attempt.came_back {
         ". It returned."
+    } else if attempt.all_settled && !attempt.cut_off {
+        ". That replay finished without a failure."
     } else if attempt.target.is_some() && !attempt.cut_off {
         ". If it returned, it has a newer dead letter."
     } else {

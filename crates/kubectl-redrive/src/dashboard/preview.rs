@@ -167,7 +167,7 @@ fn sample<'a>(queue_path: &str, spec: &DLQReplaySpec, preview: &'a Preview, can_
     let entries = preview.sample.iter().take(if is_complete { MAX_LISTED } else { SAMPLE_SIZE });
     let dead_letters = entries.clone().map(|entry| (entry.partition, entry.offset));
     Sample {
-        heading: if is_complete { "Selected messages" } else { "First messages" },
+        heading: if is_complete { "Selected messages" } else { "Some of the messages" },
         sources: entries.filter_map(|entry| entry.origin.as_deref().or(entry.source.as_deref())).collect(),
         url: if can_read { messages::sample_url(queue_path, dead_letters, spec.selection.as_ref()) } else { None },
     }
@@ -226,7 +226,7 @@ fn properties(spec: &DLQReplaySpec, preview: &Preview, is_dismissal: bool) -> Ve
         .targets
         .iter()
         .take(SAMPLE_SIZE)
-        .map(|target| format!("{} reading {}", target.live_consumers, target.topic));
+        .map(|target| format!("{} on topic {}", target.live_consumers, target.topic));
     let sending = [
         ("Steps", steps(spec, preview.messages)),
         ("Result", preview.settlement.map(settlement::in_preview).unwrap_or_default().into()),

@@ -64,7 +64,10 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
         settling_group: settling_group.as_deref(),
     });
     let problems = truncate::problems(problems);
-    let selection = describe::selection(request.spec, &observed.scan, &targets);
+    let remainder_of = request.spec.selection.as_ref().and_then(|selection| selection.remainder_of.as_ref());
+    let earlier = remainder_of.and_then(|replay| observed.history.find(request.group, replay));
+    let earlier_name = earlier.map(|(start, _)| start.name.as_str());
+    let selection = describe::selection(request.spec, earlier_name, &observed.scan, &targets);
     let includes_ledger = observed.ledger.is_some() && request.token_includes_ledger();
     let mut preview = Preview {
         token: token(request, observed)?,

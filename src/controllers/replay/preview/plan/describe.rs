@@ -9,8 +9,11 @@ use std::fmt::Display;
 const MAX_CHARS: usize = 500;
 
 /// Returns text such as "every dead letter of the group, back to orders". The dashboard splits it at ", back to ".
-pub fn selection(spec: &DLQReplaySpec, scan: &ScanResult, targets: &[PreviewTarget]) -> String {
-    let mut filters = describe_filters(&spec.selection.clone().unwrap_or_default(), spec.dlq_ref.kind);
+/// `earlier` is the name of the replay in `remainderOf`, which may hold its UID.
+pub fn selection(spec: &DLQReplaySpec, earlier: Option<&str>, scan: &ScanResult, targets: &[PreviewTarget]) -> String {
+    let mut selection = spec.selection.clone().unwrap_or_default();
+    selection.remainder_of = earlier.map(str::to_owned).or(selection.remainder_of);
+    let mut filters = describe_filters(&selection, spec.dlq_ref.kind);
     if scan.already_handled() > 0 {
         filters = filters.replacen("every ", "every remaining ", 1);
     }
