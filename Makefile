@@ -16,7 +16,7 @@ cluster_tools := kubernetes openssl setpriv
 kafka_tools := java javac mvn setpriv
 programs := etcd kube-apiserver kubectl kube-controller-manager helm
 
-.PHONY: help demo test test-pods test-version bench test-environment cluster helm kafka old-kafka frameworks registry test-tools gitops released build test-build \
+.PHONY: help demo test test-pods test-cargo-install test-version bench test-environment cluster helm kafka old-kafka frameworks registry test-tools gitops released build test-build \
   release dist publish crds lint audit sbom clean rust-tools
 
 help:
@@ -24,6 +24,7 @@ help:
 	@echo "make demo KEEP=1       Run the demo and leave it running"
 	@echo "make test              Run the tests, downloading what they need"
 	@echo "make test-pods         Test the chart with real pods on two nodes (needs root and containerd)"
+	@echo "make test-cargo-install   Install the plugin from a clone with cargo"
 	@echo "make test-version KUBERNETES=1.30   Run a short end-to-end test on that Kubernetes version"
 	@echo "make bench             Benchmark against Kafka's own tools (docs/performance.md)"
 	@echo "make test-environment  Download and build what the tests run on"
@@ -56,6 +57,11 @@ test-pods:
 	@$(fetch) syft
 	@tests/env/node/run.sh $(target)/debug cargo test --offline --workspace --test redrive -- install::pods::$(PODS) --ignored --test-threads=1 \
 	  $(if $(has_release),,--skip upgrade)
+
+# Cargo clones the repository, so this tests the last commit.
+test-cargo-install: rust-tools
+	cargo install --locked --force --root $(target)/installed --git "file://$(CURDIR)" kubectl-redrive
+	$(target)/installed/bin/kubectl-redrive --version
 
 # KUBERNETES is a version on conda-forge, such as 1.30, or `go` for the newest one, built from Go modules.
 test-version: export REDRIVE_CLUSTER = cluster-$(KUBERNETES)

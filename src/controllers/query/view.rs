@@ -1,7 +1,7 @@
 //! Builds the row for one message: its failure, and as much of its decoded payload as the query asked for. Pure.
 
 use super::error::QueryError;
-use super::{time, valid_time};
+use super::time;
 use crate::api::dlq_query::{
     Content, Decoded, Message, MessageAnswer, MessageHeader, MessageState, Origin, RecordLocation,
 };
@@ -63,7 +63,7 @@ impl View {
         };
         Ok(MessageAnswer {
             message: self.row(resolved, decoding)?,
-            produced_at: original.and_then(|record| valid_time(record.timestamp)),
+            produced_at: original.filter(|record| record.timestamp >= 0).map(|record| time(record.timestamp)),
             headers: resolved.record.iter().flat_map(|record| record.headers.iter()).map(header).collect(),
             trace: resolved.error.trace.clone(),
             attempts: Vec::new(),
