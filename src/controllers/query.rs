@@ -32,12 +32,8 @@ mod why;
 use crate::api::Time;
 use jiff::Timestamp;
 
-/// Converts milliseconds since the epoch. A record may carry any number, such as -1 or microseconds.
-fn valid_time(millis: i64) -> Option<Time> {
-    if millis < 0 { None } else { Timestamp::from_millisecond(millis).ok().map(Time) }
-}
-
-/// Like [`valid_time`], for fields that must have a value. Clients take the epoch to mean that the time is unknown.
+/// Converts milliseconds since the epoch. A record may carry any number, and an invalid one becomes the epoch, which clients show
+/// as unknown.
 fn time(millis: i64) -> Time {
-    valid_time(millis).unwrap_or(Time(Timestamp::UNIX_EPOCH))
+    Time(Timestamp::from_millisecond(millis.max(0)).unwrap_or_default())
 }

@@ -10,7 +10,7 @@ async fn server_without_a_scheme_and_a_closed_pipe_cause_no_panic() {
     let user = User::in_namespace("kr-scheme").await;
     user.shell("sed 's|https://||' config >bare; sed 's|server: .*|server: /api|' config >path", 0).await;
     user.expect_output("--kubeconfig bare", 0, &["No queues in namespace kr-scheme."]).await;
-    user.expect_output("--kubeconfig path", 1, &["Invalid kubeconfig"]).await;
+    user.expect_output("--kubeconfig path", 1, &["no Host in request URL"]).await;
     assert_eq!(user.shell("set -o pipefail; kubectl redrive version | true", 0).await, "");
 }
 
@@ -56,5 +56,6 @@ async fn flags_and_names_are_understood_or_corrected() {
     let this_year = jiff::Timestamp::now().strftime("%Y-");
     user.expect_output("message kr-typing 0@0", 0, &[&format!("Produced at {this_year}"), "Dead-lettered at 20"]).await;
     user.expect_output("message kr-typing 0@1", 0, &["Produced at an unknown time"]).await;
+    assert_eq!(user.json("message kr-typing 0@1", 0).await["producedAt"], json!(null));
     assert_eq!(user.json("export kr-typing --message 0@1", 0).await["producedAt"], json!(null));
 }
