@@ -20,7 +20,7 @@ const EXEMPT: [(&str, &str); 9] = [
 /// Patterns for the commands that a test runs without a pattern list of its own, each with that test's module.
 const RUN_ELSEWHERE: &[(&str, &str)] = &[
     ("README.md: kubectl ", "plugin::manual"),
-    ("helm install redrive dist/|kubectl apply --server-side -f dist/", "install::pods::dist"),
+    ("helm install redrive dist/|kubectl (apply --server-side|delete) -f dist/", "install::pods::dist"),
     ("docs/how-to/create.md: |text: kubectl redrive create", "plugin::creating"),
     ("docs/tutorial/first-replay.md: kubectl ", "docs::tutorial"),
     ("docs/reference/kubectl-redrive.md: ", "plugin::replaying"),

@@ -15,17 +15,17 @@ pub const COMMANDS: &[&str] = &[
     "kubectl -n shop annotate kafka ",
     "gitops/argocd/config.sh ",
     "helm uninstall redrive ",
-    "kubectl delete -k crds$",
+    "kubectl delete crd ",
     "kubectl apply --server-side -f crds/$",
     "kubectl apply --server-side -k manifests$",
-    "kubectl delete -k manifests$",
     "manifests/apply.sh",
     "kubectl delete -k manifests -l ",
     "kubectl delete mutatingadmissionpolicy,",
-    "helm install redrive .* --take-ownership ",
+    "helm install redrive .* --take-ownership$",
 ];
 
-const SUBSTITUTIONS: [(&str, &str); 4] = [
+const SUBSTITUTIONS: [(&str, &str); 5] = [
+    ("dist/redrive-0.1.0.tgz", "charts/redrive --set image.repository=registry.example/redrive"),
     ("my-cluster", "our"),
     ("kafka orders {ALLOWED_NAMESPACES}={object_namespace}", "kafka our redrive.dev/allowed-namespaces=billing"),
     ("TAG", "0.1.1"),
