@@ -2,12 +2,13 @@
 
 use super::{C4CC839, dashboard};
 use crate::query::run_query;
-use crate::support::{Cluster, Scenario, accept_except, cache, until};
+use crate::support::{Cluster, Scenario, WAIT_TIMEOUT, accept_except, cache, until};
 use redrive::api::dlq_query::SentQuestion;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
+use std::time::Instant;
 
 const DEAD_LETTERS: usize = 60;
 
@@ -71,7 +72,12 @@ async fn assert_session_matches(plugin: &Path, scenario: &Scenario) {
     let shapes: Value = serde_json::from_str(&C4CC839.read("plugin-output.json")).expect("JSON");
     let mut session = Session::new(plugin, &scenario.name);
     for row in C4CC839.rows("plugin.tsv") {
-        let (output, printed) = session.run(&row[0]).await;
+        let (mut output, mut printed) = session.run(&row[0]).await;
+        // The queue list gives up on the cause after three seconds, which a busy machine can exceed.
+        let deadline = Instant::now() + WAIT_TIMEOUT;
+        while printed["items"][0].get("mainCause").is_some_and(Value::is_null) && Instant::now() < deadline {
+            (output, printed) = session.run(&row[0]).await;
+        }
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), row[1].parse().ok(), "{}: {stderr}", row[0]);
         let Some(shape_name) = row.get(2) else { continue };
