@@ -131,16 +131,6 @@ impl Admin {
         self.describe_configs(Resource::Topic, &for_each_resource(names, &ConfigNames::All)).await
     }
 
-    /// Reads only the named configs of the topics.
-    pub async fn topic_configs_named(
-        &self,
-        names: &BTreeSet<String>,
-        keys: &[&str],
-    ) -> Result<ConfigsByName, AdminError> {
-        self.describe_configs(Resource::Topic, &for_each_resource(names, &ConfigNames::only(keys.iter().copied())))
-            .await
-    }
-
     /// Reads all configs of the groups in one request. A group can have configs without existing.
     pub async fn group_configs(&self, groups: &BTreeSet<String>) -> Result<ConfigsByName, AdminError> {
         self.describe_configs(Resource::Group, &for_each_resource(groups, &ConfigNames::All)).await
