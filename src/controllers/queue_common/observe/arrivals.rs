@@ -120,7 +120,7 @@ mod tests {
 
     #[test]
     fn reconciles_are_limited_and_oldest_first() {
-        let partition = |index: u64| TopicPartition::new(&format!("dlq.{index}"), 0);
+        let partition = |index: u64| TopicPartition::new(format!("dlq.{index}"), 0);
         let start = Instant::now();
         let queue = |index: u64| {
             let name = QueueName { namespace: "shop".into(), name: index.to_string(), group: index.to_string() };
