@@ -72,7 +72,7 @@ sed -i "/$seeds/d" "$work/tests"
 nice -n 19 cargo test --workspace --test redrive -- --exact "${names[@]}" >"$work/seeds" 2>&1 &
 seeds_pid=$!
 
-run cargo test --workspace --no-fail-fast --lib --bins --test usage
+run cargo test --workspace --no-fail-fast --lib --bins --test usage --test memory
 run cargo test --workspace --doc
 for shard in "${shards[@]}"; do
   mapfile -t names < <(for folder in $shard; do tests_in "$folder"; done)
