@@ -79,6 +79,8 @@ async function messagesAreReadWithKeys() {
   const [selection, messages] = await previewedSelection("Dismiss this message");
   assert.deepEqual([Object.keys(selection), messages], [["offsets"], 1]);
   await user.press("Timeline and findings");
+  await user.page.waitForURL((url) => !url.searchParams.has("open"));
+  await user.page.locator("#value").waitFor({ state: "detached" });
 }
 
 async function invalidFilterIsExplained() {
