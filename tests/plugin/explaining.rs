@@ -83,3 +83,15 @@ async fn unbroken_failures_in_a_large_queue_are_a_sampled_outage() {
     let matching = async || user.json(suggested_command(&output, "messages"), 0).await["matching"].take();
     assert_eq!(until("the total", matching, |total| !total.is_null()).await, 750);
 }
+
+#[tokio::test]
+async fn outage_is_ongoing_until_a_message_succeeds() {
+    let scenario = Scenario::with_one_partition("kr-ongoing", 30).await;
+    let user = User::in_namespace("kr-ongoing").await;
+    user.expect_output("why kr-ongoing", 0, &["30 messages failed in a row", "with no success seen since"]).await;
+
+    scenario.start_consumer(accept()).await;
+    scenario.clients.produce("kr-ongoing", 1, 1).await;
+    let outage = async || user.json("why kr-ongoing", 0).await["outages"][0].take();
+    assert_eq!(until("the outage to end", outage, |outage| outage["ongoing"] == false).await["failed"], 30);
+}

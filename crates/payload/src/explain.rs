@@ -92,6 +92,8 @@ pub struct Outage {
     /// The times of its first and last failure.
     pub from: i64,
     pub until: i64,
+    /// The offset of its last failure in each partition.
+    pub last_offsets: BTreeMap<usize, i64>,
     pub failed: usize,
     pub hints: Vec<Finding>,
 }
@@ -139,9 +141,12 @@ pub fn explain(sample: &Sample<'_>) -> Explanation {
     for members in remaining_outages(&runs, &unexplained) {
         let times = || members.iter().map(|row| sample.failed[row].time);
         let hints = search.hints(&members, &table.others()).into_iter().filter_map(|hint| table.evaluate(hint));
+        let positions: BTreeSet<_> = members.iter().map(|row| sample.failed[row].position).collect();
         outages.push(Outage {
             from: times().min().unwrap_or_default(),
             until: times().max().unwrap_or_default(),
+            // The positions ascend, so each partition's last offset replaces the others.
+            last_offsets: positions.iter().map(|position| (position.partition, position.offset)).collect(),
             failed: members.count(),
             hints: hints.map(|(finding, _)| finding).collect(),
         });

@@ -81,7 +81,7 @@ fn build_answer(choice: &Choice, loaded: &Loaded, explanation: Explanation) -> W
         undecodable: explanation.undecodable,
         exceptions: Vec::new(),
         findings: explanation.findings.into_iter().map(finding).collect(),
-        outages: explanation.outages.into_iter().map(outage).collect(),
+        outages: explanation.outages.into_iter().map(|found| outage(found, loaded)).collect(),
         unexplained: explanation.unexplained.len() as u64,
         unexplained_offsets: ranges.collect(),
         filters: None,
@@ -92,10 +92,11 @@ fn finding(explain::Finding { expression, failed, others, note }: explain::Findi
     Finding { expression, failed: failed as u64, others: others as u64, note }
 }
 
-fn outage(explain::Outage { from, until, failed, hints }: explain::Outage) -> Outage {
+fn outage(explain::Outage { from, until, last_offsets, failed, hints }: explain::Outage, loaded: &Loaded) -> Outage {
     Outage {
         from: time(from),
         until: time(until),
+        ongoing: !last_offsets.into_iter().any(|(partition, offset)| loaded.has_success_after(partition, offset)),
         failed: failed as u64,
         hints: hints.into_iter().map(finding).collect(),
     }

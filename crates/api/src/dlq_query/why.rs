@@ -101,6 +101,9 @@ pub struct Outage {
     pub from: Time,
     /// When its last message was dead-lettered. Unlike `deadLettered.until` in a selection, this is inclusive.
     pub until: Time,
+    /// No later message in its partitions is known to have been processed, so the outage may not be over.
+    #[serde(default)]
+    pub ongoing: bool,
     pub failed: u64,
     /// Values that only these messages have. They are weak evidence, because any batch of messages has some.
     pub hints: Vec<Finding>,

@@ -230,10 +230,14 @@ fn table(findings: &[Finding]) -> Table {
 fn period(outage: &Outage, is_sampled: bool, has_original_timestamps: bool) -> String {
     let produced = if has_original_timestamps { "produced " } else { "" };
     let [from, until] = [&outage.from, &outage.until].map(|time| seconds(time.0));
+    let ongoing = if outage.ongoing { ", with no success seen since" } else { "" };
     if is_sampled {
-        format!("{} of the sample failed in a row, {produced}from about {from} to {until}", count(outage.failed))
+        format!(
+            "{} of the sample failed in a row, {produced}from about {from} to {until}{ongoing}",
+            count(outage.failed)
+        )
     } else {
-        format!("{} messages failed in a row, {produced}from {from} to {until}", count(outage.failed))
+        format!("{} messages failed in a row, {produced}from {from} to {until}{ongoing}", count(outage.failed))
     }
 }
 

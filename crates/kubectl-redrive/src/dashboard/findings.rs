@@ -182,7 +182,9 @@ fn is_filtered_to(outage: &Outage, params: &Params) -> bool {
 fn period(outage: &Outage, has_original_timestamps: bool) -> String {
     let [from, until] = [&outage.from, &outage.until].map(|time| view::utc_time(time.0));
     let period = if from == until { format!("at {from} UTC") } else { format!("from {from} to {until} UTC") };
-    if has_original_timestamps { format!("for messages produced {period}") } else { period }
+    let produced = if has_original_timestamps { "for messages produced " } else { "" };
+    let ongoing = if outage.ongoing { ", with no success seen since" } else { "" };
+    format!("{produced}{period}{ongoing}")
 }
 
 fn basis(answer: &WhyAnswer) -> String {

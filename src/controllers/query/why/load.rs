@@ -36,8 +36,16 @@ pub struct Loaded {
     pub others: BTreeMap<Position, Payload>,
     /// See [`redrive_payload::explain::Sample::passed`].
     pub passed: BTreeSet<Position>,
+    /// The highest offset in each partition at which a processed record was found.
+    last_processed: BTreeMap<usize, i64>,
     /// The number of chosen messages whose payload is gone or may not be read.
     pub unreadable: u64,
+}
+
+impl Loaded {
+    pub fn has_success_after(&self, partition: usize, offset: i64) -> bool {
+        self.last_processed.get(&partition).is_some_and(|last| *last > offset)
+    }
 }
 
 pub struct FailedMessage {
@@ -241,6 +249,8 @@ impl<'a> Loader<'a> {
         for (position, coordinates) in processed.into_iter().zip(&coordinates) {
             if let Some(copy) = fetched.take(coordinates) {
                 self.loaded.passed.insert(position);
+                let last = self.loaded.last_processed.entry(position.partition).or_default();
+                *last = position.offset.max(*last);
                 records.extend(copy.map(|record| (position, record)));
             }
         }
