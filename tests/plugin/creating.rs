@@ -38,7 +38,7 @@ async fn one_command_covers_a_cluster() {
     user.expect_output(
         &format!("create orders {bootstrap} --sasl-secret absent"),
         1,
-        &["Secret absent", "Nothing was created"],
+        &["--sasl-secret:", "Secret absent", "Nothing was created"],
     )
     .await;
     user.expect_output(&format!("create ordrs {bootstrap}"), 1, &["Did you mean orders?", "Add --yes"]).await;
@@ -107,4 +107,21 @@ async fn consumer_group_format_is_detected() {
     scenario.clients.request("produce", json!({"topic": "kr-detect-dlt", "records": [record]})).await;
     user.expect_output("create --all --dry-run", 0, &["kr-detect-app kr-detect-app kr-detect-dlt format Spring"]).await;
     assert_eq!(user.shell("kubectl get sgdlq,cgdlq -o name", 0).await, "consumergroupdlq.redrive.dev/named\n");
+}
+
+#[tokio::test]
+async fn signals_delete_the_temporary_queue() {
+    let scenario = Scenario::start("kr-signal").await;
+    let user = User::in_namespace("kr-signal").await;
+    // Without an operator, the plugin keeps waiting for its query.
+    scenario.operator.kill();
+    let queues = || user.shell("kubectl get sgdlq -o name", 0);
+    for signal in ["INT", "TERM"] {
+        let create = format!("create orders --yes --bootstrap-server {}", scenario.kafka.proxied());
+        let mut terminal = user.on_terminal(&format!("echo $$ > pid; exec kubectl redrive {create}"));
+        until("the temporary queue", queues, |names| names.contains("redrive-probe-")).await;
+        user.shell(&format!("kill -{signal} $(cat pid)"), 0).await;
+        assert_contains(&terminal.wait_for_exit(1).await, &["Nothing was created."]);
+        assert_eq!(queues().await, "");
+    }
 }

@@ -75,8 +75,8 @@ pub async fn run(connection: &ConnectionFlags, mut options: DashboardOptions) ->
     // There is no graceful shutdown, because event streams never end. Replays keep running in the operator.
     let ended = tokio::select! {
         served = axum::serve(listener, routes::router(auth)).into_future() => served,
-        interrupted = tokio::signal::ctrl_c() => interrupted,
-        terminated = terminated() => terminated,
+        // As PID 1 in a container, the process would ignore SIGTERM without a handler.
+        signaled = crate::signals::ctrl_c_or_sigterm() => signaled,
     };
     ended.map_err(|error| Failure::new(format!("The dashboard stopped: {error}")))
 }
@@ -90,17 +90,4 @@ async fn listen(options: &DashboardOptions) -> io::Result<TcpListener> {
     };
     let sockets: Vec<std::net::SocketAddr> = addresses.into_iter().map(|ip| (ip, options.port).into()).collect();
     TcpListener::bind(sockets.as_slice()).await
-}
-
-/// Waits for SIGTERM. As PID 1 in a container, the process would ignore it without a handler.
-#[cfg(unix)]
-async fn terminated() -> io::Result<()> {
-    use tokio::signal::unix::{SignalKind, signal};
-    signal(SignalKind::terminate())?.recv().await;
-    Ok(())
-}
-
-#[cfg(not(unix))]
-async fn terminated() -> io::Result<()> {
-    std::future::pending().await
 }

@@ -7,6 +7,7 @@ mod commands;
 mod dashboard;
 mod failure;
 mod format;
+mod signals;
 
 use args::Cli;
 use commands::Exit;

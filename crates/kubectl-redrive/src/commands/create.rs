@@ -2,7 +2,6 @@
 
 mod page;
 
-use super::follow::Interrupt;
 use super::output::Printer;
 use super::{Exit, Session};
 use crate::api::new_queues::{NewQueue, Plan, Planner, Template};
@@ -11,56 +10,81 @@ use crate::args::{CreateArgs, Output};
 use crate::failure::{Failure, FailureKind};
 use crate::format::terminal::{self, Page, Stream, Tone};
 use crate::format::text::plural;
-use crate::format::yaml;
+use crate::format::{flags, yaml};
+use crate::signals::Interrupt;
 use redrive_api::QueueKind;
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoverQuestion, DiscoveredGroup, DiscoveredTopic, TopicContent};
 use serde_json::json;
 
 const DEFAULT_PREFIX: &str = "dlq.";
+const NOTHING_CREATED: &str = "Nothing was created.";
 
 pub async fn create(session: &Session, args: &CreateArgs) -> Result<Exit, Failure> {
     let Session { cluster, printer, .. } = session;
-    let local = match cluster.queues(Scope::Namespace).await {
-        // A manifest can be written without access to the cluster's queues.
-        Err(failure) if failure.is_invisible() && args.dry_run.is_some() => Vec::new(),
-        queues => queues?,
-    };
-    let is_server_dry_run = args.dry_run.as_deref() == Some("server");
-    if args.dry_run.is_none() || is_server_dry_run {
-        cluster.ensure_may_create_queues().await?;
-    }
-    let template = cluster.template(&args.kafka, &local).await?;
-    let discovered = discover(cluster, args, &template, &local).await?;
-    // A group's queue may be in another namespace, which most users may not list.
-    let existing = match cluster.queues(Scope::AllNamespaces).await {
-        Err(failure) if failure.is_invisible() => local,
-        queues => queues?,
-    };
-    let namespace = &cluster.namespace;
-    let plan = Planner { args, namespace, template: &template, existing: &existing, discovered: &discovered }.plan();
-    if let (false, [(group, cause)], []) = (args.all, plan.skipped.as_slice(), plan.queues.as_slice()) {
-        return Err(Failure::new(format!("No queue was created for {group}: {cause}")));
-    }
-    if is_server_dry_run {
-        for queue in &plan.queues {
-            cluster.validate_queue(queue).await?;
-        }
-    }
+    // The temporary queue must be deleted after a signal. Its handler stays installed, so every wait listens for it.
+    let interrupt = Interrupt::listen_with_sigterm();
+    let local = unless_interrupted(&interrupt, local_queues(cluster, args)).await?;
+    let template = unless_interrupted(&interrupt, cluster.template(&args.kafka, &local)).await?;
+    let discovered = discover(cluster, args, &template, &local, &interrupt).await?;
+    let plan = unless_interrupted(&interrupt, plan(cluster, args, &template, local, &discovered)).await?;
     printer.stream().show(&page::plan(cluster, args, &plan))?;
     if args.dry_run.is_some() || plan.queues.is_empty() {
         print_manifests(*printer, &plan.queues)?;
         return Ok(Exit::Success);
     }
     let question = format!("Create {}?", plural(plan.queues.len() as i64, "queue"));
-    if !args.yes && !confirm(printer.stream(), &question).await? {
-        return printer.stream().show(Page::new().text("Nothing was created.")).map(|()| Exit::Incomplete);
+    if !args.yes && !interrupt.race(terminal::confirm(printer.stream(), &question)).await.unwrap_or(Ok(false))? {
+        return printer.stream().show(Page::new().text(NOTHING_CREATED)).map(|()| Exit::Incomplete);
     }
-    apply(session, args, &plan).await
+    apply(session, args, &plan, &interrupt).await
 }
 
-/// Ctrl-C no longer ends the process once a handler was installed for the temporary queue, so every later wait listens for it.
-async fn confirm(stream: Stream, question: &str) -> Result<bool, Failure> {
-    Interrupt::listen().run_until_pressed(terminal::confirm(stream, question)).await.unwrap_or(Ok(false))
+async fn unless_interrupted<T>(
+    interrupt: &Interrupt,
+    work: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
+    interrupt.race(work).await.unwrap_or_else(|| Err(Failure::new(NOTHING_CREATED)))
+}
+
+fn is_server_dry_run(args: &CreateArgs) -> bool {
+    args.dry_run.as_deref() == Some("server")
+}
+
+/// Lists the namespace's queues, and fails early if the user may not add any.
+async fn local_queues(cluster: &Cluster, args: &CreateArgs) -> Result<Vec<QueueView>, Failure> {
+    let queues = match cluster.queues(Scope::Namespace).await {
+        // A manifest can be written without access to the cluster's queues.
+        Err(failure) if failure.is_invisible() && args.dry_run.is_some() => Vec::new(),
+        queues => queues?,
+    };
+    if args.dry_run.is_none() || is_server_dry_run(args) {
+        cluster.ensure_may_create_queues().await?;
+    }
+    Ok(queues)
+}
+
+async fn plan(
+    cluster: &Cluster,
+    args: &CreateArgs,
+    template: &Template,
+    local: Vec<QueueView>,
+    discovered: &DiscoverAnswer,
+) -> Result<Plan, Failure> {
+    // A group's queue may be in another namespace, which most users may not list.
+    let existing = match cluster.queues(Scope::AllNamespaces).await {
+        Err(failure) if failure.is_invisible() => local,
+        queues => queues?,
+    };
+    let plan = Planner { args, namespace: &cluster.namespace, template, existing: &existing, discovered }.plan();
+    if let (false, [(group, cause)], []) = (args.all, plan.skipped.as_slice(), plan.queues.as_slice()) {
+        return Err(Failure::new(format!("No queue was created for {group}: {cause}")));
+    }
+    if is_server_dry_run(args) {
+        for queue in &plan.queues {
+            cluster.validate_queue(queue).await?;
+        }
+    }
+    Ok(plan)
 }
 
 async fn discover(
@@ -68,6 +92,7 @@ async fn discover(
     args: &CreateArgs,
     template: &Template,
     local: &[QueueView],
+    interrupt: &Interrupt,
 ) -> Result<DiscoverAnswer, Failure> {
     let question = DiscoverQuestion {
         group_id: args.group.clone(),
@@ -77,24 +102,25 @@ async fn discover(
     let connected = local.iter().filter(|queue| *queue.kafka() == template.kafka);
     let is_model = |queue: &&QueueView| args.kafka.like.as_ref().is_some_and(|like| like.name == queue.name());
     if let Some(queue) = connected.max_by_key(is_model) {
-        return cluster.discover(queue.id(), &question, args.all).await;
+        return unless_interrupted(interrupt, cluster.discover(queue.id(), &question, args.all)).await;
     }
     if args.dry_run.is_some() {
         return without_kafka(args);
     }
     Stream::Err.show(Page::new().text("Inspecting Kafka through a temporary queue, which changes nothing there."))?;
-    let interrupt = Interrupt::listen();
     let probe = cluster.create_probe(&template.kafka, args.dead_letter_topic.as_deref()).await?;
-    let discovered = interrupt.run_until_pressed(cluster.discover(&probe, &question, args.all)).await;
+    let discovered = unless_interrupted(interrupt, cluster.discover(&probe, &question, args.all)).await;
     cluster.delete_probe(&probe).await?;
     match discovered {
-        None => Err(Failure::new("Nothing was created.")),
-        Some(Err(failure)) if failure.kind == FailureKind::Rejected => Err(Failure::new(format!(
-            "{}\nNothing was created. Check the Kafka flags in --help. The operator connects to Kafka from its pod, with Secrets in namespace {}.",
-            failure.message.replace(&format!("queue {} cannot be read: ", probe.name), ""),
-            cluster.namespace
-        ))),
-        Some(result) => result,
+        Err(failure) if failure.kind == FailureKind::Rejected => {
+            let cause = failure.message.replace(&format!("queue {} cannot be read: ", probe.name), "");
+            Err(Failure::new(format!(
+                "{}\n{NOTHING_CREATED} Check the Kafka flags in --help. The operator connects to Kafka from its pod, with Secrets in namespace {}.",
+                flags::instead_of_kafka_fields(&cause),
+                cluster.namespace
+            )))
+        }
+        result => result,
     }
 }
 
@@ -119,11 +145,10 @@ fn without_kafka(args: &CreateArgs) -> Result<DiscoverAnswer, Failure> {
     })
 }
 
-async fn apply(session: &Session, args: &CreateArgs, plan: &Plan) -> Result<Exit, Failure> {
+async fn apply(session: &Session, args: &CreateArgs, plan: &Plan, interrupt: &Interrupt) -> Result<Exit, Failure> {
     let Session { cluster, printer, .. } = session;
-    let interrupt = Interrupt::listen();
     for (created, queue) in plan.queues.iter().enumerate() {
-        let result = interrupt.run_until_pressed(cluster.create_queue(queue)).await;
+        let result = interrupt.race(cluster.create_queue(queue)).await;
         if let Err(failure) =
             result.unwrap_or_else(|| Err(Failure::new(format!("Interrupted at queue {}.", queue.name))))
         {
@@ -139,7 +164,7 @@ async fn apply(session: &Session, args: &CreateArgs, plan: &Plan) -> Result<Exit
     if args.no_wait {
         return Ok(Exit::Success);
     }
-    let Some(queues) = interrupt.run_until_pressed(cluster.await_queues(&plan.queues)).await.transpose()? else {
+    let Some(queues) = interrupt.race(cluster.await_queues(&plan.queues)).await.transpose()? else {
         return Ok(Exit::StillRunning);
     };
     printer.stream().show(&page::outcome(cluster, &queues))?;

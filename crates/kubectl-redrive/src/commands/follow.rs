@@ -5,8 +5,7 @@ use crate::api::{Cluster, status};
 use crate::args::StatusArgs;
 use crate::failure::{Failure, FailureKind};
 use crate::format::terminal::{LiveView, Page, Tone};
-use futures::FutureExt;
-use futures::future::{BoxFuture, Shared, pending};
+use crate::signals::Interrupt;
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::DLQReplay;
@@ -15,33 +14,6 @@ use tokio::time::{sleep, timeout};
 
 /// Delay between reconnect attempts. Each attempt may run the user's credential plugin.
 const RETRY_DELAY: Duration = Duration::from_secs(3);
-
-/// Listens for Ctrl-C and remembers it, so that a press between two waits is not lost.
-pub struct Interrupt(Shared<BoxFuture<'static, ()>>);
-
-impl Interrupt {
-    pub fn listen() -> Self {
-        let pressed = async {
-            // If no handler can be installed, Ctrl-C terminates the process as usual.
-            if tokio::signal::ctrl_c().await.is_err() {
-                pending::<()>().await;
-            }
-        };
-        let pressed = pressed.boxed().shared();
-        // The first poll installs the handler.
-        pressed.clone().now_or_never();
-        Self(pressed)
-    }
-
-    /// Runs `work` and returns its output, or `None` if Ctrl-C comes first.
-    pub async fn run_until_pressed<T>(&self, work: impl Future<Output = T>) -> Option<T> {
-        tokio::select! {
-            biased;
-            () = self.0.clone() => None,
-            output = work => Some(output),
-        }
-    }
-}
 
 pub async fn status(session: &Session, args: &StatusArgs) -> Result<Exit, Failure> {
     let replay = control::find(&session.cluster, &args.replay.name).await?;
@@ -64,7 +36,7 @@ pub async fn follow(
 ) -> Result<Exit, Failure> {
     let mut live = LiveView::on(session.printer.stream());
     let timeout_after = seconds.map_or(Duration::MAX, |seconds| Duration::from_secs(seconds.unsigned_abs().into()));
-    match interrupt.run_until_pressed(timeout(timeout_after, watch(session, &mut replay, idle, &mut live))).await {
+    match interrupt.race(timeout(timeout_after, watch(session, &mut replay, idle, &mut live))).await {
         Some(Ok(Err(failure))) if failure.kind == FailureKind::NotFound => {
             let log = session.cluster.command(&format!("log {}", session.cluster.queue_of(&replay)));
             let message = format!("{failure} Deleting a replay cancels it.\nSee what it sent:   {log}");

@@ -1,12 +1,12 @@
 //! The commands that start a replay or dismissal: preview, confirm, then run exactly what was shown.
 
-use super::follow::{self, Interrupt};
-use super::{Exit, Session, control, filter_notes, operator_text, preview, sample};
+use super::{Exit, Session, control, filter_notes, follow, operator_text, preview, sample};
 use crate::api::{Cluster, OPERATOR_TIMEOUT, narrow_remainder, status};
 use crate::args::{DismissArgs, Filters, Overrides, ReplayArgs, RestArgs, ScriptFlags, StartArgs, TypedName};
 use crate::failure::{Failure, FailureKind};
 use crate::format::terminal::{self, LiveView, Page, Stream, Tone};
 use crate::format::text::{plural, sentence};
+use crate::signals::Interrupt;
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
@@ -23,7 +23,7 @@ pub async fn preview(session: &Session, args: &ReplayArgs) -> Result<Exit, Failu
         let ready = await_preview(cluster, created.clone()).await?;
         status::ensure_readers_are_groups(&args.overrides.allow_reader, &ready).map(|()| ready)
     };
-    let ready = Interrupt::listen().run_until_pressed(checked).await;
+    let ready = Interrupt::listen().race(checked).await;
     if !matches!(&ready, Some(Ok(ready)) if preview::startable(ready).is_some()) {
         discard(cluster, &created).await?;
     }
@@ -211,8 +211,7 @@ enum Confirmation {
 impl Launch<'_> {
     async fn run(&self, object: DLQReplay) -> Result<Exit, Failure> {
         let interrupt = Interrupt::listen();
-        let confirmation =
-            interrupt.run_until_pressed(self.confirm(object.clone())).await.unwrap_or(Ok(Confirmation::Declined));
+        let confirmation = interrupt.race(self.confirm(object.clone())).await.unwrap_or(Ok(Confirmation::Declined));
         if self.owns_preview && !matches!(confirmation, Ok(Confirmation::Confirmed { .. })) {
             discard(&self.session.cluster, &object).await?;
         }
@@ -297,7 +296,7 @@ fn report_aborted() -> Result<Exit, Failure> {
 
 /// Deletes the preview. Another Ctrl-C skips this and leaves the preview to its TTL.
 async fn discard(cluster: &Cluster, preview: &DLQReplay) -> Result<(), Failure> {
-    Interrupt::listen().run_until_pressed(cluster.discard(preview)).await.unwrap_or(Ok(()))
+    Interrupt::listen().race(cluster.discard(preview)).await.unwrap_or(Ok(()))
 }
 
 /// Waits for the preview. A slow preview looks the same as a dead operator, so this also pings the operator.

@@ -4,7 +4,7 @@ use super::text::shell_quote;
 use redrive_api::Target;
 use serde_json::{Value, json};
 
-/// The DLQReplay fields that have a flag. Fields of a queue have none, so they stay as they are.
+/// The DLQReplay fields that have a flag. Fields of an existing queue have none, so they stay as they are.
 const FLAGS: [(&str, &str); 42] = [
     ("selection.offsets", "--message"),
     ("selection.sourceOffsets", "--message"),
@@ -50,6 +50,17 @@ const FLAGS: [(&str, &str); 42] = [
     ("sourcePartitions", "--source-partition"),
 ];
 
+/// The connection fields that `create` fills in from its flags.
+const KAFKA_FLAGS: [(&str, &str); 7] = [
+    ("spec.kafka.strimziCluster", "--strimzi-cluster"),
+    ("set strimziCluster.namespace", "write NAMESPACE/NAME"),
+    ("strimziCluster.listener", "--listener"),
+    ("spec.kafka.bindingSecret", "--binding-secret"),
+    ("spec.kafka.tls.caSecret", "--ca-secret"),
+    ("spec.kafka.tls.clientSecret", "--client-secret"),
+    ("spec.kafka.sasl.secret", "--sasl-secret"),
+];
+
 /// Phrases that only make sense to someone who writes manifests.
 const PHRASES: [(&str, &str); 7] = [
     ("set --", "add --"),
@@ -78,6 +89,11 @@ pub fn instead_of_fields(message: &str) -> String {
     }
     text += &message[copied..];
     PHRASES.iter().fold(without_status_references(&text), |text, (from, to)| text.replace(from, to))
+}
+
+/// Rewrites a connection error for a queue that does not exist yet.
+pub fn instead_of_kafka_fields(message: &str) -> String {
+    KAFKA_FLAGS.iter().fold(message.to_owned(), |text, (field, flag)| text.replace(field, flag))
 }
 
 /// Returns the flags for all the fields that the message gives a value for.
