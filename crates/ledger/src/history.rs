@@ -4,14 +4,15 @@ use super::entry::{Claim, Dismissed, End, Entry, Intent, Outcome, Start, Uncerta
 use super::moves::Move;
 use redrive_kafka::offset_set::{PartitionSets, by_partition};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// All entries of one dead-letter topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
     /// The latest claim. Within one installation, the claim with the highest term wins.
     pub claim: Option<Claim>,
-    /// Keyed by the DLQReplay's UID.
-    pub replays: BTreeMap<String, ReplayHistory>,
+    /// Keyed by the DLQReplay's UID. A new entry clones the history while a reader holds it, so clones share the other replays.
+    pub replays: BTreeMap<String, Arc<ReplayHistory>>,
     /// The number of entries read, including superseded ones.
     pub entries: usize,
     /// The position of the latest claim among the entries. Its owner has recovered every send that began before it.
@@ -46,7 +47,7 @@ impl History {
     pub fn add(&mut self, entry: Entry) {
         self.entries += 1;
         if let Some(uid) = entry.uid().map(str::to_owned) {
-            self.replays.entry(uid).or_default().add(entry, self.entries);
+            Arc::make_mut(self.replays.entry(uid).or_default()).add(entry, self.entries);
         } else if let Entry::Claim(claim) = entry {
             self.claim_position = self.entries;
             self.claim = Some(winning_claim(self.claim.take(), claim));
@@ -75,7 +76,7 @@ impl History {
 
     fn unresolved(&self, group: &str, include: impl Fn(&ReplayHistory) -> bool) -> PartitionSets {
         let replays = self.replays.values().filter(|replay| replay.is_for_group(group) && include(replay));
-        let unresolved: Vec<_> = replays.map(ReplayHistory::unresolved).collect();
+        let unresolved: Vec<_> = replays.map(|replay| replay.unresolved()).collect();
         merged(unresolved.iter())
     }
 
@@ -86,7 +87,7 @@ impl History {
 
     /// Finds a replay of `group` by UID, or the latest one with that name.
     pub fn find(&self, group: &str, name: &str) -> Option<(&Start, &ReplayHistory)> {
-        let replays = self.replays.values().filter_map(|replay| Some((replay.start.as_ref()?, replay)));
+        let replays = self.replays.values().filter_map(|replay| Some((replay.start.as_ref()?, replay.as_ref())));
         let named = replays.filter(|(start, _)| start.group == group && (start.uid == name || start.name == name));
         named.max_by_key(|(start, _)| start.at)
     }
@@ -176,7 +177,8 @@ impl ReplayHistory {
         for outcome in outcomes {
             merged_outcome.extend(outcome);
         }
-        self.outcomes.push(merged_outcome);
+        merged_outcome.moves.shrink_to_fit();
+        self.outcomes = vec![merged_outcome];
     }
 
     /// Returns the committed moves, each with its step and time.

@@ -25,7 +25,7 @@ pub struct Lineage {
 struct Target {
     /// Most records were not replayed, and one lookup here rules them out.
     all: OffsetSet,
-    writes: Vec<Write>,
+    writes: Vec<Arc<Write>>,
 }
 
 #[derive(Clone, Debug)]
@@ -77,8 +77,8 @@ impl Lineage {
             target.all.union_with(&sent.target_offsets);
             let similar =
                 target.writes.iter_mut().filter(|write| write.uid == uid && write.is_committed == is_committed);
-            if !Move::merge_into(similar.map(|write| &mut write.sent), sent) {
-                target.writes.push(Write { uid: uid.clone(), is_committed, sent: sent.clone() });
+            if !Move::merge_into(similar.map(|write| &mut Arc::make_mut(write).sent), sent) {
+                target.writes.push(Arc::new(Write { uid: uid.clone(), is_committed, sent: sent.clone() }));
             }
         }
     }

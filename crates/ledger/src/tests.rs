@@ -498,3 +498,15 @@ proptest! {
         prop_assert_eq!((sent, sent + unresolved), (offset as u64, total as u64));
     }
 }
+
+#[test]
+fn new_entry_copies_only_its_own_replay() {
+    let mut history = History::default();
+    history.add(Entry::Start(start("old", "billing")));
+    history.add(Entry::Start(start("new", "billing")));
+    let held = history.clone();
+
+    history.add(Entry::Outcome(outcome("new", 1, 0, vec![sent("0-9", "0-9", "100-109", 1)])));
+    assert!(std::sync::Arc::ptr_eq(&history.replays["old"], &held.replays["old"]));
+    assert_eq!((history.replays["new"].sent(), held.replays["new"].sent()), (sets(0, "0-9"), PartitionSets::new()));
+}

@@ -126,7 +126,7 @@ impl<'a> Snapshot<'a> {
     /// The replays of this queue's group. Other groups may share the topic.
     pub fn replays(&self) -> impl Iterator<Item = (&Start, &ReplayHistory)> {
         let replays = self.past.history.replays.values().filter(|replay| replay.is_for_group(self.scope.group));
-        replays.filter_map(|replay| Some((replay.start.as_ref()?, replay)))
+        replays.filter_map(|replay| Some((replay.start.as_ref()?, replay.as_ref())))
     }
 
     /// Waits for the open count, however long it takes.

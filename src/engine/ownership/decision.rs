@@ -141,7 +141,7 @@ fn find_superseding<'h>(history: &'h History, replay: &ReplayHistory, run: &RunS
 }
 
 fn started_replays(history: &History) -> impl Iterator<Item = (&ReplayHistory, &Start)> {
-    history.replays.values().filter_map(|replay| Some((replay, replay.start.as_ref()?)))
+    history.replays.values().filter_map(|replay| Some((replay.as_ref(), replay.start.as_ref()?)))
 }
 
 /// Whether `other` has dismissed any of `dlq_offsets`, or sent any of them to the destination of `start`.

@@ -39,7 +39,7 @@ impl Run {
             }
             return Err(conflict.into());
         }
-        let result = self.follow_ledger(replay, &history).await;
+        let result = self.follow_ledger(replay.map(AsRef::as_ref), &history).await;
         if result.is_err() {
             // A run that has a producer goes straight on to its steps, which may not exist yet.
             self.owner = None;
