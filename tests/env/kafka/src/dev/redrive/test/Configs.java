@@ -1,11 +1,14 @@
 package dev.redrive.test;
 
 import com.fasterxml.jackson.databind.JsonNode;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.UUID;
+import java.util.concurrent.TimeoutException;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AlterConfigOp;
 import org.apache.kafka.clients.admin.Config;
@@ -13,6 +16,10 @@ import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.FeatureUpdate;
 import org.apache.kafka.clients.admin.UpdateFeaturesOptions;
 import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.quota.ClientQuotaAlteration;
+import org.apache.kafka.common.quota.ClientQuotaEntity;
+import org.apache.kafka.common.quota.ClientQuotaFilter;
+import org.apache.kafka.common.quota.ClientQuotaFilterComponent;
 
 /** Manages the configs of topics, groups and brokers, and the cluster's feature levels. */
 final class Configs {
@@ -57,7 +64,33 @@ final class Configs {
         Arguments.texts(arguments, "delete").forEach(
             name -> changes.add(new AlterConfigOp(new ConfigEntry(name, null), AlterConfigOp.OpType.DELETE)));
         admin.incrementalAlterConfigs(Map.of(resource(arguments), changes)).all().get();
+        awaitBroker();
         return null;
+    }
+
+    /**
+     * Waits until a broker has applied the changes made so far. The controller acknowledges a change before that, and a broker
+     * describes it just before applying it. A broker handles changes in order, so this makes two more, to a quota that nothing uses.
+     * Polling the config itself would also hang if the operator reverts it.
+     */
+    private void awaitBroker() throws Exception {
+        String clientId = "barrier-" + UUID.randomUUID();
+        setQuotaAndWait(clientId, 1e9);
+        setQuotaAndWait(clientId, null);
+    }
+
+    /** A null rate removes the quota. */
+    private void setQuotaAndWait(String clientId, Double rate) throws Exception {
+        var entity = new ClientQuotaEntity(Map.of(ClientQuotaEntity.CLIENT_ID, clientId));
+        var change = new ClientQuotaAlteration.Op("controller_mutation_rate", rate);
+        admin.alterClientQuotas(List.of(new ClientQuotaAlteration(entity, List.of(change)))).all().get();
+        var filter = ClientQuotaFilter.containsOnly(List.of(ClientQuotaFilterComponent.ofEntity(ClientQuotaEntity.CLIENT_ID, clientId)));
+        Instant deadline = Instant.now().plusSeconds(30);
+        while (admin.describeClientQuotas(filter).entities().get().containsKey(entity) != (rate != null)) {
+            if (Instant.now().isAfter(deadline)) {
+                throw new TimeoutException("the broker did not apply the change");
+            }
+        }
     }
 
     /** A broker's name is its ID. An empty name selects the cluster-wide default. */
