@@ -260,6 +260,7 @@ impl Run {
                 at: now(),
             };
             self.record_with_unconfirmed(vec![Entry::End(end)]).await?;
+            self.job.ownerships.forget_replay(self.job.queue.dead_letter_topic_id, &self.job.start.uid);
         }
         self.publish(reason, message);
         Ok(())

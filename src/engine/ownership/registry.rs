@@ -15,7 +15,7 @@ pub struct Ownerships(Arc<Mutex<HashMap<TopicId, Ownership>>>);
 struct Ownership {
     /// The claim of the previous owner.
     previous_claim: Option<Claim>,
-    /// The UIDs of the replays that this process has run since the takeover.
+    /// The UIDs of the unfinished replays that this process has run since the takeover.
     replays: HashSet<String>,
 }
 
@@ -30,6 +30,13 @@ impl Ownerships {
     /// Registers that this process now runs the replay.
     pub fn register_replay(&self, topic: TopicId, uid: &str) {
         self.0.lock().entry(topic).or_default().replays.insert(uid.to_owned());
+    }
+
+    /// Forgets a replay whose end is in the ledger, because it never resumes.
+    pub fn forget_replay(&self, topic: TopicId, uid: &str) {
+        if let Some(ownership) = self.0.lock().get_mut(&topic) {
+            ownership.replays.remove(uid);
+        }
     }
 
     /// Whether this process has run the replay and no other process has owned the topic since.
@@ -60,5 +67,15 @@ mod tests {
         assert_eq!(ownerships.previous_claim(topic).map(|claim| claim.operator).as_deref(), Some("a"));
         ownerships.note_claim(topic, Some(&claim("c")), "b");
         assert!(!ownerships.has_run(topic, "r"));
+    }
+
+    #[test]
+    fn forgetting_a_replay_keeps_the_others() {
+        let ownerships = Ownerships::default();
+        let topic = TopicId::from_u128(1);
+        ownerships.register_replay(topic, "finished");
+        ownerships.register_replay(topic, "running");
+        ownerships.forget_replay(topic, "finished");
+        assert!(!ownerships.has_run(topic, "finished") && ownerships.has_run(topic, "running"));
     }
 }
