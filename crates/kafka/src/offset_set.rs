@@ -2,9 +2,11 @@
 //! scattered.
 
 pub mod by_partition;
+mod members;
 
 pub use by_partition::PartitionSets;
 
+use self::members::Members;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use roaring::RoaringTreemap;
@@ -14,7 +16,7 @@ use std::ops::RangeInclusive;
 
 /// A set of non-negative offsets. Negative values, which Kafka uses for "none" and "latest", are never members.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct OffsetSet(RoaringTreemap);
+pub struct OffsetSet(Members);
 
 impl Eq for OffsetSet {}
 
@@ -34,18 +36,18 @@ impl OffsetSet {
 
     /// Returns whether the offset was newly added. A negative offset is never added.
     pub fn insert(&mut self, offset: i64) -> bool {
-        u64::try_from(offset).is_ok_and(|offset| self.0.insert(offset))
+        u64::try_from(offset).is_ok_and(|offset| self.0.bitmap_mut().insert(offset))
     }
 
     /// Adds `range` and returns how many offsets were newly added.
     pub fn insert_range(&mut self, range: RangeInclusive<i64>) -> u64 {
         let Ok(last) = u64::try_from(*range.end()) else { return 0 };
         let first = u64::try_from(*range.start()).unwrap_or(0);
-        self.0.insert_range(first..=last)
+        self.0.bitmap_mut().insert_range(first..=last)
     }
 
     pub fn remove(&mut self, offset: i64) -> bool {
-        u64::try_from(offset).is_ok_and(|offset| self.0.remove(offset))
+        u64::try_from(offset).is_ok_and(|offset| self.0.bitmap_mut().remove(offset))
     }
 
     pub fn contains(&self, offset: i64) -> bool {
@@ -58,19 +60,24 @@ impl OffsetSet {
 
     /// Estimates the memory in bytes.
     pub fn size(&self) -> usize {
-        2 * self.0.serialized_size()
+        2 * self.0.bitmap().serialized_size()
+    }
+
+    /// Reduces the memory of a set that is kept for a long time and is not expected to change.
+    pub fn shrink_to_fit(&mut self) {
+        self.0.shrink_to_fit();
     }
 
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.0.first().is_none()
     }
 
     pub fn first(&self) -> Option<i64> {
-        self.0.min().map(as_offset)
+        self.0.first().map(as_offset)
     }
 
     pub fn last(&self) -> Option<i64> {
-        self.0.max().map(as_offset)
+        self.0.last().map(as_offset)
     }
 
     /// Iterates in ascending order.
@@ -81,58 +88,50 @@ impl OffsetSet {
     /// Returns the zero-based rank of an offset, or `None` if it is not a member.
     pub fn rank_of(&self, offset: i64) -> Option<u64> {
         let offset = u64::try_from(offset).ok()?;
-        self.0.contains(offset).then(|| self.0.rank(offset) - 1)
+        self.0.contains(offset).then(|| self.0.len_up_to(offset) - 1)
     }
 
     /// Returns the member with the given zero-based rank.
     pub fn nth(&self, rank: u64) -> Option<i64> {
-        self.0.select(rank).map(as_offset)
+        self.0.nth(rank).map(as_offset)
     }
 
     pub fn union_with(&mut self, other: &Self) {
-        self.0 |= &other.0;
+        *self.0.bitmap_mut() |= other.0.bitmap().as_ref();
     }
 
     pub fn subtract(&mut self, other: &Self) {
-        self.0 -= &other.0;
+        *self.0.bitmap_mut() -= other.0.bitmap().as_ref();
     }
 
     /// Returns the members in `from..until`.
     pub fn within(&self, from: i64, until: i64) -> Self {
         let clamp = |offset: i64| u64::try_from(offset).unwrap_or(0);
         // Trim a clone instead of intersecting, because a set of the whole range could be far larger than this one.
-        let mut within = self.0.clone();
+        let mut within = self.0.bitmap().into_owned();
         within.remove_range(..clamp(from));
         within.remove_range(clamp(until)..);
-        Self(within)
+        Self(within.into())
     }
 
     /// Counts the members in `from..until`.
     pub fn len_within(&self, from: i64, until: i64) -> u64 {
-        let below = |offset: i64| u64::try_from(offset.saturating_sub(1)).map_or(0, |last| self.0.rank(last));
+        let below = |offset: i64| u64::try_from(offset.saturating_sub(1)).map_or(0, |last| self.0.len_up_to(last));
         below(until).saturating_sub(below(from))
     }
 
     /// Counts the members that are not in `other`.
     pub fn len_without(&self, other: &Self) -> u64 {
-        self.0.difference_len(&other.0)
+        self.0.bitmap().difference_len(&other.0.bitmap())
     }
 
     pub fn is_disjoint(&self, other: &Self) -> bool {
-        self.0.is_disjoint(&other.0)
+        self.0.bitmap().is_disjoint(&other.0.bitmap())
     }
 
     /// Iterates over the maximal runs of consecutive members, in ascending order.
     pub fn ranges(&self) -> impl Iterator<Item = RangeInclusive<i64>> + '_ {
-        let mut offsets = self.iter().peekable();
-        std::iter::from_fn(move || {
-            let first = offsets.next()?;
-            let mut last = first;
-            while let Some(next) = offsets.next_if(|&next| next == last + 1) {
-                last = next;
-            }
-            Some(first..=last)
-        })
+        self.0.ranges().map(|range| as_offset(*range.start())..=as_offset(*range.end()))
     }
 
     /// Formats the set as ranges, such as `0-9,12`.
@@ -203,14 +202,15 @@ impl fmt::Display for OffsetSet {
 
 impl FromIterator<i64> for OffsetSet {
     fn from_iter<I: IntoIterator<Item = i64>>(offsets: I) -> Self {
-        Self(offsets.into_iter().filter_map(|offset| u64::try_from(offset).ok()).collect())
+        let members = offsets.into_iter().filter_map(|offset| u64::try_from(offset).ok());
+        Self(RoaringTreemap::from_iter(members).into())
     }
 }
 
 /// Serializes as base64 of the portable 64-bit Roaring format, with run compression.
 impl Serialize for OffsetSet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut compact = self.0.clone();
+        let mut compact = self.0.bitmap().into_owned();
         compact.optimize();
         let mut bytes = Vec::with_capacity(compact.serialized_size());
         compact.serialize_into(&mut bytes).map_err(ser::Error::custom)?;
@@ -218,6 +218,7 @@ impl Serialize for OffsetSet {
     }
 }
 
+/// Deserialized sets are shrunk, because the ledger's history keeps them.
 impl<'de> Deserialize<'de> for OffsetSet {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
@@ -226,7 +227,9 @@ impl<'de> Deserialize<'de> for OffsetSet {
         if set.max().is_some_and(|last| i64::try_from(last).is_err()) {
             return Err(de::Error::custom("the set contains a number that is too large for an offset"));
         }
-        Ok(Self(set))
+        let mut set = Self(set.into());
+        set.shrink_to_fit();
+        Ok(set)
     }
 }
 

@@ -118,13 +118,19 @@ impl Move {
             && ascends(&self.target_offsets, &later.target_offsets)
             && origins.as_ref().is_none_or(|(first, second)| ascends(&first.offsets, &second.offsets));
         if can_append {
-            self.dlq_offsets.union_with(&later.dlq_offsets);
-            self.source_offsets.union_with(&later.source_offsets);
-            self.target_offsets.union_with(&later.target_offsets);
+            extend(&mut self.dlq_offsets, &later.dlq_offsets);
+            extend(&mut self.source_offsets, &later.source_offsets);
+            extend(&mut self.target_offsets, &later.target_offsets);
             if let Some((first, second)) = origins {
-                first.offsets.union_with(&second.offsets);
+                extend(&mut first.offsets, &second.offsets);
             }
         }
         can_append
     }
+}
+
+/// Merged moves stay in memory with the history, so their sets are kept small.
+fn extend(offsets: &mut OffsetSet, more: &OffsetSet) {
+    offsets.union_with(more);
+    offsets.shrink_to_fit();
 }

@@ -510,3 +510,36 @@ fn new_entry_copies_only_its_own_replay() {
     assert!(std::sync::Arc::ptr_eq(&history.replays["old"], &held.replays["old"]));
     assert_eq!((history.replays["new"].sent(), held.replays["new"].sent()), (sets(0, "0-9"), PartitionSets::new()));
 }
+
+/// Returns the entries of a replay that sends 50 messages in three steps.
+fn finished_replay(number: i64) -> Vec<Entry> {
+    let uid = TopicId::from_u128(number as u128).to_string();
+    let base = 50 * number;
+    let selected = sets(0, &format!("{base}-{}", base + 49));
+    let mut entries = vec![Entry::Start(Start { selected, ..start(&uid, "billing") })];
+    for (step, first, last) in [(1, base, base), (2, base + 1, base + 10), (3, base + 11, base + 49)] {
+        let range = format!("{first}-{last}");
+        entries.push(Entry::Intent(intent(&uid, step, &range)));
+        let moves = vec![ordered(&Vec::from_iter(first..=last), &range, &range)];
+        entries.push(Entry::Outcome(outcome(&uid, step, step, moves)));
+    }
+    entries.push(Entry::End(End { uid, reason: "AllSettled".into(), ..End::default() }));
+    entries
+}
+
+#[test]
+fn finished_replays_take_little_memory() {
+    const REPLAYS: i64 = 1000;
+    let (mut history, mut lineage) = (History::default(), Lineage::default());
+    let allocated = allocation_counter::measure(|| {
+        for written in (0..REPLAYS).flat_map(finished_replay) {
+            let entry = codec::decode(DLQ, Some(written.key(DLQ).as_bytes()), Some(&codec::encode(&written)));
+            let entry = entry.unwrap().unwrap();
+            lineage.add(DLQ, &entry);
+            history.add(entry);
+        }
+    });
+    assert_eq!(history.replays.len() as i64, REPLAYS);
+    let bytes = allocated.bytes_current / REPLAYS;
+    assert!(bytes < 4500, "{bytes} bytes for each replay");
+}

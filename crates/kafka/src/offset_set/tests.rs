@@ -6,11 +6,23 @@ use std::collections::BTreeSet;
 /// Generates clustered offsets, so that runs form. Some straddle the boundary between Roaring's 32-bit halves.
 fn offsets() -> impl Strategy<Value = BTreeSet<i64>> {
     let near = prop_oneof![0..200i64, (1i64 << 32) - 40..(1i64 << 32) + 40, Just(i64::MAX)];
-    btree_set(near, 0..120)
+    let runs = vec((near.clone(), 0..30i64), 0..6);
+    let runs =
+        runs.prop_map(|runs| runs.into_iter().flat_map(|(first, more)| first..=first.saturating_add(more)).collect());
+    prop_oneof![btree_set(near, 0..120), runs]
 }
 
 fn set(members: &BTreeSet<i64>) -> OffsetSet {
     members.iter().copied().collect()
+}
+
+/// A shrunk set with few runs has a different representation.
+fn maybe_shrunk(members: &BTreeSet<i64>, shrink: bool) -> OffsetSet {
+    let mut set = set(members);
+    if shrink {
+        set.shrink_to_fit();
+    }
+    set
 }
 
 #[test]
@@ -52,6 +64,15 @@ fn long_ranges_serialize_compactly() {
 }
 
 #[test]
+fn runs_continue_across_roaring_boundaries() {
+    let text = "3,65530-200000,4294967290-4294967300,9223372036854775807";
+    let mut offsets = OffsetSet::parse(text).unwrap();
+    assert_eq!(offsets.to_ranges(), text);
+    offsets.shrink_to_fit();
+    assert_eq!(offsets.to_ranges(), text);
+}
+
+#[test]
 fn invalid_serialization_is_rejected() {
     for bad in ["\"%\"", "\"AAAA\"", "\"AQAAAAAAAAA=\"", "7"] {
         assert!(serde_json::from_str::<OffsetSet>(bad).is_err(), "{bad}");
@@ -60,8 +81,8 @@ fn invalid_serialization_is_rejected() {
 
 proptest! {
     #[test]
-    fn behaves_like_btree_set(members in offsets(), probes in vec(0..250i64, 20)) {
-        let actual = set(&members);
+    fn behaves_like_btree_set(members in offsets(), probes in vec(0..250i64, 20), shrink: bool) {
+        let actual = maybe_shrunk(&members, shrink);
         prop_assert_eq!(actual.len(), members.len() as u64);
         prop_assert_eq!(actual.is_empty(), members.is_empty());
         prop_assert_eq!(actual.iter().collect::<Vec<_>>(), members.iter().copied().collect::<Vec<_>>());
@@ -70,12 +91,15 @@ proptest! {
             prop_assert_eq!(actual.contains(probe), members.contains(&probe));
             let rank = members.iter().position(|&member| member == probe).map(|rank| rank as u64);
             prop_assert_eq!(actual.rank_of(probe), rank);
+            let within: BTreeSet<_> = members.range(probe..probe + 50).copied().collect();
+            prop_assert_eq!(actual.len_within(probe, probe + 50), within.len() as u64);
+            prop_assert_eq!(actual.within(probe, probe + 50), set(&within));
         }
     }
 
     #[test]
-    fn nth_is_inverse_of_rank(members in offsets()) {
-        let actual = set(&members);
+    fn nth_is_inverse_of_rank(members in offsets(), shrink: bool) {
+        let actual = maybe_shrunk(&members, shrink);
         for (rank, &member) in members.iter().enumerate() {
             prop_assert_eq!(actual.nth(rank as u64), Some(member));
             prop_assert_eq!(actual.rank_of(member), Some(rank as u64));
@@ -84,18 +108,29 @@ proptest! {
     }
 
     #[test]
-    fn sets_combine(a in offsets(), b in offsets()) {
-        let (mut union, mut difference) = (set(&a), set(&a));
-        union.union_with(&set(&b));
-        difference.subtract(&set(&b));
+    fn sets_combine(a in offsets(), b in offsets(), shrink_a: bool, shrink_b: bool) {
+        let (left, right) = (maybe_shrunk(&a, shrink_a), maybe_shrunk(&b, shrink_b));
+        let (mut union, mut difference) = (left.clone(), left.clone());
+        union.union_with(&right);
+        difference.subtract(&right);
         prop_assert_eq!(union, set(&a.union(&b).copied().collect()));
         prop_assert_eq!(difference, set(&a.difference(&b).copied().collect()));
-        prop_assert_eq!(set(&a).is_disjoint(&set(&b)), a.is_disjoint(&b));
+        prop_assert_eq!(left.len_without(&right), a.difference(&b).count() as u64);
+        prop_assert_eq!((left.is_disjoint(&right), left == right), (a.is_disjoint(&b), a == b));
     }
 
     #[test]
-    fn text_and_json_round_trip(members in offsets()) {
-        let actual = set(&members);
+    fn shrunk_set_can_be_changed(mut members in offsets(), added in 0..250i64, removed in 0..250i64) {
+        let mut actual = maybe_shrunk(&members, true);
+        prop_assert_eq!(actual.insert(added), members.insert(added));
+        actual.shrink_to_fit();
+        prop_assert_eq!(actual.remove(removed), members.remove(&removed));
+        prop_assert!(actual.iter().eq(members));
+    }
+
+    #[test]
+    fn text_and_json_round_trip(members in offsets(), shrink: bool) {
+        let actual = maybe_shrunk(&members, shrink);
         prop_assert_eq!(OffsetSet::parse(&actual.to_ranges()).unwrap(), actual.clone());
         let json = serde_json::to_string(&actual).unwrap();
         prop_assert_eq!(serde_json::from_str::<OffsetSet>(&json).unwrap(), actual);
