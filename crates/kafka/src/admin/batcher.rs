@@ -165,13 +165,19 @@ mod tests {
 
     #[tokio::test]
     async fn hanging_call_does_not_block_next() {
-        let hanging = |requests: Vec<u8>| match requests[..] {
-            [1] => futures::future::pending().boxed(),
-            _ => async { requests }.boxed(),
+        let called = Arc::new(tokio::sync::Notify::new());
+        let notify = called.clone();
+        let hanging = move |requests: Vec<u8>| {
+            notify.notify_one();
+            match requests[..] {
+                [1] => futures::future::pending().boxed(),
+                _ => async { requests }.boxed(),
+            }
         };
         let batcher = Batcher::<_, _>::default();
-        let mut hangs = Box::pin(batcher.submit(1, hanging));
-        assert!(timeout(10 * LINGER, &mut hangs).await.is_err());
+        let mut hangs = Box::pin(batcher.submit(1, hanging.clone()));
+        assert!(futures::poll!(&mut hangs).is_pending());
+        called.notified().await;
         assert_eq!(batcher.submit(2, hanging).await, Some(2));
         assert!(futures::poll!(&mut hangs).is_pending());
     }
