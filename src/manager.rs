@@ -9,7 +9,7 @@ use crate::controllers::{consumer_group_dlq, query, replay, share_group_dlq};
 use crate::engine::ownership::registry::Ownerships;
 use crate::payload::SchemaStore;
 use crate::queue::corrections::Corrections;
-use crate::queue::handle::Observations;
+use crate::queue::observations::Observations;
 use crate::runtime::health::{self, Health};
 use crate::runtime::lease::{Candidate, Term};
 use crate::runtime::{Config, Events, Metrics, Shutdown};
@@ -242,7 +242,7 @@ impl Manager {
             replays: Default::default(),
             edit_key: Default::default(),
             schemas: SchemaStore::new(self.client.clone(), self.connections.clone(), self.metrics.clone()),
-            observations: Observations::for_interval(self.config.resync()),
+            observations: Observations::new(self.config.resync()),
             backlogs: Backlogs::new(&self.config.ledger_topic),
             ownerships: self.ownerships.clone(),
         }

@@ -5,6 +5,7 @@ pub mod format;
 pub mod handle;
 pub mod internal_topics;
 pub mod loss;
+pub mod observations;
 pub mod samples;
 pub mod settlement;
 
@@ -63,7 +64,7 @@ impl Queue {
         let application = dlq.application();
         let broker = status.broker.as_ref();
         Some(Self {
-            sources_checked_at: dlq.object_meta().uid.as_ref().and_then(|uid| services.observations.get(uid)),
+            sources_checked_at: services.observations.last_unchanged_at(dlq),
             admin: services.clusters.admin(&settings),
             settings,
             payloads: Payloads::new(&services.schemas, dlq),

@@ -1,5 +1,6 @@
 //! A queue bound to its ledger and topic ID, with a Kafka connection that follows changes to the spec and credentials.
 
+use super::observations::Observations;
 use crate::api::Kafka;
 use crate::connect::{AdminPool, ConnectionResolver};
 use crate::kafka::TopicId;
@@ -7,7 +8,6 @@ use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
 use crate::ledger::{History, HistoryCache, Ledger, LedgerError, Lineage};
 use crate::payload::{Payloads, SchemaStore};
-use crate::runtime::{IdleCache, Millis};
 use parking_lot::Mutex;
 use std::sync::Arc;
 
@@ -19,9 +19,6 @@ pub struct Services {
     pub observations: Observations,
     pub schemas: SchemaStore,
 }
-
-/// When each queue was last reconciled against Kafka, by UID. Its status does not say, because it is written only on a change.
-pub type Observations = IdleCache<String, Millis>;
 
 /// A connection to one dead-letter topic, identified by its ID, and to its ledger.
 #[derive(Clone)]

@@ -2,9 +2,11 @@
 
 use super::helpers::replay_spec;
 use crate::query::run_query;
-use crate::support::{Operator, Scenario, accept, base64, forged_dead_letter, message, reject, until};
+use crate::support::{
+    ApiGate, Cluster, Kafka, Operator, Scenario, accept, base64, forged_dead_letter, message, reject, until,
+};
 use redrive::api::dlq_query::{GroupsQuestion, MessagesQuestion, SentQuestion};
-use redrive::api::{DLQReplayStatus, ProblemType};
+use redrive::api::{DLQReplayStatus, ProblemType, SourceStatus};
 use serde_json::{Value, json};
 
 /// Returns the values that a replay sent to the source topic, in the order of the log.
@@ -171,22 +173,57 @@ async fn preview_reports_messages_received_through_another_group() {
     assert_eq!(received.replay, format!("{name}/mail"));
 }
 
-#[tokio::test]
-async fn new_failures_of_a_recreated_source_are_sendable_at_once() {
-    let name = "messages-recreated";
-    let scenario = Scenario::with_one_partition(name, 2).await;
+/// Recreates the source topic of a queue with two dead letters, and lets three new messages fail.
+async fn fail_in_recreated_source(scenario: &Scenario) {
+    let name = &scenario.name;
     // A topic that is recreated within seconds, before the queue has recorded its ID, cannot be distinguished from the new one.
-    let status = || async { scenario.dlqs().get(name).await.expect("the ShareGroupDLQ").status.unwrap_or_default() };
-    until("the source's ID", status, |status| !status.sources.is_empty()).await;
+    until("the source's ID", || recorded_sources(scenario), |sources| !sources.is_empty()).await;
     scenario.clients.request("deleteTopic", json!({"topic": name})).await;
     let create = || scenario.clients.try_request("createTopic", json!({"topic": name, "partitions": 1, "configs": {}}));
     until("the recreated topic", create, Result::is_ok).await.expect("the topic is created");
     scenario.clients.produce(name, 3, 1).await;
     scenario.reject_until(5).await;
-    scenario.create_replay("plan", json!({})).await;
-    let preview = scenario.until_previewed("plan").await;
+}
+
+async fn recorded_sources(scenario: &Scenario) -> Vec<SourceStatus> {
+    scenario.dlqs().get(&scenario.name).await.expect("the ShareGroupDLQ").status.unwrap_or_default().sources
+}
+
+async fn assert_only_new_failures_are_sendable(scenario: &Scenario, replay: &str) {
+    scenario.create_replay(replay, json!({})).await;
+    let preview = scenario.until_previewed(replay).await;
     let payload = preview.payload.unwrap_or_default();
     assert_eq!((payload.original, payload.unavailable), (3, 2), "{}", preview.summary);
+}
+
+#[tokio::test]
+async fn new_failures_of_a_recreated_source_are_sendable_at_once() {
+    let scenario = Scenario::with_one_partition("messages-recreated", 2).await;
+    fail_in_recreated_source(&scenario).await;
+    assert_only_new_failures_are_sendable(&scenario, "plan").await;
+}
+
+#[tokio::test]
+async fn new_failures_are_sendable_while_the_status_has_the_old_source_id() {
+    let name = "messages-stale-status";
+    let (cluster, kafka) = (Cluster::shared().await, Kafka::shared().await);
+    cluster.create_namespace(name).await;
+    kafka.clients().create_topic(name, 1, json!({})).await;
+    let gate = ApiGate::start(cluster);
+    let operator = Operator::start_behind(&gate, name, &["--resync-seconds", "1"]).await;
+    let scenario = Scenario::start_with_operator(kafka, name, 1, operator).await.add_dead_letters(2, json!({})).await;
+    gate.fail_statuses(Some("otherUntil"));
+    fail_in_recreated_source(&scenario).await;
+    // The second of these writes comes from a reconcile that began after the last dead letter.
+    for _ in 0..2 {
+        let rejection = gate.reject_status("otherUntil");
+        until("a status write", async || rejection.patch(), Option::is_some).await;
+    }
+    assert_only_new_failures_are_sendable(&scenario, "before").await;
+
+    gate.fail_statuses(None);
+    until("the new ID", || recorded_sources(&scenario), |sources| sources[0].other_until.is_some()).await;
+    assert_only_new_failures_are_sendable(&scenario, "after").await;
 }
 
 #[tokio::test]

@@ -29,6 +29,8 @@ struct Shared {
     patch_rules: Mutex<Vec<Arc<PatchRule>>>,
     /// While this is set, GET requests whose path contains the string fail with the code.
     failing_reads: Mutex<Option<(String, StatusCode)>>,
+    /// While this is set, status patches that contain the string fail with 503.
+    failing_statuses: Mutex<Option<String>>,
     /// The method and URI of each request.
     requests: Mutex<Vec<String>>,
 }
@@ -109,6 +111,11 @@ impl ApiGate {
         *self.shared.failing_reads.lock().expect("no panic while locked") = rule;
     }
 
+    /// Fails every status patch that contains the given text. `None` lets them through again.
+    pub fn fail_statuses(&self, contains: Option<&str>) {
+        *self.shared.failing_statuses.lock().expect("no panic while locked") = contains.map(str::to_owned);
+    }
+
     /// Rejects the next status patch that contains the given text with 409 Conflict.
     pub fn reject_status(&self, contains: &str) -> PatchRejection {
         self.add_patch_rule(true, contains, StatusCode::CONFLICT)
@@ -136,7 +143,9 @@ impl Shared {
                 return Some(rule.code);
             }
         }
-        None
+        let failing = self.failing_statuses.lock().expect("no panic while locked");
+        let fails = is_status && failing.as_ref().is_some_and(|text| patch.contains(text));
+        fails.then_some(StatusCode::SERVICE_UNAVAILABLE)
     }
 }
 

@@ -40,7 +40,7 @@ impl Caches {
 pub struct Observed {
     pub kafka: Result<Box<KafkaState>, ObserveError>,
     pub schemas: SchemaHealth,
-    /// When the previous observation of Kafka began.
+    /// When the last observation of Kafka began that found no source topic recreated.
     pub last_observed_at: Option<Millis>,
     pub now: Millis,
 }
@@ -108,12 +108,11 @@ impl KafkaState {
 }
 
 pub async fn observe(context: &Context, caches: &Caches, object: &ConsumerGroupDLQ) -> Observed {
-    let uid = object.metadata.uid.clone().unwrap_or_default();
-    let last_observed_at = context.observations.get(&uid);
+    let last_observed_at = context.observations.last_unchanged_at(object);
     let started_at = now();
     let (kafka, schemas) = tokio::join!(observe_kafka(context, caches, object), schema_health(context, object));
-    if kafka.is_ok() {
-        context.observations.insert(uid, started_at);
+    if let Ok(kafka) = &kafka {
+        context.observations.record(object, &kafka.source_ids, started_at);
     }
     Observed { kafka, schemas, last_observed_at, now: now() }
 }

@@ -290,13 +290,12 @@ impl Controller {
     }
 
     async fn observe(&self, object: &ShareGroupDLQ) -> Observed {
-        let uid = object.metadata.uid.clone().unwrap_or_default();
-        let recent =
-            RecentActivity { last_observed_at: self.context.observations.get(&uid), ..self.states.recent(object) };
+        let last_observed_at = self.context.observations.last_unchanged_at(object);
+        let recent = RecentActivity { last_observed_at, ..self.states.recent(object) };
         let started_at = jiff::Timestamp::now();
         let observed = observe::observe(&self.context, &self.caches, object, &self.index, recent).await;
-        if matches!(observed.kafka, KafkaObservation::Reached(_)) {
-            self.context.observations.insert(uid, started_at.as_millisecond());
+        if let KafkaObservation::Reached(kafka) = &observed.kafka {
+            self.context.observations.record(object, &kafka.source_ids, started_at.as_millisecond());
         }
         observed
     }

@@ -13,7 +13,7 @@ pub const MAX_SOURCES: usize = 100;
 const MAX_EARLIER: usize = 10;
 
 /// Builds `status.sources`. Old entries stay while there is room, because a deleted topic may be recreated later.
-/// `last_observed_at` is when the previous observation of Kafka began.
+/// `last_observed_at` is when the last observation of Kafka began that found no source topic recreated.
 pub fn status(
     object: &dyn QueueResource,
     kafka: &QueueState<'_>,

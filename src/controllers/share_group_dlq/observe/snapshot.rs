@@ -37,7 +37,7 @@ pub struct RecentActivity {
     pub group_changed: bool,
     /// The topic whose creation Kafka did not confirm. If a topic with this name appears, Redrive created it.
     pub unconfirmed_creation: Option<String>,
-    /// When the previous observation of Kafka began, in milliseconds since the epoch.
+    /// When the last observation of Kafka began that found no source topic recreated, in milliseconds since the epoch.
     pub last_observed_at: Option<i64>,
     /// Whether the topic and group matched the current spec when they were last observed.
     pub in_sync: InSync,
