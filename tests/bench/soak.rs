@@ -17,6 +17,7 @@ const INCIDENTS_PER_MINUTE: usize = 4;
 const REPORTS: usize = 6;
 /// The operator keeps three finished runs, and one more may be ending.
 const MAX_AUTOMATIC_REPLAYS: usize = 4;
+const MAX_GROWTH: f64 = 1.1;
 
 /// Simulates an incident: messages fail, and a user browses them, previews a replay and starts it.
 async fn incident(scenario: &Scenario, queue: &str, name: &str) {
@@ -46,16 +47,39 @@ async fn enable_auto_replay(scenario: &Scenario, queue: &str) {
     scenario.dlqs().patch(queue, &PatchParams::default(), &Patch::Merge(patch)).await.expect("set autoReplay");
 }
 
-async fn report(scenario: &Scenario, gate: &ApiGate, incidents: usize) {
+/// What the operator used between two reports.
+struct Usage {
+    /// The median of one sample after each incident, in MiB.
+    allocated: f64,
+    kafka_requests: usize,
+    api_requests: usize,
+}
+
+async fn report(scenario: &Scenario, gate: &ApiGate, incidents: usize, mut allocated: Vec<u64>) -> Usage {
     let automatic = scenario.replays().list_metadata(&ListParams::default().labels(AUTO_REPLAY_RUN)).await;
     let automatic = automatic.expect("list the replays").items.len();
     assert!(automatic <= MAX_AUTOMATIC_REPLAYS, "{automatic} automatic DLQReplays exist");
     let memory = scenario.operator.peak_memory() >> 20;
-    let allocated = scenario.operator.allocated_memory() as f64 / f64::from(1 << 20);
+    allocated.sort_unstable();
+    let allocated = allocated[allocated.len() / 2] as f64 / f64::from(1 << 20);
     let files = scenario.operator.open_files();
     let kafka: usize = scenario.kafka.proxy.take_request_counts().values().sum();
     let api = gate.take_requests().len();
     println!("| {incidents} | {memory} MiB | {allocated:.1} MiB | {files} | {kafka} | {api} | {automatic} |");
+    Usage { allocated, kafka_requests: kafka, api_requests: api }
+}
+
+/// Compares the last period with the second, because caches and connection pools fill during the first.
+fn assert_flat(periods: &[Usage]) {
+    let [_, early, .., late] = periods else { panic!("the soak is too short") };
+    let growth = [
+        ("allocated memory", late.allocated / early.allocated),
+        ("requests to Kafka", late.kafka_requests as f64 / early.kafka_requests as f64),
+        ("requests to the API server", late.api_requests as f64 / early.api_requests as f64),
+    ];
+    for (name, ratio) in growth {
+        assert!(ratio <= MAX_GROWTH, "{name} grew by a factor of {ratio:.2}");
+    }
 }
 
 #[tokio::test]
@@ -77,15 +101,19 @@ async fn sustained_load_fires_no_alerts() {
     println!(
         "\n| incidents | peak memory | allocated | open files | requests to Kafka | to the API server | automatic DLQReplays |"
     );
+    let mut periods = Vec::new();
+    let mut allocated = Vec::new();
     for (index, queue) in (1..=incidents).zip(names.iter().cycle()) {
         let name = format!("incident-{index}");
         tokio::join!(incident(&scenario, queue, &name), outage(&scenario, &automatic));
         interval.tick().await;
+        allocated.push(scenario.operator.allocated_memory());
         if index % incidents.div_ceil(REPORTS) == 0 {
-            report(&scenario, &gate, index).await;
+            periods.push(report(&scenario, &gate, index, std::mem::take(&mut allocated)).await);
         }
     }
     prometheus.finds("max_over_time(redrive_open_messages[30d]) > 0").await;
     assert_eq!(prometheus.query(r#"max_over_time(ALERTS{alertstate="firing"}[30d])"#).await, Ok(vec![]));
     println!("no alert fired");
+    assert_flat(&periods);
 }
