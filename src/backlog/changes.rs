@@ -2,7 +2,7 @@
 
 use super::chunk::Chunk;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
-use crate::ledger::{History, Lineage, PositionSet, ReplayHistory};
+use crate::ledger::{Checkpoint, History, Lineage, PositionSet, ReplayHistory};
 use crate::runtime::Millis;
 use crate::scan::topics::{LogRange, TopicInfo};
 use std::collections::BTreeMap;
@@ -13,23 +13,37 @@ pub const COMPACTION_CHECK_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Changes whenever a replay handles more messages or learns more about them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Revision {
+struct Revision {
     sent: u64,
     other_entries: usize,
     unconfirmed_at: Option<i64>,
 }
 
-/// The revision of each of a group's replays, by UID.
-pub type Revisions = BTreeMap<String, Revision>;
+impl Revision {
+    fn new(replay: &ReplayHistory) -> Self {
+        Self {
+            sent: replay.sent_moves().map(|(sent, ..)| sent.dlq_offsets.len()).sum(),
+            other_entries: replay.uncertain.len() + replay.dismissed.len(),
+            unconfirmed_at: replay.unconfirmed.as_ref().map(|entry| entry.at),
+        }
+    }
+}
 
-pub fn revisions(history: &History, group: &str) -> Revisions {
-    let revision = |replay: &ReplayHistory| Revision {
-        sent: replay.sent_moves().map(|(sent, ..)| sent.dlq_offsets.len()).sum(),
-        other_entries: replay.uncertain.len() + replay.dismissed.len(),
-        unconfirmed_at: replay.unconfirmed.as_ref().map(|entry| entry.at),
-    };
-    let replays = history.replays.iter().filter(|(_, replay)| replay.is_for_group(group));
-    replays.map(|(uid, replay)| (uid.clone(), revision(replay))).collect()
+/// The state of a group's replays at the time of a count.
+#[derive(Default)]
+pub struct Revisions {
+    checkpoint: Checkpoint,
+    /// The replays that the checkpoint does not cover, by UID.
+    replays: BTreeMap<String, Revision>,
+}
+
+impl Revisions {
+    pub fn new(history: &History, group: &str) -> Self {
+        let checkpoint = history.checkpoint();
+        let replays = history.candidates_since(&checkpoint).filter(|replay| replay.is_for_group(group));
+        let replays = replays.map(|replay| (replay.start().uid.clone(), Revision::new(&replay))).collect();
+        Self { checkpoint, replays }
+    }
 }
 
 /// What the replays that have changed may have closed or reopened.
@@ -43,13 +57,17 @@ pub struct LedgerChanges<'a> {
 }
 
 impl<'a> LedgerChanges<'a> {
-    pub fn new(history: &History, before: &Revisions, after: &Revisions, lineage: Option<&'a Lineage>) -> Self {
+    pub fn new(history: &History, group: &str, before: &Revisions, lineage: Option<&'a Lineage>) -> Self {
         let mut changes = Self { lineage, ..Self::default() };
-        for (uid, revision) in after.iter().filter(|(uid, revision)| before.get(*uid) != Some(revision)) {
-            let Some(replay) = history.replays.get(uid) else { continue };
-            changes.add_handled(replay);
+        for replay in history.candidates_since(&before.checkpoint).filter(|replay| replay.is_for_group(group)) {
+            let revision = Revision::new(&replay);
+            let previous = before.replays.get(&replay.start().uid);
+            if previous == Some(&revision) {
+                continue;
+            }
+            changes.add_handled(&replay);
             if let Some(entry) = &replay.unconfirmed
-                && before.get(uid).and_then(|before| before.unconfirmed_at) != revision.unconfirmed_at
+                && previous.and_then(|previous| previous.unconfirmed_at) != revision.unconfirmed_at
             {
                 by_partition::add(&mut changes.reopened_dead_letters, &entry.expired);
                 by_partition::add(&mut changes.reopened_dead_letters, &entry.skipped);
@@ -63,15 +81,8 @@ impl<'a> LedgerChanges<'a> {
         for handled in [&replay.sent(), &replay.uncertain_offsets(), &replay.dismissed()].into_iter().chain(redundant) {
             by_partition::add(&mut self.handled_dead_letters, handled);
         }
-        let moves = replay.sent_moves().chain(replay.uncertain_moves());
-        let moves = moves.map(|(sent, ..)| (sent.source_partition(), &sent.source_offsets, &sent.origins));
-        let dismissals = replay.dismissed.iter().flat_map(|entry| &entry.dismissals);
-        let dismissals = dismissals.map(|entry| (entry.source_partition(), &entry.source_offsets, &entry.origins));
-        for (source, offsets, origins) in moves.chain(dismissals) {
-            self.handled_messages.add(source, offsets);
-            if let Some(origins) = origins {
-                self.handled_messages.add(origins.partition(), &origins.offsets);
-            }
+        for (partition, offsets) in replay.messages() {
+            self.handled_messages.add(partition, offsets);
         }
     }
 

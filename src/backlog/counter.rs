@@ -148,9 +148,8 @@ impl Counter {
         log: &BTreeMap<i32, LogRange>,
         topics: &BTreeMap<String, TopicInfo>,
     ) {
-        let revisions = changes::revisions(&past.history, group);
         let lineage = (past.lineage.revision() != self.lineage_revision).then_some(&*past.lineage);
-        let changes = LedgerChanges::new(&past.history, &self.revisions, &revisions, lineage);
+        let changes = LedgerChanges::new(&past.history, group, &self.revisions, lineage);
         let now = now();
         self.chunks.retain(|(partition, _), chunk| {
             chunk.clear_if_closed(|offset| past.closed_by(*partition, offset).is_some());
@@ -162,7 +161,7 @@ impl Counter {
                 && log.is_some_and(|log| until < log.end);
             !is_deleted && !can_grow && !changes.affect(chunk) && !changes::has_lost_records(chunk, log, topics, now)
         });
-        self.revisions = revisions;
+        self.revisions = Revisions::new(&past.history, group);
         self.lineage_revision = past.lineage.revision();
     }
 

@@ -11,7 +11,7 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
-use crate::ledger::{Lineage, Position};
+use crate::ledger::{Lineage, Link, Position};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// Limits the records that an unrequested check reads, so that a preview finishes in seconds.
@@ -91,7 +91,8 @@ impl KeyedMessages {
                     let Some(key) = KeyDigest::from_record(&record) else { continue };
                     let at =
                         Position { topic: &partition.topic, id, partition: partition.partition, offset: record.offset };
-                    newest.add(key, first_offset(at, lineage.link(at).and_then(|link| link.origin())));
+                    let link = lineage.link(at);
+                    newest.add(key, first_offset(at, link.as_ref().and_then(Link::origin)));
                 }
             }
             for message in messages.iter().filter(|message| newest.supersedes(message)) {

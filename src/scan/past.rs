@@ -58,7 +58,7 @@ impl Past {
     }
 
     /// Returns the action that sent or dismissed this exact dead letter. Nothing else needs to be looked up about it.
-    pub fn closed_by(&self, partition: i32, offset: i64) -> Option<&Action> {
+    pub fn closed_by(&self, partition: i32, offset: i64) -> Option<Action> {
         let action = self.index.of_dead_letter(partition, offset)?;
         (!state_after(action.kind).is_open() && !self.index.is_in_doubt(partition, offset)).then_some(action)
     }

@@ -6,7 +6,7 @@ use super::scope::{ScanError, Scope};
 use super::topics::TopicInfo;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::ledger::dead_letter::DeadLetter;
-use crate::ledger::{Lineage, Move, Partition, PartitionMap, Position, PositionSet, ReplayRef};
+use crate::ledger::{Lineage, Move, PartitionMap, Position, PositionSet, ReplayRef};
 use std::collections::{BTreeMap, HashMap};
 
 /// Collects during a scan what [`Deliveries::received`] needs.
@@ -29,12 +29,7 @@ pub struct Received {
 
 impl Deliveries {
     pub fn new(lineage: &Lineage, group: &str) -> Self {
-        let mut deliveries = Self::default();
-        for (_, sent) in lineage.sent_by_others(group) {
-            let (partition, offsets) = origins(sent);
-            deliveries.replayed_by_others.add(partition, offsets);
-        }
-        deliveries
+        Self { replayed_by_others: lineage.origins_sent_by_others(group), ..Self::default() }
     }
 
     /// Must see every dead letter of the group, selected or not.
@@ -43,7 +38,7 @@ impl Deliveries {
             return;
         }
         for link in lineage.links_of_any_id(&dead_letter.source) {
-            self.failed.insert(Position::new(&dead_letter.source, link.sent.target_id));
+            self.failed.insert(Position::new(&dead_letter.source, link.sent().target_id));
         }
     }
 
@@ -67,20 +62,22 @@ impl Deliveries {
         }
         let offsets = scope.group_offsets().await?;
         let mut received = Received::default();
-        let mut latest: Option<&ReplayRef> = None;
-        for (replay, sent) in lineage.sent_by_others(scope.group) {
+        let mut latest: Option<ReplayRef> = None;
+        lineage.visit_sent_by_others(scope.group, |replay, sent| {
             let topic = topics
                 .get(&sent.target.topic)
                 .filter(|topic| topic.found().is_some_and(|topic| topic.id == sent.target_id));
             let log = topic.and_then(|topic| topic.log_ranges.get(&sent.target.partition));
-            let (Some(log), Some(group)) = (log, offsets.get(&sent.target)) else { continue };
+            let (Some(log), Some(group)) = (log, offsets.get(&sent.target)) else { return };
             // The reported start offset trails by one state write, which the lag does not.
             let passed = if group.lag == Some(0) { log.end } else { group.start.unwrap_or(0) };
-            if self.add_received(sent, &sent.target_offsets.within(log.start, passed), &mut received.dead_letters) {
-                latest = latest.into_iter().chain([replay]).max_by_key(|replay| replay.started_at);
+            if self.add_received(sent, &sent.target_offsets.within(log.start, passed), &mut received.dead_letters)
+                && latest.as_ref().is_none_or(|latest| latest.started_at <= replay.started_at)
+            {
+                latest = Some(replay.clone());
             }
-        }
-        Ok(latest.map(|replay| Received { replay: replay.name.clone(), ..received }))
+        });
+        Ok(latest.map(|replay| Received { replay: replay.name, ..received }))
     }
 
     /// Returns whether any of the `passed` records is of a selected message.
@@ -93,7 +90,7 @@ impl Deliveries {
         if sent.origins.is_none() && processed != sent.target_offsets {
             return false;
         }
-        let (partition, origins) = origins(sent);
+        let (partition, origins) = sent.origins_or_sources();
         let Some(selected) = self.selected.get(partition) else { return false };
         let mut has_any = false;
         for (origin, target) in origins.iter().zip(sent.target_offsets.iter()) {
@@ -105,12 +102,5 @@ impl Deliveries {
             }
         }
         has_any
-    }
-}
-
-fn origins(sent: &Move) -> (Partition<'_>, &OffsetSet) {
-    match &sent.origins {
-        Some(origins) => (origins.partition(), &origins.offsets),
-        None => (sent.source_partition(), &sent.source_offsets),
     }
 }

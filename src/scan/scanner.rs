@@ -43,7 +43,7 @@ pub struct Scanner<'a> {
     pub classifier: Classifier<'a>,
     matcher: Matcher,
     content: ContentScan,
-    remainder: Option<Remainder<'a>>,
+    remainder: Option<Remainder>,
     limit: Option<Limit>,
     /// The messages that the selection excludes through any of their dead letters.
     excluded: MessageSet,

@@ -46,10 +46,8 @@ pub fn build(
     for source in sources {
         timelines.entry(source.topic.clone()).or_default().add_status(source);
     }
-    for start in history.starts() {
-        for (topic, id) in &start.topics {
-            timelines.entry(topic.clone()).or_default().record_id(*id, start.at);
-        }
+    for (topic, id, at) in history.topic_ids() {
+        timelines.entry(topic.to_owned()).or_default().record_id(id, at);
     }
     timelines
 }

@@ -101,22 +101,23 @@ async fn assert_ledger_matches_statuses(release: Release, topic: &str, handled: 
     let dlq = dead_letter_topic_id(&rows).parse().expect("a topic ID");
     let ledger = restore_ledger(&format!("released.ledger.{}", release.0), 8, &rows).await;
     let history = HistoryCache::default().read(&ledger, &admin, &settings, dlq).await.expect("the ledger is readable");
-    assert_eq!((history.entries, history.replays.len()), (rows.lines().count(), 6));
+    assert_eq!((history.entries, history.replays().count()), (rows.lines().count(), 6));
 
     let ids = |sets: &PartitionSets| dead_letter_ids("dlq", sets);
     let objects = parse_objects(&release.read("objects.json"));
-    for (uid, replay) in &history.replays {
+    for replay in history.replays() {
+        let uid = &replay.start().uid;
         let object = objects.iter().find(|object| object["metadata"]["uid"] == *uid).expect("the replay's object");
         let status = serde_json::from_value::<DLQReplay>(object.clone()).expect("a replay").status.expect("a status");
         assert_eq!(ids(&replay.sent()), dead_letter_headers("dlq", &[&status.sent]), "{uid}");
         assert_eq!(ids(&replay.uncertain_offsets()), dead_letter_headers("dlq", &[&status.uncertain]), "{uid}");
         assert_eq!(replay.end.as_ref().map_or("Suspended", |end| end.reason.as_str()), reason(&status));
     }
-    let dismissed: Vec<_> = history.replays.values().flat_map(|replay| ids(&replay.dismissed())).collect();
+    let dismissed: Vec<_> = history.replays().flat_map(|replay| ids(&replay.dismissed())).collect();
     assert_eq!(dismissed, ids(&[(0, (20..25).collect())].into()));
 
     let mut closed = PartitionSets::new();
-    for replay in history.replays.values() {
+    for replay in history.replays() {
         for (sent, ..) in replay.sent_moves().filter(|(sent, ..)| sent.is_to(None)) {
             closed.entry(sent.dlq_partition).or_default().union_with(&sent.dlq_offsets);
         }

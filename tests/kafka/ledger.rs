@@ -143,8 +143,8 @@ async fn history_holds_only_its_own_queues_entries() {
 
     let history = fixture.read(&ledger, dlq).await.unwrap();
     assert_eq!(history.claim.as_ref().map(|claim| claim.term), Some(2));
-    assert_eq!(history.replays.keys().collect::<Vec<_>>(), ["a"]);
-    let replay = &history.replays["a"];
+    assert_eq!(history.replays().map(|replay| replay.start().uid.clone()).collect::<Vec<_>>(), ["a"]);
+    let replay = history.replay("a").expect("a replay");
     assert_eq!(replay.start.as_ref().map(|start| Entry::Start(start.clone())), Some(start("a")));
     assert_eq!(replay.sent()[&0].to_ranges(), "100-299");
 }
@@ -187,7 +187,7 @@ async fn entry_of_several_mebibytes_round_trips() {
     assert!(size > 5 << 20, "{size} bytes");
     write(fixture.sender(dlq).await, &ledger, dlq, std::slice::from_ref(&entry)).await;
     let history = fixture.read(&ledger, dlq).await.unwrap();
-    assert_eq!(history.replays["large"].start.clone().map(Entry::Start), Some(entry));
+    assert_eq!(history.replay("large").expect("a replay").start.clone().map(Entry::Start), Some(entry));
 }
 
 #[tokio::test]
@@ -202,7 +202,7 @@ async fn ten_thousand_entries_are_read() {
         sender = write(sender, &ledger, dlq, batch).await;
     }
     let history = fixture.read(&ledger, dlq).await.unwrap();
-    assert_eq!(history.replays["a"].outcomes.len(), 10_000);
+    assert_eq!(history.replay("a").expect("a replay").outcomes.len(), 10_000);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -224,7 +224,7 @@ async fn successor_reads_only_committed_entries() {
     let second = fixture.sender(dlq).await;
     let history = fixture.read(&ledger, dlq).await.unwrap();
     assert_eq!(history.claim.as_ref().map(|claim| claim.term), Some(1));
-    assert!(history.replays["a"].outcomes.is_empty());
+    assert!(history.replay("a").expect("a replay").outcomes.is_empty());
     resume.send(()).unwrap();
     assert!(matches!(first.await.unwrap().err(), Some(SendError::Fenced { .. })));
     write(second, &ledger, dlq, &[claim(2)]).await;

@@ -147,7 +147,7 @@ impl World {
     /// Models recovery: messages that have an intent but no outcome become uncertain if they are on the target.
     fn take_over(&mut self) {
         let history = self.history();
-        let Some(replay) = history.replays.get(UID) else { return };
+        let Some(replay) = history.replay(UID) else { return };
         let open = replay.unresolved();
         let is_open = |dlq_offset: i64| open.values().any(|set| set.contains(dlq_offset));
         let aborted =
@@ -165,31 +165,31 @@ impl World {
     fn rejoin(&mut self) {
         self.take_over();
         let history = self.history();
-        let Some(replay) = history.replays.get(UID) else { return };
+        let Some(replay) = history.replay(UID) else { return };
         let owner = &mut self.owner;
         let left_out = |account: &Account| count(&account.uncertain) + count(&account.skipped);
         let before = left_out(&owner.account);
-        let new = owner.account.update_from_ledger(replay, &mut owner.index);
+        let new = owner.account.update_from_ledger(&replay, &mut owner.index);
         let sent = new.iter().map(|moved| moved.dlq_offsets.len()).sum();
         owner.canary.record_batch(sent, left_out(&owner.account) - before, 0);
         owner.intended.clear();
-        owner.batches = next_batch_number(replay).max(owner.batches + 1);
+        owner.batches = next_batch_number(&replay).max(owner.batches + 1);
     }
 
     /// Switches to a new process that knows only the ledger, and returns the previous owner.
     fn replace_owner(&mut self) -> Option<Owner> {
         self.take_over();
         let history = self.history();
-        let replay = history.replays.get(UID)?;
+        let replay = history.replay(UID)?;
         let mut account = Account::new(sets(0..self.selected), PartitionSets::new());
         let mut index = SentIndex::default();
-        account.update_from_ledger(replay, &mut index);
+        account.update_from_ledger(&replay, &mut index);
         if !(replay.released || self.resumes) {
             self.end();
         }
-        let already = account.prior_progress(replay, 0);
+        let already = account.prior_progress(&replay, 0);
         let canary = Canary::resume(self.policy, self.selected.unsigned_abs(), true, already, 0);
-        let batches = next_batch_number(replay);
+        let batches = next_batch_number(&replay);
         let owner = Owner { account, index, canary, intended: Vec::new(), batches };
         Some(std::mem::replace(&mut self.owner, owner))
     }
@@ -322,7 +322,7 @@ impl World {
         let twice: Vec<_> = seen.iter().filter(|(_, times)| **times > 1).collect();
         prop_assert!(twice.is_empty(), "on the target more than once: {twice:?}");
         let history = self.history();
-        let Some(replay) = history.replays.get(UID) else { return Ok(()) };
+        let Some(replay) = history.replay(UID) else { return Ok(()) };
         let committed = sets(self.target.iter().filter(|record| record.committed).map(|record| record.dlq_offset));
         prop_assert_eq!(replay.sent(), committed, "the ledger lists exactly what was committed");
         let account = &self.owner.account;

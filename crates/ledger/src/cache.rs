@@ -58,18 +58,16 @@ impl HistoryCache {
         settings: &Settings,
     ) -> Result<Arc<Lineage>, LedgerError> {
         let add = |lineage: &mut Arc<Lineage>, record: &Record| {
-            match codec::decode_kinds(
-                &["start", "outcome", "uncertain"],
-                record.key.as_deref(),
-                record.value.as_deref(),
-            ) {
+            match codec::decode_kinds(&Lineage::KINDS, record.key.as_deref(), record.value.as_deref()) {
                 Ok(Some((dlq, entry))) => Arc::make_mut(lineage).add(dlq, &entry),
                 Ok(None) => {}
                 Err(error) => tracing::warn!(record.partition, record.offset, %error, "cannot decode a ledger entry"),
             }
             Ok(())
         };
-        self.lineages.read((settings.clone(), ledger.clone(), None), admin, add).await
+        let shared = self.lineages.read((settings.clone(), ledger.clone(), None), admin, add).await?;
+        // Each caller gets a clone, so that the blocks it decodes are freed when it is done.
+        Ok(Arc::new(Lineage::clone(&shared)))
     }
 }
 

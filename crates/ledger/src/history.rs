@@ -1,45 +1,28 @@
 //! Folds the ledger's entries about one dead-letter topic into the history of what was sent.
 
-use super::entry::{Claim, Dismissed, End, Entry, Intent, Outcome, Start, Uncertain, Unconfirmed};
-use super::moves::Move;
-use redrive_kafka::offset_set::{PartitionSets, by_partition};
+mod finished;
+
+pub(super) use self::finished::FinishedReplays;
+use super::archive::{BlockId, Checkpoint};
+use super::entry::{Claim, Entry};
+use super::replay_history::{ReplayHistory, StartedReplay, merged};
+use redrive_kafka::TopicId;
+use redrive_kafka::offset_set::PartitionSets;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// All entries of one dead-letter topic.
+/// All entries of one dead-letter topic. Each replay is either in `recent` or in `finished`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
     /// The latest claim. Within one installation, the claim with the highest term wins.
     pub claim: Option<Claim>,
-    /// Keyed by the DLQReplay's UID. A new entry clones the history while a reader holds it, so clones share the other replays.
-    pub replays: BTreeMap<String, Arc<ReplayHistory>>,
     /// The number of entries read, including superseded ones.
     pub entries: usize,
     /// The position of the latest claim among the entries. Its owner has recovered every send that began before it.
-    pub(super) claim_position: usize,
-}
-
-/// All entries of one replay.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ReplayHistory {
-    pub start: Option<Start>,
-    /// The latest intent.
-    pub intent: Option<Intent>,
-    /// The position of that intent among the history's entries.
-    pub(super) intent_position: usize,
-    /// The positions of the start, and of the latest entry that sent or dismissed messages.
-    pub(super) start_position: usize,
-    last_action_position: usize,
-    /// Sorted by step and batch.
-    pub outcomes: Vec<Outcome>,
-    /// Sorted by step and number.
-    pub uncertain: Vec<Uncertain>,
-    pub unconfirmed: Option<Unconfirmed>,
-    /// Sorted by number.
-    pub dismissed: Vec<Dismissed>,
-    /// Whether the last owner released the replay gracefully, and nothing was sent since.
-    pub released: bool,
-    pub end: Option<End>,
+    claim_position: usize,
+    /// Keyed by the DLQReplay's UID. A new entry clones the history while a reader holds it, so clones share the other replays.
+    pub(super) recent: BTreeMap<String, Arc<ReplayHistory>>,
+    pub(super) finished: Arc<FinishedReplays>,
 }
 
 impl History {
@@ -47,16 +30,94 @@ impl History {
     pub fn add(&mut self, entry: Entry) {
         self.entries += 1;
         if let Some(uid) = entry.uid().map(str::to_owned) {
-            Arc::make_mut(self.replays.entry(uid).or_default()).add(entry, self.entries);
+            let mut replay = self.take(&uid).unwrap_or_default();
+            Arc::make_mut(&mut replay).add(entry, self.entries);
+            if !self.archive(&replay) {
+                self.recent.insert(uid, replay);
+            }
         } else if let Entry::Claim(claim) = entry {
             self.claim_position = self.entries;
             self.claim = Some(winning_claim(self.claim.take(), claim));
         }
     }
 
+    fn take(&mut self, uid: &str) -> Option<Arc<ReplayHistory>> {
+        if let Some(replay) = self.recent.remove(uid) {
+            return Some(replay);
+        }
+        // This check avoids cloning an archive that a reader holds.
+        self.finished.archive.blocks_with(uid).next()?;
+        let has_uid = |replay: &ReplayHistory| replay.start.as_ref().is_some_and(|start| start.uid == uid);
+        Arc::make_mut(&mut self.finished).archive.remove(uid, has_uid).map(Arc::new)
+    }
+
+    /// Returns whether the replay was archived. One with an interrupted batch is not, because the state of its messages depends on
+    /// earlier replays, and each block is indexed on its own.
+    fn archive(&mut self, replay: &ReplayHistory) -> bool {
+        let Some(start) = &replay.start else { return false };
+        replay.end.is_some() && replay.uncertain.is_empty() && Arc::make_mut(&mut self.finished).add(start, replay)
+    }
+
     /// Returns true if the topic was never claimed and has no replays.
     pub fn is_empty(&self) -> bool {
-        self.claim.is_none() && self.replays.is_empty()
+        self.claim.is_none() && self.recent.is_empty() && self.finished.archive.is_empty()
+    }
+
+    pub fn replay(&self, uid: &str) -> Option<Arc<ReplayHistory>> {
+        if let Some(replay) = self.recent.get(uid) {
+            return Some(replay.clone());
+        }
+        let mut archived = self.archived(self.finished.archive.blocks_with(uid));
+        archived.find(|replay| replay.start.as_ref().is_some_and(|start| start.uid == uid))
+    }
+
+    /// Returns the replay with this UID, if its start is in the ledger.
+    pub fn started(&self, uid: &str) -> Option<StartedReplay> {
+        StartedReplay::new(self.replay(uid)?)
+    }
+
+    /// Returns all started replays, in no particular order. This decodes every block, so prefer the narrower lookups.
+    pub fn replays(&self) -> impl Iterator<Item = StartedReplay> {
+        self.recent_and(self.finished.archive.blocks())
+    }
+
+    /// Returns the replays with this UID or name.
+    pub fn named(&self, name: &str) -> impl Iterator<Item = StartedReplay> {
+        let replays = self.recent_and(self.finished.archive.blocks_with(name));
+        replays.filter(move |replay| replay.start().uid == name || replay.start().name == name)
+    }
+
+    /// Finds a replay of `group` by UID, or the latest one with that name.
+    pub fn find(&self, group: &str, name: &str) -> Option<StartedReplay> {
+        self.named(name).filter(|replay| replay.is_for_group(group)).max_by_key(|replay| replay.start().at)
+    }
+
+    /// Returns every replay that selected or handled any of these dead letters, and possibly others.
+    pub fn candidates_for(&self, dead_letters: &PartitionSets) -> impl Iterator<Item = StartedReplay> + use<'_> {
+        self.recent_and(self.finished.blocks_at_any(dead_letters).into_iter())
+    }
+
+    pub fn checkpoint(&self) -> Checkpoint {
+        self.finished.archive.checkpoint()
+    }
+
+    /// Returns every replay that has changed since the checkpoint, and possibly others.
+    pub fn candidates_since(&self, checkpoint: &Checkpoint) -> impl Iterator<Item = StartedReplay> + use<'_> {
+        self.recent_and(self.finished.archive.blocks_since(checkpoint).into_iter())
+    }
+
+    /// Returns the replays without an end, by UID.
+    pub fn unfinished(&self) -> impl Iterator<Item = (&str, &ReplayHistory)> {
+        let replays = self.recent.iter().map(|(uid, replay)| (uid.as_str(), replay.as_ref()));
+        replays.filter(|(_, replay)| replay.end.is_none())
+    }
+
+    fn recent_and(&self, blocks: impl Iterator<Item = BlockId>) -> impl Iterator<Item = StartedReplay> {
+        self.recent.values().cloned().chain(self.archived(blocks)).filter_map(StartedReplay::new)
+    }
+
+    fn archived(&self, blocks: impl Iterator<Item = BlockId>) -> impl Iterator<Item = Arc<ReplayHistory>> {
+        blocks.flat_map(|block| self.finished.archive.read(block)).map(Arc::new)
     }
 
     /// Returns whether the replay may have a send in flight that no later owner has recovered.
@@ -71,176 +132,28 @@ impl History {
 
     /// Returns the dead letters that unfinished replays of `group` intended to send, and are not known to have sent.
     pub fn unsent(&self, group: &str) -> PartitionSets {
-        self.unresolved(group, |replay| replay.end.is_none())
+        self.unresolved(group, |_| true)
     }
 
     fn unresolved(&self, group: &str, include: impl Fn(&ReplayHistory) -> bool) -> PartitionSets {
-        let replays = self.replays.values().filter(|replay| replay.is_for_group(group) && include(replay));
-        let unresolved: Vec<_> = replays.map(|replay| replay.unresolved()).collect();
+        let replays = self.unfinished().filter(|(_, replay)| replay.is_for_group(group) && include(replay));
+        let unresolved: Vec<_> = replays.map(|(_, replay)| replay.unresolved()).collect();
         merged(unresolved.iter())
     }
 
     /// Returns the source and target topics of all replays.
     pub fn topics(&self) -> BTreeSet<String> {
-        self.starts().flat_map(|start| start.topics.keys().cloned()).collect()
+        self.topic_ids().map(|(topic, ..)| topic.to_owned()).collect()
     }
 
-    /// Finds a replay of `group` by UID, or the latest one with that name.
-    pub fn find(&self, group: &str, name: &str) -> Option<(&Start, &ReplayHistory)> {
-        let replays = self.replays.values().filter_map(|replay| Some((replay.start.as_ref()?, replay.as_ref())));
-        let named = replays.filter(|(start, _)| start.group == group && (start.uid == name || start.name == name));
-        named.max_by_key(|(start, _)| start.at)
-    }
-
-    pub fn starts(&self) -> impl Iterator<Item = &Start> {
-        self.replays.values().filter_map(|replay| replay.start.as_ref())
-    }
-}
-
-impl ReplayHistory {
-    /// Returns whether this replays dead letters of `group`.
-    pub fn is_for_group(&self, group: &str) -> bool {
-        self.start.as_ref().is_some_and(|start| start.group == group)
-    }
-
-    fn add(&mut self, entry: Entry, position: usize) {
-        match entry {
-            Entry::Claim(_) | Entry::Owned(_) => {}
-            Entry::Start(start) => self.add_start(start, position),
-            Entry::Intent(intent) => self.add_intent(intent, position),
-            Entry::Outcome(outcome) => self.add_outcome(outcome, position),
-            Entry::Uncertain(uncertain) => self.add_uncertain(uncertain),
-            Entry::Unconfirmed(unconfirmed) => self.unconfirmed = Some(unconfirmed),
-            Entry::Dismissed(dismissed) => self.add_dismissed(dismissed, position),
-            Entry::Release(_) => self.released = true,
-            Entry::End(end) => self.add_end(end),
-        }
-    }
-
-    /// A start entry may be rewritten with more information, but the replay's position stays that of the first.
-    fn add_start(&mut self, start: Start, position: usize) {
-        if self.start.replace(start).is_none() {
-            self.start_position = position;
-        }
-    }
-
-    fn add_intent(&mut self, intent: Intent, position: usize) {
-        self.released = false;
-        self.intent_position = position;
-        self.intent = Some(intent);
-    }
-
-    fn add_outcome(&mut self, outcome: Outcome, position: usize) {
-        self.released = false;
-        self.last_action_position = position;
-        let compare = |other: &Outcome| (other.step, other.batch).cmp(&(outcome.step, outcome.batch));
-        match self.outcomes.binary_search_by(compare) {
-            Ok(index) => self.outcomes[index] = outcome,
-            Err(index) => self.outcomes.insert(index, outcome),
-        }
-    }
-
-    fn add_uncertain(&mut self, uncertain: Uncertain) {
-        let key = |entry: &Uncertain| (entry.step, entry.number);
-        match self.uncertain.binary_search_by_key(&key(&uncertain), key) {
-            Ok(index) => self.uncertain[index] = uncertain,
-            Err(index) => self.uncertain.insert(index, uncertain),
-        }
-    }
-
-    fn add_dismissed(&mut self, dismissed: Dismissed, position: usize) {
-        self.released = false;
-        self.last_action_position = position;
-        match self.dismissed.binary_search_by_key(&dismissed.number, |entry| entry.number) {
-            Ok(index) => self.dismissed[index] = dismissed,
-            Err(index) => self.dismissed.insert(index, dismissed),
-        }
-    }
-
-    /// Returns whether this replay sent or dismissed anything after `other` started.
-    pub fn has_acted_since(&self, other: &Self) -> bool {
-        self.last_action_position > other.start_position
-    }
-
-    /// Returns when this replay last sent or dismissed anything, or learned that a send was interrupted.
-    pub fn last_action_time(&self) -> Option<i64> {
-        let sent = self.outcomes.last().map(|outcome| outcome.at);
-        let uncertain = self.uncertain.last().map(|entry| entry.at);
-        sent.max(uncertain).max(self.dismissed.last().map(|entry| entry.at))
-    }
-
-    /// Merges the outcomes, because nothing needs the batches of a finished replay and one outcome takes far less memory.
-    fn add_end(&mut self, end: End) {
-        self.end = Some(end);
-        let mut outcomes = std::mem::take(&mut self.outcomes).into_iter();
-        let Some(mut merged_outcome) = outcomes.next() else { return };
-        for outcome in outcomes {
-            merged_outcome.extend(outcome);
-        }
-        merged_outcome.moves.shrink_to_fit();
-        self.outcomes = vec![merged_outcome];
-    }
-
-    /// Returns the committed moves, each with its step and time.
-    pub fn sent_moves(&self) -> impl Iterator<Item = (&Move, u32, i64)> {
-        self.outcomes
-            .iter()
-            .flat_map(|outcome| outcome.moves.iter().map(|sent_move| (sent_move, outcome.step, outcome.at)))
-    }
-
-    /// Returns the moves that were found in an aborted transaction, each with its step and time.
-    pub fn uncertain_moves(&self) -> impl Iterator<Item = (&Move, u32, i64)> {
-        self.uncertain.iter().flat_map(|entry| entry.moves.iter().map(|sent_move| (sent_move, entry.step, entry.at)))
-    }
-
-    /// Returns the dead letters whose records were committed.
-    pub fn sent(&self) -> PartitionSets {
-        let mut sent = PartitionSets::new();
-        self.sent_moves().for_each(|(sent_move, ..)| add_move(&mut sent, sent_move));
-        sent
-    }
-
-    /// Returns the dead letters whose records only `read_uncommitted` consumers may have seen.
-    pub fn uncertain_offsets(&self) -> PartitionSets {
-        let mut uncertain = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
-        self.uncertain_moves().for_each(|(sent_move, ..)| add_move(&mut uncertain, sent_move));
-        uncertain
-    }
-
-    /// Returns the dead letters that were sent to `topic` or are uncertain there. `None` means their source topics.
-    pub fn sent_or_uncertain_to(&self, topic: Option<&str>) -> PartitionSets {
-        let mut handled = PartitionSets::new();
-        if self.start.as_ref().is_none_or(|start| may_have_sent_to(start, topic)) {
-            handled = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
-        }
-        for (sent_move, ..) in self.sent_moves().chain(self.uncertain_moves()) {
-            if sent_move.is_to(topic) {
-                add_move(&mut handled, sent_move);
-            }
-        }
-        handled
-    }
-
-    /// Returns the dead letters that were skipped as unsendable, at the start or later.
-    pub fn skipped(&self) -> PartitionSets {
-        let start = self.start.iter().map(|start| &start.skipped);
-        merged(start.chain(self.outcomes.iter().map(|outcome| &outcome.skipped)))
-    }
-
-    /// Returns the dead letters that were dismissed.
-    pub fn dismissed(&self) -> PartitionSets {
-        let mut dismissed = PartitionSets::new();
-        self.dismissed.iter().for_each(|entry| by_partition::add(&mut dismissed, &entry.dlq_offsets()));
-        dismissed
-    }
-
-    /// Returns the dead letters of the last intent that have no outcome. A new owner searches the targets for them.
-    pub fn unresolved(&self) -> PartitionSets {
-        let mut unresolved = self.intent.as_ref().map(|intent| intent.dlq_offsets.clone()).unwrap_or_default();
-        for resolved in [self.sent(), self.uncertain_offsets(), self.skipped()] {
-            by_partition::subtract(&mut unresolved, &resolved);
-        }
-        unresolved
+    /// Returns times at which a replay saw a topic with an ID. They include the first and the last time for each ID.
+    pub fn topic_ids(&self) -> impl Iterator<Item = (&str, TopicId, i64)> {
+        let starts = self.recent.values().filter_map(|replay| replay.start.as_ref());
+        let recent = starts.flat_map(|start| start.topics.iter().map(|(topic, id)| (topic.as_str(), *id, start.at)));
+        let finished = self.finished.topics.iter();
+        recent.chain(
+            finished.flat_map(|((topic, id), (first, last))| [*first, *last].map(|at| (topic.as_str(), *id, at))),
+        )
     }
 }
 
@@ -248,25 +161,5 @@ fn winning_claim(current: Option<Claim>, new: Claim) -> Claim {
     match current {
         Some(current) if current.installation == new.installation && current.term > new.term => current,
         _ => new,
-    }
-}
-
-fn merged<'s>(sets: impl Iterator<Item = &'s PartitionSets>) -> PartitionSets {
-    let mut merged = PartitionSets::new();
-    sets.for_each(|set| by_partition::add(&mut merged, set));
-    merged
-}
-
-fn add_move(sets: &mut PartitionSets, sent_move: &Move) {
-    sets.entry(sent_move.dlq_partition).or_default().union_with(&sent_move.dlq_offsets);
-}
-
-/// Returns whether a replay's unlocated records may have gone to `topic`. `None` means their source topics.
-pub(super) fn may_have_sent_to(start: &Start, topic: Option<&str>) -> bool {
-    match (start.destination.topic.as_deref(), topic) {
-        (Some(destination), Some(topic)) => destination == topic,
-        (None, None) => true,
-        (None, Some(topic)) => start.topics.contains_key(topic),
-        (Some(_), None) => !start.destination.is_elsewhere,
     }
 }

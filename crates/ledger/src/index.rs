@@ -1,12 +1,15 @@
-//! Indexes a history to look up what was last done with a dead letter or its message.
+//! Looks up what was last done with a dead letter or its message.
 
-use super::history::{History, ReplayHistory, may_have_sent_to};
-use super::moves::Move;
-use super::position::{Partition, PartitionMap, Position};
+mod table;
+
+use self::table::{ActionTable, Scope};
+use super::archive::{BlockCache, BlockId};
+use super::history::{FinishedReplays, History};
+use super::position::Position;
+use super::replay_history::StartedReplay;
 use super::replay_ref::ReplayRef;
-use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
+use redrive_kafka::offset_set::{PartitionSets, by_partition};
 use redrive_kafka::{Coordinates, TopicId};
-use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,165 +37,70 @@ pub struct Action {
 
 /// What one group's replays dismissed, or sent to one target. Sending messages to another topic doesn't count as replaying them
 /// to their source.
-#[derive(Clone, Debug, Default)]
+///
+/// Archived replays are indexed one block at a time, when a lookup needs them.
+#[derive(Debug, Default)]
 pub struct ReplayIndex {
-    by_dead_letter: BTreeMap<i32, Actions>,
-    /// Holds each message under its origin, and under the record that failed, which is all that older versions recorded.
-    by_position: PartitionMap<Actions>,
-    /// The position of each replay in the ledger, by UID.
-    order: HashMap<String, usize>,
+    scope: Scope,
+    recent: ActionTable,
+    finished: Arc<FinishedReplays>,
+    blocks: BlockCache<ActionTable>,
     /// Dead letters whose send began, and whose outcome no owner has determined yet.
     in_doubt: PartitionSets,
-    /// Dead letters that a replay found to be duplicates, or to name an offset without a record.
-    redundant: PartitionSets,
-}
-
-/// The actions on one partition, oldest first.
-#[derive(Clone, Debug, Default)]
-struct Actions {
-    /// There may be thousands of replays, and one lookup here rules them all out.
-    all: OffsetSet,
-    list: Vec<(OffsetSet, Action)>,
-}
-
-impl Actions {
-    fn add(&mut self, offsets: &OffsetSet, action: &Action) {
-        self.all.union_with(offsets);
-        match self.list.last_mut() {
-            Some((earlier, last)) if last.order == action.order => earlier.union_with(offsets),
-            _ => self.list.push((offsets.clone(), action.clone())),
-        }
-    }
-
-    /// Returns the latest action first.
-    fn at(&self, offset: i64) -> impl Iterator<Item = &Action> {
-        let list = if self.all.contains(offset) { self.list.as_slice() } else { &[] };
-        list.iter().rev().filter(move |(offsets, _)| offsets.contains(offset)).map(|(_, action)| action)
-    }
 }
 
 impl ReplayIndex {
     /// Indexes the replays of `group` to `target`, where `None` means the source topics.
     pub fn new(history: &History, dlq: TopicId, group: &str, target: Option<&str>) -> Self {
-        let mut index = Self { in_doubt: history.in_doubt(group), ..Self::default() };
-        let mut replays: Vec<_> = history.replays.values().filter(|replay| replay.is_for_group(group)).collect();
-        replays.sort_by_key(|replay| replay.start_position);
-        for replay in replays {
-            index.add(replay, dlq, target);
-        }
+        let mut index = Self {
+            scope: Scope { dlq, group: group.into(), target: target.map(str::to_owned) },
+            finished: history.finished.clone(),
+            in_doubt: history.in_doubt(group),
+            ..Self::default()
+        };
+        let archived = |partition, offset, before| index.archived_action(partition, offset, before);
+        index.recent = ActionTable::new(history.recent.values().cloned(), &index.scope, &archived);
         index
     }
 
-    fn add(&mut self, replay: &ReplayHistory, dlq: TopicId, target: Option<&str>) {
-        let Some(start) = &replay.start else { return };
-        self.order.insert(start.uid.clone(), replay.start_position);
-        by_partition::add(&mut self.redundant, &start.redundant);
-        let replay_ref = Arc::new(ReplayRef::new(dlq, start));
-        let at = replay.last_action_time().unwrap_or(start.at);
-        let action = |kind| Action { kind, replay: replay_ref.clone(), at, order: (replay.start_position, kind as u8) };
-        // A dead letter without coordinates is its own source, and its message is replayed once any topic of the group has it.
-        let reaches_group = start.destination.topic.is_some() && !start.destination.is_elsewhere;
-        let counts =
-            |sent: &Move| sent.is_to(target) || (reaches_group && sent.source.topic == start.dead_letter_topic);
-        let sent = || replay.sent_moves().map(|(sent, ..)| sent).filter(|sent| counts(sent));
-
-        sent().for_each(|sent| self.add_move(sent, &action(ActionKind::Sent)));
-        self.add_dismissals(replay, &action(ActionKind::Dismissed));
-        let interrupted = self.without_sent(replay.uncertain_offsets());
-        for (aborted, ..) in replay.uncertain_moves().filter(|(aborted, ..)| counts(aborted)) {
-            self.add_part(aborted, &interrupted, &action(ActionKind::Interrupted));
-        }
-        if may_have_sent_to(start, target) {
-            for entry in &replay.uncertain {
-                let unlocated = self.without_sent(entry.unlocated.clone());
-                self.add_dead_letters(&unlocated, &action(ActionKind::Interrupted));
-            }
-        }
-        if let Some(unconfirmed) = &replay.unconfirmed {
-            sent().for_each(|sent| self.add_part(sent, &unconfirmed.expired, &action(ActionKind::Expired)));
-            sent().for_each(|sent| self.add_part(sent, &unconfirmed.skipped, &action(ActionKind::Skipped)));
-        }
-    }
-
-    /// An interrupted attempt to send a message a second time does not reopen it.
-    fn without_sent(&self, mut dead_letters: PartitionSets) -> PartitionSets {
-        for (partition, offsets) in &mut dead_letters {
-            let is_sent =
-                |offset| self.of_dead_letter(*partition, offset).is_some_and(|last| last.kind == ActionKind::Sent);
-            *offsets = offsets.iter().filter(|offset| !is_sent(*offset)).collect();
-        }
-        dead_letters
-    }
-
-    fn add_move(&mut self, sent: &Move, action: &Action) {
-        self.by_dead_letter.entry(sent.dlq_partition).or_default().add(&sent.dlq_offsets, action);
-        self.add_positions(sent.source_partition(), &sent.source_offsets, action);
-        if let Some(origins) = &sent.origins {
-            self.add_positions(origins.partition(), &origins.offsets, action);
-        }
-    }
-
-    /// Adds the messages of a move whose dead letters are among `dead_letters`.
-    fn add_part(&mut self, sent: &Move, dead_letters: &PartitionSets, action: &Action) {
-        let Some(wanted) = dead_letters.get(&sent.dlq_partition) else { return };
-        let part: OffsetSet = sent.dlq_offsets.iter().filter(|offset| wanted.contains(*offset)).collect();
-        if part.is_empty() {
-            return;
-        }
-        if part == sent.dlq_offsets {
-            return self.add_move(sent, action);
-        }
-        self.by_dead_letter.entry(sent.dlq_partition).or_default().add(&part, action);
-        if let Some(origins) = &sent.origins {
-            let messages = sent.pairs().zip(origins.offsets.iter());
-            let offsets = messages.filter(|((dlq_offset, _), _)| part.contains(*dlq_offset)).map(|(_, origin)| origin);
-            self.add_positions(origins.partition(), &offsets.collect(), action);
-        }
-    }
-
-    fn add_dismissals(&mut self, replay: &ReplayHistory, action: &Action) {
-        self.add_dead_letters(&replay.dismissed(), action);
-        for dismissal in replay.dismissed.iter().flat_map(|entry| &entry.dismissals) {
-            self.add_positions(dismissal.source_partition(), &dismissal.source_offsets, action);
-            if let Some(origins) = &dismissal.origins {
-                self.add_positions(origins.partition(), &origins.offsets, action);
-            }
-        }
-    }
-
-    fn add_dead_letters(&mut self, dead_letters: &PartitionSets, action: &Action) {
-        for (partition, offsets) in dead_letters {
-            self.by_dead_letter.entry(*partition).or_default().add(offsets, action);
-        }
-    }
-
-    fn add_positions(&mut self, partition: Partition<'_>, offsets: &OffsetSet, action: &Action) {
-        self.by_position.get_or_default(partition).add(offsets, action);
-    }
-
     /// Returns the latest action on this exact dead letter.
-    pub fn of_dead_letter(&self, partition: i32, offset: i64) -> Option<&Action> {
-        self.by_dead_letter.get(&partition)?.at(offset).next()
+    pub fn of_dead_letter(&self, partition: i32, offset: i64) -> Option<Action> {
+        let recent = self.recent.of_dead_letter(partition, offset).next().cloned();
+        latest(recent.into_iter().chain(self.archived_action(partition, offset, usize::MAX)))
     }
 
     /// Returns the latest action on the message of this record. Without a topic ID, a position identifies no message.
-    pub fn of_record(&self, record: Position<'_>) -> Option<&Action> {
+    pub fn of_record(&self, record: Position<'_>) -> Option<Action> {
         if record.id.is_nil() {
             return None;
         }
-        self.by_position.get(record.partition())?.at(record.offset).next()
+        let blocks =
+            self.finished.messages.get(record.partition()).into_iter().flat_map(|map| map.blocks_at(record.offset));
+        let archived = blocks.filter_map(|block| self.table(block).of_record(record).cloned());
+        latest(archived.chain(self.recent.of_record(record).cloned()))
     }
 
     /// Returns the actions on messages at these coordinates, in every topic that has had the name, each with that topic's ID.
-    pub fn of_any_id(&self, at: &Coordinates) -> impl Iterator<Item = (TopicId, &Action)> + use<'_> {
-        let offset = at.offset;
-        let topics = self.by_position.of_any_id(&at.topic, at.partition);
-        topics.flat_map(move |(id, actions)| actions.at(offset).map(move |action| (id, action)))
+    pub fn of_any_id(&self, at: &Coordinates) -> Vec<(TopicId, Action)> {
+        let mut actions = Vec::new();
+        let mut add =
+            |table: &ActionTable| actions.extend(table.of_any_id(at).map(|(id, action)| (id, action.clone())));
+        add(&self.recent);
+        for (_, map) in self.finished.messages.of_any_id(&at.topic, at.partition) {
+            map.blocks_at(at.offset).for_each(|block| add(&self.table(block)));
+        }
+        actions
     }
 
     /// Returns whether the replay with this UID is the action's own replay or a later one.
     pub fn is_at_or_after(&self, uid: &str, action: &Action) -> bool {
-        self.order.get(uid).is_some_and(|position| *position >= action.order.0)
+        self.replay(uid).is_some_and(|replay| replay.start_position >= action.order.0)
+    }
+
+    /// Returns whether the action's replay selected this dead letter.
+    pub fn was_selected_with(&self, action: &Action, partition: i32, offset: i64) -> bool {
+        let replay = self.replay(&action.replay.uid);
+        replay.is_some_and(|replay| by_partition::contains(&replay.start().selected, partition, offset))
     }
 
     /// Returns whether the dead letter may be on its target without any owner having checked yet.
@@ -201,6 +109,36 @@ impl ReplayIndex {
     }
 
     pub fn is_redundant(&self, partition: i32, offset: i64) -> bool {
-        by_partition::contains(&self.redundant, partition, offset)
+        let is_in = |table: &ActionTable| by_partition::contains(&table.redundant, partition, offset);
+        is_in(&self.recent) || self.tables_at(partition, offset).any(|table| is_in(&table))
     }
+
+    fn replay(&self, uid: &str) -> Option<StartedReplay> {
+        let find = |table: &ActionTable| table.replays.get(uid).cloned();
+        find(&self.recent).or_else(|| self.finished.archive.blocks_with(uid).find_map(|block| find(&self.table(block))))
+    }
+
+    fn archived_action(&self, partition: i32, offset: i64, before: usize) -> Option<Action> {
+        let find = |table: Arc<ActionTable>| {
+            table.of_dead_letter(partition, offset).find(|action| action.order.0 < before).cloned()
+        };
+        latest(self.tables_at(partition, offset).filter_map(find))
+    }
+
+    fn tables_at(&self, partition: i32, offset: i64) -> impl Iterator<Item = Arc<ActionTable>> {
+        let blocks = self.finished.dead_letters.get(&partition).into_iter().flat_map(move |map| map.blocks_at(offset));
+        blocks.map(|block| self.table(block))
+    }
+
+    fn table(&self, block: BlockId) -> Arc<ActionTable> {
+        self.blocks.get(block, || {
+            let replays = self.finished.archive.read(block).into_iter().map(Arc::new);
+            // Only a replay with an interrupted batch looks at other replays, and none of those is archived.
+            ActionTable::new(replays, &self.scope, &|_, _, _| None)
+        })
+    }
+}
+
+fn latest(actions: impl Iterator<Item = Action>) -> Option<Action> {
+    actions.max_by_key(|action| action.order)
 }

@@ -4,6 +4,7 @@
 //! Each record is one entry about one dead-letter topic. The key identifies the topic and the entry, and the value is JSON with a
 //! format version. `docs/design/ledger.md` describes both.
 
+mod archive;
 mod cache;
 mod codec;
 pub mod dead_letter;
@@ -14,12 +15,14 @@ mod index;
 mod lineage;
 mod moves;
 mod position;
+mod replay_history;
 mod replay_ref;
 mod summary;
 #[cfg(test)]
 mod tests;
 mod topic;
 
+pub use archive::Checkpoint;
 pub use cache::HistoryCache;
 pub use codec::{DecodeError, VERSION};
 pub use entry::{
@@ -27,11 +30,12 @@ pub use entry::{
     Release, Settled, Start, Uncertain, Unconfirmed, WatchStart,
 };
 pub use error::LedgerError;
-pub use history::{History, ReplayHistory};
+pub use history::History;
 pub use index::{Action, ActionKind, ReplayIndex};
 pub use lineage::{Lineage, Link};
 pub use moves::{Move, Origins};
 pub use position::{Origin, Partition, PartitionMap, Position, PositionSet};
+pub use replay_history::{ReplayHistory, StartedReplay};
 pub use replay_ref::ReplayRef;
 pub use summary::LedgerSummary;
 pub use topic::{Completeness, Ledger, LedgerSpec, MAX_ENTRY_BYTES};

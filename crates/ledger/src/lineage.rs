@@ -2,131 +2,185 @@
 //!
 //! Anyone can write a `redrive.origin` header, so only the ledger decides that a record is a replayed one.
 
+mod writes;
+
+use self::writes::{ReplayWrites, Write, WriteTable};
+use super::archive::{Archive, BlockCache, BlockId, BlockMap};
 use super::entry::Entry;
 use super::moves::Move;
 use super::position::{PartitionMap, Position, PositionSet};
 use super::replay_ref::ReplayRef;
 use redrive_kafka::offset_set::OffsetSet;
 use redrive_kafka::{Coordinates, TopicId};
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Every record that a replay wrote. Clones share what does not change.
+/// Every record that a replay wrote. Clones share what does not change, but each decodes its own blocks.
 #[derive(Clone, Debug, Default)]
 pub struct Lineage {
-    /// Keyed by UID.
-    replays: HashMap<Arc<str>, Arc<ReplayRef>>,
-    by_target: PartitionMap<Arc<Target>>,
+    state: Arc<State>,
+    blocks: BlockCache<WriteTable>,
+}
+
+/// Each replay is either in `recent` or in `finished`.
+#[derive(Clone, Debug, Default)]
+struct State {
+    recent: WriteTable,
+    finished: Arc<Finished>,
+    /// The records of both. Most records were not replayed, and one lookup here rules them out.
+    by_target: PartitionMap<Arc<BlockMap>>,
     /// The number of moves added, which shows whether anything has changed.
     revision: u64,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Target {
-    /// Most records were not replayed, and one lookup here rules them out.
-    all: OffsetSet,
-    writes: Vec<Arc<Write>>,
-}
-
-#[derive(Clone, Debug)]
-struct Write {
-    uid: Arc<str>,
-    is_committed: bool,
-    sent: Move,
+struct Finished {
+    /// The key is each replay's UID.
+    archive: Archive<ReplayWrites>,
+    /// The origins of the committed moves, by group.
+    origins: BTreeMap<String, Arc<PositionSet>>,
 }
 
 /// A replayed record, and the ledger's entry for it.
-#[derive(Clone, Copy, Debug)]
-pub struct Link<'a> {
-    pub replay: &'a Arc<ReplayRef>,
-    pub sent: &'a Move,
-    pub is_committed: bool,
+#[derive(Clone, Debug)]
+pub struct Link {
+    pub replay: Arc<ReplayRef>,
+    write: Arc<Write>,
     offset: i64,
 }
 
-impl<'a> Link<'a> {
+impl Link {
+    pub fn sent(&self) -> &Move {
+        &self.write.sent
+    }
+
+    pub fn is_committed(&self) -> bool {
+        self.write.is_committed
+    }
+
     /// `None` if an older version sent the record. Its dead letter then names the previous record.
-    pub fn origin(&self) -> Option<Position<'a>> {
-        let origins = self.sent.origins.as_ref()?;
-        Some(origins.partition().at(origins.offsets.nth(self.sent.target_offsets.rank_of(self.offset)?)?))
+    pub fn origin(&self) -> Option<Position<'_>> {
+        let origins = self.sent().origins.as_ref()?;
+        Some(origins.partition().at(origins.offsets.nth(self.sent().target_offsets.rank_of(self.offset)?)?))
     }
 
     /// The partition and offset of the dead letter that the record was sent for.
     pub fn dead_letter(&self) -> Option<(i32, i64)> {
-        Some((self.sent.dlq_partition, self.sent.dead_letter_sent_to(self.offset)?))
+        Some((self.sent().dlq_partition, self.sent().dead_letter_sent_to(self.offset)?))
     }
 }
 
 impl Lineage {
+    /// The kinds of entry that [`Self::add`] uses.
+    pub(super) const KINDS: [&str; 4] = ["start", "outcome", "uncertain", "end"];
+
     pub fn add(&mut self, dlq: TopicId, entry: &Entry) {
+        self.blocks = BlockCache::default();
+        let state = Arc::make_mut(&mut self.state);
         match entry {
             Entry::Start(start) if !start.dismisses => {
-                self.replays.insert(start.uid.as_str().into(), Arc::new(ReplayRef::new(dlq, start)));
+                state.restore(&start.uid);
+                state.recent.add_replay(ReplayRef::new(dlq, start));
             }
-            Entry::Outcome(outcome) => self.add_moves(&outcome.uid, &outcome.moves, true),
-            Entry::Uncertain(uncertain) => self.add_moves(&uncertain.uid, &uncertain.moves, false),
+            Entry::Outcome(outcome) => state.add_moves(&outcome.uid, &outcome.moves, true),
+            Entry::Uncertain(uncertain) => state.add_moves(&uncertain.uid, &uncertain.moves, false),
+            Entry::End(end) => state.archive(&end.uid),
             _ => {}
         }
     }
 
-    fn add_moves(&mut self, uid: &str, moves: &[Move], is_committed: bool) {
-        let uid: Arc<str> = uid.into();
-        for sent in moves {
-            self.revision += 1;
-            let target = Arc::make_mut(self.by_target.get_or_default(sent.target_partition()));
-            target.all.union_with(&sent.target_offsets);
-            let similar =
-                target.writes.iter_mut().filter(|write| write.uid == uid && write.is_committed == is_committed);
-            if !Move::merge_into(similar.map(|write| &mut Arc::make_mut(write).sent), sent) {
-                target.writes.push(Arc::new(Write { uid: uid.clone(), is_committed, sent: sent.clone() }));
-            }
-        }
-    }
-
     pub fn revision(&self) -> u64 {
-        self.revision
+        self.state.revision
     }
 
     /// Returns `None` unless a replay wrote the record. Records of aborted transactions count, because they can fail too.
-    pub fn link(&self, record: Position<'_>) -> Option<Link<'_>> {
-        self.link_in(self.by_target.get(record.partition())?, record.offset)
+    pub fn link(&self, record: Position<'_>) -> Option<Link> {
+        self.link_in(self.state.by_target.get(record.partition())?, record)
     }
 
     /// Returns the replayed records at these coordinates, in every topic that has had the name.
-    pub fn links_of_any_id(&self, at: &Coordinates) -> impl Iterator<Item = Link<'_>> + use<'_> {
-        let offset = at.offset;
-        self.by_target.of_any_id(&at.topic, at.partition).filter_map(move |(_, target)| self.link_in(target, offset))
+    pub fn links_of_any_id(&self, at: &Coordinates) -> impl Iterator<Item = Link> {
+        let targets = self.state.by_target.of_any_id(&at.topic, at.partition);
+        targets.filter_map(|(id, target)| self.link_in(target, Position::new(at, id)))
     }
 
-    fn link_in<'a>(&'a self, target: &'a Target, offset: i64) -> Option<Link<'a>> {
-        if !target.all.contains(offset) {
+    fn link_in(&self, target: &BlockMap, record: Position<'_>) -> Option<Link> {
+        if !target.offsets().contains(record.offset) {
             return None;
         }
-        let write = target.writes.iter().rfind(|write| write.sent.target_offsets.contains(offset))?;
-        Some(Link {
-            replay: self.replays.get(&write.uid)?,
-            sent: &write.sent,
-            is_committed: write.is_committed,
-            offset,
-        })
+        let archived = target.blocks_at(record.offset).filter_map(|block| self.table(block).link(record));
+        archived.chain(self.state.recent.link(record)).max_by_key(|link| link.write.sequence)
+    }
+
+    fn table(&self, block: BlockId) -> Arc<WriteTable> {
+        self.blocks.get(block, || self.state.finished.archive.read(block).into_iter().collect())
     }
 
     /// Returns the offsets that replays wrote to this partition, in every topic that has had the name.
     pub fn offsets_of_any_id(&self, topic: &str, partition: i32) -> impl Iterator<Item = &OffsetSet> + use<'_> {
-        self.by_target.of_any_id(topic, partition).map(|(_, target)| &target.all)
+        self.state.by_target.of_any_id(topic, partition).map(|(_, target)| target.offsets())
     }
 
     /// Returns whether a replay wrote any of these records.
     pub fn wrote_any(&self, records: &PositionSet) -> bool {
+        let by_target = &self.state.by_target;
         records
             .iter()
-            .any(|(at, offsets)| self.by_target.get(at).is_some_and(|target| !target.all.is_disjoint(offsets)))
+            .any(|(at, offsets)| by_target.get(at).is_some_and(|target| !target.offsets().is_disjoint(offsets)))
     }
 
-    /// Returns the committed moves of every group except `group`.
-    pub fn sent_by_others<'a>(&'a self, group: &'a str) -> impl Iterator<Item = (&'a ReplayRef, &'a Move)> {
-        let writes = self.by_target.iter().flat_map(|(_, target)| &target.writes).filter(|write| write.is_committed);
-        let moves = writes.filter_map(|write| Some((&**self.replays.get(&write.uid)?, &write.sent)));
-        moves.filter(move |(replay, _)| replay.group != group)
+    /// Returns the origins of the committed moves of every group except `group`.
+    pub fn origins_sent_by_others(&self, group: &str) -> PositionSet {
+        let recent = self.state.recent.sent_by_others(group).map(|(_, sent)| sent.origins_or_sources());
+        let others = self.state.finished.origins.iter().filter(|(other, _)| *other != group);
+        let mut origins = PositionSet::default();
+        for (partition, offsets) in others.flat_map(|(_, origins)| origins.iter()).chain(recent) {
+            origins.add(partition, offsets);
+        }
+        origins
+    }
+
+    /// Visits the committed moves of every group except `group`. This decodes every block.
+    pub fn visit_sent_by_others(&self, group: &str, mut visit: impl FnMut(&ReplayRef, &Move)) {
+        let mut visit_table =
+            |table: &WriteTable| table.sent_by_others(group).for_each(|(replay, sent)| visit(replay, sent));
+        self.state.finished.archive.blocks().for_each(|block| visit_table(&self.table(block)));
+        visit_table(&self.state.recent);
+    }
+}
+
+impl State {
+    fn add_moves(&mut self, uid: &str, moves: &[Move], is_committed: bool) {
+        self.restore(uid);
+        for sent in moves {
+            self.revision += 1;
+            Arc::make_mut(self.by_target.get_or_default(sent.target_partition())).add_unarchived(&sent.target_offsets);
+            self.recent.add_write(Write { uid: uid.into(), is_committed, sequence: self.revision, sent: sent.clone() });
+        }
+    }
+
+    fn archive(&mut self, uid: &str) {
+        let Some(replay) = self.recent.remove(uid) else { return };
+        let finished = Arc::make_mut(&mut self.finished);
+        let Some(block) = finished.archive.add(&replay, &[uid]) else { return self.recent.insert(replay) };
+        let origins = Arc::make_mut(finished.origins.entry(replay.replay.group).or_default());
+        for Write { sent, is_committed, .. } in &replay.writes {
+            Arc::make_mut(self.by_target.get_or_default(sent.target_partition())).add(block, &sent.target_offsets);
+            if *is_committed {
+                let (partition, offsets) = sent.origins_or_sources();
+                origins.add(partition, offsets);
+            }
+        }
+    }
+
+    /// Takes a replay out of the archive, for an entry that follows its end.
+    fn restore(&mut self, uid: &str) {
+        if self.recent.has_replay(uid) || self.finished.archive.blocks_with(uid).next().is_none() {
+            return;
+        }
+        let archive = &mut Arc::make_mut(&mut self.finished).archive;
+        if let Some(replay) = archive.remove(uid, |archived| archived.replay.uid == uid) {
+            self.recent.insert(replay);
+        }
     }
 }

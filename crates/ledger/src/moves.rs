@@ -59,6 +59,14 @@ impl Move {
         Partition { topic: &self.target.topic, id: self.target_id, partition: self.target.partition }
     }
 
+    /// Returns the origins, or the records that failed if an older version sent the messages.
+    pub fn origins_or_sources(&self) -> (Partition<'_>, &OffsetSet) {
+        match &self.origins {
+            Some(origins) => (origins.partition(), &origins.offsets),
+            None => (self.source_partition(), &self.source_offsets),
+        }
+    }
+
     /// Returns whether the messages went to `topic`. `None` means their source topic.
     pub fn is_to(&self, topic: Option<&str>) -> bool {
         self.target.topic == topic.unwrap_or(&self.source.topic)

@@ -123,6 +123,14 @@ impl<T> PartitionMap<T> {
         partitions.entry((at.partition, at.id)).or_default()
     }
 
+    /// Removes the values for which `keep` returns false.
+    pub fn retain(&mut self, mut keep: impl FnMut(&mut T) -> bool) {
+        self.0.retain(|_, partitions| {
+            partitions.retain(|_, value| keep(value));
+            !partitions.is_empty()
+        });
+    }
+
     pub fn iter(&self) -> impl Iterator<Item = (Partition<'_>, &T)> {
         self.0.iter().flat_map(|(topic, partitions)| {
             partitions.iter().map(|(&(partition, id), value)| (Partition { topic, id, partition }, value))

@@ -2,9 +2,10 @@
 
 use super::entry::Start;
 use redrive_kafka::TopicId;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplayRef {
     pub uid: String,
     /// `namespace/name` of the DLQReplay.

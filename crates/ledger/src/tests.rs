@@ -1,3 +1,5 @@
+mod archive;
+
 use super::*;
 use proptest::collection::{btree_map, vec};
 use proptest::option;
@@ -195,7 +197,7 @@ fn step_can_be_interrupted_twice() {
     };
     let history =
         history(vec![Entry::Start(start("u", "g")), uncertain(1, "5"), uncertain(0, "2-3"), uncertain(1, "6")]);
-    assert_eq!(history.replays["u"].uncertain_offsets(), sets(0, "2-3,6"));
+    assert_eq!(history.replay("u").unwrap().uncertain_offsets(), sets(0, "2-3,6"));
 }
 
 #[test]
@@ -206,13 +208,13 @@ fn intent_is_unresolved_until_sent_or_uncertain() {
         Entry::Outcome(outcome("u", 1, 0, vec![sent("0-9", "0-9", "100-109", 1)])),
         Entry::Intent(intent("u", 2, "10-29")),
     ];
-    assert_eq!(history(entries.clone()).replays["u"].unresolved(), sets(0, "10-29"));
+    assert_eq!(history(entries.clone()).replay("u").unwrap().unresolved(), sets(0, "10-29"));
     entries.push(Entry::Outcome(outcome("u", 2, 0, vec![sent("10-14", "10-14", "111-115", 1)])));
-    assert_eq!(history(entries.clone()).replays["u"].unresolved(), sets(0, "15-29"));
+    assert_eq!(history(entries.clone()).replay("u").unwrap().unresolved(), sets(0, "15-29"));
     let moves = vec![sent("15-16", "15-16", "117-118", 1)];
     let unlocated = sets(0, "20");
     entries.push(Entry::Uncertain(Uncertain { uid: "u".into(), step: 2, number: 0, moves, unlocated, at: 5 }));
-    let replay = history(entries).replays.remove("u").unwrap();
+    let replay = history(entries).replay("u").unwrap();
     assert_eq!(replay.unresolved(), sets(0, "17-19,21-29"));
     assert_eq!(replay.sent(), sets(0, "0-14"));
     assert_eq!(replay.uncertain_offsets(), sets(0, "15-16,20"));
@@ -227,7 +229,7 @@ fn unlocated_records_count_for_every_possible_target() {
         let history = history(vec![Entry::Start(start), Entry::Uncertain(uncertain.clone())]);
         [None, Some("scratch"), Some("other")].map(|topic| {
             let index = ReplayIndex::new(&history, DLQ, "g", topic);
-            let is_handled = !history.replays["u"].sent_or_uncertain_to(topic).is_empty();
+            let is_handled = !history.replay("u").unwrap().sent_or_uncertain_to(topic).is_empty();
             assert_eq!(is_handled, index.of_dead_letter(0, 5).is_some(), "the preview and the start see the same");
             is_handled
         })
@@ -245,7 +247,7 @@ fn skipped_dead_letters_are_resolved_but_not_sent() {
         Entry::Intent(intent("u", 1, "0-9")),
         Entry::Outcome(with_skips),
     ];
-    let replay = history(entries).replays.remove("u").unwrap();
+    let replay = history(entries).replay("u").unwrap();
     assert_eq!((replay.sent(), replay.skipped()), (sets(0, "0-2"), sets(0, "3-4,50")));
     assert_eq!(replay.unresolved(), sets(0, "5-9"));
 }
@@ -261,10 +263,10 @@ fn dismissals_are_indexed_by_source() {
     ];
     let history = history(entries);
     let both = PartitionSets::from([(0, offsets("0-1")), (1, offsets("7"))]);
-    assert_eq!(history.replays["u"].dismissed(), both);
+    assert_eq!(history.replay("u").unwrap().dismissed(), both);
     let index = ReplayIndex::new(&history, DLQ, "g", None);
-    let by = |offset| index.of_record(at(offset)).map(|action| (action.kind, action.replay.name.as_str()));
-    assert_eq!((by(12), by(11)), (Some((ActionKind::Dismissed, "shop/replay-u")), None));
+    let by = |offset| index.of_record(at(offset)).map(|action| (action.kind, action.replay.name.clone()));
+    assert_eq!((by(12), by(11)), (Some((ActionKind::Dismissed, "shop/replay-u".into())), None));
     assert!(ReplayIndex::new(&history, DLQ, "h", None).of_record(at(12)).is_none());
 }
 
@@ -287,7 +289,7 @@ fn older_entries_decode() {
 
 #[test]
 fn release_lasts_until_the_next_send() {
-    let released = |entries: Vec<Entry>| history(entries).replays["u"].released;
+    let released = |entries: Vec<Entry>| history(entries).replay("u").unwrap().released;
     let release = Entry::Release(Release { uid: "u".into(), at: 9 });
     let entries = vec![Entry::Start(start("u", "g")), release];
     assert!(released(entries.clone()));
@@ -308,9 +310,10 @@ fn finished_replay_merges_its_outcomes() {
     let running = history(entries.clone());
     entries.push(Entry::End(end));
     let finished = history(entries);
-    let [merged] = finished.replays["u"].outcomes.as_slice() else { panic!("{:?}", finished.replays["u"].outcomes) };
+    let outcomes = finished.replay("u").unwrap().outcomes.clone();
+    let [merged] = outcomes.as_slice() else { panic!("{outcomes:?}") };
     assert_eq!(merged.moves, [sent("1,3-4", "58,60-61", "100,102,107", 1), other_partition, sent("2", "59", "108", 1)]);
-    assert_eq!(finished.replays["u"].sent(), running.replays["u"].sent());
+    assert_eq!(finished.replay("u").unwrap().sent(), running.replay("u").unwrap().sent());
 }
 
 #[test]
@@ -492,7 +495,7 @@ proptest! {
             (offset, target) = (offset + size, target + size + 1);
         }
         let history = history(entries);
-        let replay = &history.replays["u"];
+        let replay = &history.replay("u").unwrap();
         let sent: u64 = replay.sent().values().map(OffsetSet::len).sum();
         let unresolved: u64 = replay.unresolved().values().map(OffsetSet::len).sum();
         prop_assert_eq!((sent, sent + unresolved), (offset as u64, total as u64));
@@ -507,39 +510,9 @@ fn new_entry_copies_only_its_own_replay() {
     let held = history.clone();
 
     history.add(Entry::Outcome(outcome("new", 1, 0, vec![sent("0-9", "0-9", "100-109", 1)])));
-    assert!(std::sync::Arc::ptr_eq(&history.replays["old"], &held.replays["old"]));
-    assert_eq!((history.replays["new"].sent(), held.replays["new"].sent()), (sets(0, "0-9"), PartitionSets::new()));
-}
-
-/// Returns the entries of a replay that sends 50 messages in three steps.
-fn finished_replay(number: i64) -> Vec<Entry> {
-    let uid = TopicId::from_u128(number as u128).to_string();
-    let base = 50 * number;
-    let selected = sets(0, &format!("{base}-{}", base + 49));
-    let mut entries = vec![Entry::Start(Start { selected, ..start(&uid, "billing") })];
-    for (step, first, last) in [(1, base, base), (2, base + 1, base + 10), (3, base + 11, base + 49)] {
-        let range = format!("{first}-{last}");
-        entries.push(Entry::Intent(intent(&uid, step, &range)));
-        let moves = vec![ordered(&Vec::from_iter(first..=last), &range, &range)];
-        entries.push(Entry::Outcome(outcome(&uid, step, step, moves)));
-    }
-    entries.push(Entry::End(End { uid, reason: "AllSettled".into(), ..End::default() }));
-    entries
-}
-
-#[test]
-fn finished_replays_take_little_memory() {
-    const REPLAYS: i64 = 1000;
-    let (mut history, mut lineage) = (History::default(), Lineage::default());
-    let allocated = allocation_counter::measure(|| {
-        for written in (0..REPLAYS).flat_map(finished_replay) {
-            let entry = codec::decode(DLQ, Some(written.key(DLQ).as_bytes()), Some(&codec::encode(&written)));
-            let entry = entry.unwrap().unwrap();
-            lineage.add(DLQ, &entry);
-            history.add(entry);
-        }
-    });
-    assert_eq!(history.replays.len() as i64, REPLAYS);
-    let bytes = allocated.bytes_current / REPLAYS;
-    assert!(bytes < 4500, "{bytes} bytes for each replay");
+    assert!(std::sync::Arc::ptr_eq(&history.replay("old").unwrap(), &held.replay("old").unwrap()));
+    assert_eq!(
+        (history.replay("new").unwrap().sent(), held.replay("new").unwrap().sent()),
+        (sets(0, "0-9"), PartitionSets::new())
+    );
 }

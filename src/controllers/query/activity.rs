@@ -9,9 +9,9 @@ use crate::api::dlq_query::{
     Activity, ActivityAnswer, ActivityEdit, ActivityEnd, ActivityQuestion, DEFAULT_LIMIT, Recipient,
 };
 use crate::kafka::offset_set::by_partition::count;
-use crate::ledger::{Edit, End, ReplayHistory, Start};
+use crate::ledger::{Edit, End, StartedReplay};
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The cursor is the UID of the next replay.
 pub fn answer(
@@ -19,22 +19,40 @@ pub fn answer(
     request: &ActivityQuestion,
     recipient: Option<&Recipient>,
 ) -> Result<Page, QueryError> {
-    let mut replays: Vec<_> = snapshot.replays().collect();
-    replays.sort_by_key(|(start, _)| Reverse(start.at));
-    let first = match &request.cursor {
-        Some(uid) => replays.iter().position(|(start, _)| start.uid == *uid).ok_or(QueryError::InvalidCursor)?,
-        None => 0,
-    };
-    let replays = &replays[first..];
-    fit(recipient, replays.len().min(request.limit.unwrap_or(DEFAULT_LIMIT) as usize), |rows| Page {
-        answer: ActivityAnswer { replays: replays[..rows].iter().map(|(start, replay)| row(start, replay)).collect() },
-        cursor: replays.get(rows).map(|(start, _)| start.uid.clone()),
+    let history = &snapshot.past.history;
+    let group = snapshot.scope.group;
+    let find = |uid| history.started(uid).filter(|replay| replay.is_for_group(group)).ok_or(QueryError::InvalidCursor);
+    let first = request.cursor.as_deref().map(find).transpose()?.as_ref().map(sort_key);
+    let limit = request.limit.unwrap_or(DEFAULT_LIMIT) as usize;
+    // Only the page and the replay after it are kept, because a queue can have any number of replays.
+    let mut newest = BTreeMap::new();
+    let mut total = 0;
+    for replay in history.replays().filter(|replay| replay.is_for_group(group)) {
+        let key = sort_key(&replay);
+        if first.as_ref().is_none_or(|first| key >= *first) {
+            total += 1;
+            newest.insert(key, replay);
+            if newest.len() > limit + 1 {
+                newest.pop_last();
+            }
+        }
+    }
+    let replays: Vec<_> = newest.into_values().collect();
+    fit(recipient, total.min(limit), |rows| Page {
+        answer: ActivityAnswer { replays: replays[..rows].iter().map(row).collect() },
+        cursor: replays.get(rows).map(|replay| replay.start().uid.clone()),
         scanned: rows as i64,
-        remaining: (replays.len() - rows) as i64,
+        remaining: (total - rows) as i64,
     })
 }
 
-fn row(start: &Start, replay: &ReplayHistory) -> Activity {
+/// Sorts the newest replay first.
+fn sort_key(replay: &StartedReplay) -> (Reverse<i64>, String) {
+    (Reverse(replay.start().at), replay.start().uid.clone())
+}
+
+fn row(replay: &StartedReplay) -> Activity {
+    let start = replay.start();
     let targets: BTreeSet<_> = replay.sent_moves().map(|(entry, ..)| &entry.target.topic).collect();
     let (offsets, offsets_complete) = first_ranges(&start.selected);
     Activity {

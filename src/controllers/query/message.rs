@@ -12,7 +12,7 @@ use crate::api::outcome::Reason;
 use crate::kafka::Coordinates;
 use crate::kafka::offset_set::by_partition;
 use crate::kafka::record::Record;
-use crate::ledger::{Move, ReplayHistory, Start};
+use crate::ledger::{Move, StartedReplay};
 use crate::scan::message::Message;
 use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
 use crate::scan::select::Matcher;
@@ -101,14 +101,15 @@ async fn attempts(
 }
 
 fn previous_dead_letter(snapshot: &Snapshot<'_>, message: &Message) -> Option<Coordinates> {
-    let (_, replay) = snapshot.replay(&message.returned_from()?.uid).ok()?;
-    dead_letter_sent_to(snapshot, replay, &message.dead_letter.source)
+    let replay = snapshot.replay(&message.returned_from()?.uid).ok()?;
+    dead_letter_sent_to(snapshot, &replay, &message.dead_letter.source)
 }
 
 /// The replays and dismissals of one dead letter. `returned_record` is its replayed record that is known to have returned.
 fn attempts_at(snapshot: &Snapshot<'_>, at: &Coordinates, returned_record: Option<&RecordLocation>) -> Vec<Attempt> {
-    let attempt = |(start, replay): (&Start, &ReplayHistory)| {
-        let target = moves(replay).find_map(|sent| target_of(sent, at));
+    let attempt = |replay: StartedReplay| {
+        let start = replay.start();
+        let target = moves(&replay).find_map(|sent| target_of(sent, at));
         (target.is_some() || by_partition::contains(&replay.dismissed(), at.partition, at.offset)).then(|| Attempt {
             replay: start.name.clone(),
             by: start.requested_by.clone(),
@@ -121,7 +122,8 @@ fn attempts_at(snapshot: &Snapshot<'_>, at: &Coordinates, returned_record: Optio
             cut_off: replay.uncertain_moves().any(|(sent, ..)| target_of(sent, at).is_some()),
         })
     };
-    snapshot.replays().filter_map(attempt).collect()
+    let candidates = snapshot.past.history.candidates_for(&by_partition::from_pairs([(at.partition, at.offset)]));
+    candidates.filter(|replay| replay.is_for_group(snapshot.scope.group)).filter_map(attempt).collect()
 }
 
 fn target_of(sent: &Move, dead_letter: &Coordinates) -> Option<RecordLocation> {

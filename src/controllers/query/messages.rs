@@ -29,7 +29,7 @@ pub async fn answer(
     let rows = async {
         let scan = OrderedScan::start(snapshot, &selection, request.order, request.cursor.as_deref()).await?;
         let limit = request.limit.unwrap_or(DEFAULT_LIMIT) as usize;
-        Rows::read(snapshot, scan, limit, replay, |resolved, decoding| {
+        Rows::read(snapshot, scan, limit, replay.as_ref(), |resolved, decoding| {
             let edit = editor.as_ref().map(|editor| edit::diff(editor, resolved, decoding));
             Ok(Message { edit, ..view.row(resolved, decoding)? })
         })

@@ -12,7 +12,7 @@ use super::view::Decoding;
 use crate::api::dlq_query::Recipient;
 use crate::kafka::Coordinates;
 use crate::kafka::record::Record;
-use crate::ledger::{ReplayHistory, Start};
+use crate::ledger::{Start, StartedReplay};
 use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
 use bytes::BytesMut;
 use serde::Serialize;
@@ -41,17 +41,17 @@ impl<T: Serialize> Rows<T> {
         snapshot: &Snapshot<'_>,
         mut scan: OrderedScan<'_>,
         limit: usize,
-        returned_from: Option<(&Start, &ReplayHistory)>,
+        returned_from: Option<&StartedReplay>,
         to_row: impl Fn(&ResolvedMessage<Record>, &Decoding) -> Result<T, QueryError>,
     ) -> Result<Self, QueryError> {
-        let (offsets, positions) = select(snapshot, &mut scan, limit, returned_from.map(|(start, _)| start)).await?;
+        let (offsets, positions) = select(snapshot, &mut scan, limit, returned_from.map(StartedReplay::start)).await?;
         let mut rows = Vec::new();
         let mut batch_size = INITIAL_BATCH;
         let mut decoded_bytes = 0;
         let mut row_bytes = 0;
         while rows.len() < offsets.len() && decoded_bytes < MAX_DECODED_BYTES && row_bytes < MAX_ROW_BYTES {
             let mut batch = read_batch(&mut scan.scanner, &offsets[rows.len()..], &mut batch_size).await?;
-            if let Some((_, replay)) = returned_from {
+            if let Some(replay) = returned_from {
                 returned::confirm(snapshot, &mut scan.scanner, replay, &mut batch).await?;
             }
             let decoding = snapshot.decoding(batch.iter().flatten()).await;

@@ -19,12 +19,12 @@ pub fn answer(
     request: &SentQuestion,
     recipient: Option<&Recipient>,
 ) -> Result<Page, QueryError> {
-    let (start, replay) = snapshot.replay(&request.replay)?;
+    let replay = snapshot.replay(&request.replay)?;
     let (partition, offset) = request.cursor.as_deref().map_or(Ok((0, 0)), parse_position)?;
-    let mut pending = start.selected.clone().split_off(&partition);
+    let mut pending = replay.start().selected.clone().split_off(&partition);
     pending.entry(partition).and_modify(|set| *set = set.within(offset, i64::MAX));
     let count = by_partition::count(&pending);
-    let uncertain = uncertain(replay);
+    let uncertain = uncertain(&replay);
     let mut unsent = pending.clone();
     for handled in [&replay.sent(), &replay.dismissed(), &uncertain] {
         by_partition::subtract(&mut unsent, handled);

@@ -11,7 +11,7 @@ use crate::backlog::{Backlogs, OpenMessages};
 use crate::controllers::context::Context;
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
-use crate::ledger::{Ledger, ReplayHistory, Start};
+use crate::ledger::{Ledger, StartedReplay};
 use crate::payload::RecordRef;
 use crate::queue::Queue;
 use crate::scan::edit::{self, EditKey};
@@ -123,12 +123,6 @@ impl<'a> Snapshot<'a> {
         Coordinates::new(self.scope.dead_letter_topic, partition, offset)
     }
 
-    /// The replays of this queue's group. Other groups may share the topic.
-    pub fn replays(&self) -> impl Iterator<Item = (&Start, &ReplayHistory)> {
-        let replays = self.past.history.replays.values().filter(|replay| replay.is_for_group(self.scope.group));
-        replays.filter_map(|replay| Some((replay.start.as_ref()?, replay.as_ref())))
-    }
-
     /// Waits for the open count, however long it takes.
     pub async fn open_messages(&self) -> Result<Arc<OpenMessages>, ScanError> {
         self.backlogs.count(self.queue).await
@@ -158,7 +152,7 @@ impl<'a> Snapshot<'a> {
     }
 
     /// Finds a replay by UID, or the latest one with that name.
-    pub fn replay(&self, name: &str) -> Result<(&Start, &ReplayHistory), QueryError> {
+    pub fn replay(&self, name: &str) -> Result<StartedReplay, QueryError> {
         self.past.history.find(self.scope.group, name).ok_or_else(|| QueryError::ReplayNotFound(name.into()))
     }
 }

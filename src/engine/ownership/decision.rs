@@ -3,7 +3,7 @@
 use crate::api::outcome::Reason;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::{self, count};
-use crate::ledger::{End, History, ReplayHistory, Start};
+use crate::ledger::{End, History, ReplayHistory, Start, StartedReplay};
 
 /// What the run knows in addition to the ledger.
 pub struct RunState<'a> {
@@ -24,7 +24,7 @@ pub struct RunState<'a> {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub enum Decision<'h> {
+pub enum Decision {
     /// The replay is new. Freeze its selection in the ledger.
     Start,
     /// The replay is new and must not start. It leaves no ledger entry.
@@ -35,29 +35,29 @@ pub enum Decision<'h> {
     /// The run needed a producer only to record the outcome that it had already decided.
     KeepEnding,
     /// The ledger already has the end of the replay.
-    AlreadyEnded(&'h End),
+    AlreadyEnded(End),
     ContinueDismissal {
         next_entry: u32,
     },
     /// Another replay has sent or dismissed some of the remaining messages.
-    Superseded(&'h Start),
+    Superseded(StartedReplay),
     /// Only the producer was lost, so the steps in memory are still valid.
-    Rejoin(&'h ReplayHistory),
+    Rejoin(StartedReplay),
     /// The steps in memory are missing or stale and must be rebuilt from the ledger. `may_resume` is false if the replay was
     /// interrupted and has no reason to continue.
     Restore {
-        replay: &'h ReplayHistory,
+        replay: StartedReplay,
         may_resume: bool,
     },
 }
 
 /// The checks are in order of precedence.
-pub fn decide<'h>(history: &'h History, run: RunState<'_>) -> Decision<'h> {
-    let Some(replay) = history.replays.get(&run.start.uid).filter(|replay| replay.start.is_some()) else {
+pub fn decide(history: &History, run: RunState<'_>) -> Decision {
+    let Some(replay) = history.started(&run.start.uid) else {
         return decide_new(history, &run);
     };
     if let Some(end) = &replay.end {
-        return Decision::AlreadyEnded(end);
+        return Decision::AlreadyEnded(end.clone());
     }
     if run.is_ending {
         return Decision::KeepEnding;
@@ -66,7 +66,7 @@ pub fn decide<'h>(history: &'h History, run: RunState<'_>) -> Decision<'h> {
         let next_entry = replay.dismissed.iter().map(|entry| entry.number + 1).max().unwrap_or(0);
         return Decision::ContinueDismissal { next_entry };
     }
-    if let Some(other) = find_superseding(history, replay, &run) {
+    if let Some(other) = find_superseding(history, &replay, &run) {
         return Decision::Superseded(other);
     }
     if run.is_same_owner && run.has_steps {
@@ -78,20 +78,24 @@ pub fn decide<'h>(history: &'h History, run: RunState<'_>) -> Decision<'h> {
 }
 
 /// Decides for a replay whose start is not in the ledger.
-fn decide_new<'h>(history: &History, run: &RunState<'_>) -> Decision<'h> {
+fn decide_new(history: &History, run: &RunState<'_>) -> Decision {
     if run.is_ending {
         return Decision::KeepEnding;
     }
-    for (other, start) in started_replays(history) {
+    for other in history.named(&run.start.name) {
+        let start = other.start();
         let is_same_manifest = start.namespace == run.start.namespace
             && start.name == run.start.name
             && start.spec_digest == run.start.spec_digest;
         // A token from a different preview shows that the user wants a new replay, rather than reapplying an old manifest.
         if is_same_manifest && (!run.has_preview_token || start.token == run.start.token) {
-            let (reason, message) = recreated_replay_outcome(other, start);
+            let (reason, message) = recreated_replay_outcome(&other, start);
             return Decision::Reject { reason, message };
         }
-        if !run.include_replayed && has_handled_any(other, run.start, &run.start.selected) {
+    }
+    for other in history.candidates_for(&run.start.selected) {
+        if !run.include_replayed && has_handled_any(&other, run.start, &run.start.selected) {
+            let start = other.start();
             let message = format!(
                 "{}/{} has replayed or dismissed some of the messages since the preview; nothing is sent. Create a new DLQReplay for the rest",
                 start.namespace, start.name
@@ -128,20 +132,12 @@ fn recreated_replay_outcome(first_run: &ReplayHistory, start: &Start) -> (Reason
 }
 
 /// Finds another replay that has sent or dismissed any of the remaining messages since `replay` started.
-fn find_superseding<'h>(history: &'h History, replay: &ReplayHistory, run: &RunState<'_>) -> Option<&'h Start> {
-    for (other, start) in started_replays(history) {
-        if start.uid != run.start.uid
+fn find_superseding(history: &History, replay: &ReplayHistory, run: &RunState<'_>) -> Option<StartedReplay> {
+    history.candidates_for(&run.remaining).find(|other| {
+        other.start().uid != run.start.uid
             && other.has_acted_since(replay)
             && has_handled_any(other, run.start, &run.remaining)
-        {
-            return Some(start);
-        }
-    }
-    None
-}
-
-fn started_replays(history: &History) -> impl Iterator<Item = (&ReplayHistory, &Start)> {
-    history.replays.values().filter_map(|replay| Some((replay.as_ref(), replay.start.as_ref()?)))
+    })
 }
 
 /// Whether `other` has dismissed any of `dlq_offsets`, or sent any of them to the destination of `start`.

@@ -45,14 +45,14 @@ pub struct UnresolvedIntent {
 /// claim's owner resolved them, and the target's log may no longer cover them.
 pub fn find_unresolved(history: &History) -> Vec<UnresolvedIntent> {
     let mut unresolved = Vec::new();
-    for (uid, replay) in history.replays.iter().filter(|(_, replay)| history.needs_recovery(replay)) {
+    for (uid, replay) in history.unfinished().filter(|(_, replay)| history.needs_recovery(replay)) {
         let Some(intent) = &replay.intent else { continue };
         let dlq_offsets = replay.unresolved();
         if dlq_offsets.values().all(|offsets| offsets.is_empty()) {
             continue;
         }
         unresolved.push(UnresolvedIntent {
-            uid: uid.clone(),
+            uid: uid.to_owned(),
             intent: intent.clone(),
             dlq_offsets,
             source_recreated: replay.start.as_ref().map(|start| start.replaced.clone()).unwrap_or_default(),

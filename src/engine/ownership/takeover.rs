@@ -29,7 +29,8 @@ impl Run {
         let (owner, history, previous_claim) =
             Owner::acquire(queue, leadership, &self.job.ownerships, self.limits.smallest()).await?;
         self.owner = Some(owner);
-        let replay = history.replays.get(&self.job.start.uid).filter(|replay| replay.start.is_some());
+        let replay = history.started(&self.job.start.uid);
+        let replay = replay.as_deref();
         if let Err(conflict) = self.count_foreign_claim(previous_claim.as_ref())
             && replay.is_none_or(|replay| replay.end.is_none())
         {
@@ -39,7 +40,7 @@ impl Run {
             }
             return Err(conflict.into());
         }
-        let result = self.follow_ledger(replay.map(AsRef::as_ref), &history).await;
+        let result = self.follow_ledger(replay, &history).await;
         if result.is_err() {
             // A run that has a producer goes straight on to its steps, which may not exist yet.
             self.owner = None;
@@ -88,21 +89,21 @@ impl Run {
             Decision::Reject { reason, message } => self.phase.end_without_ledger_entry(reason, message),
             Decision::KeepEnding => {}
             Decision::AlreadyEnded(end) => {
-                self.account.final_counts = end.counts.clone();
+                self.account.final_counts = end.counts;
                 let reason = end.reason.parse().unwrap_or(Reason::Failed);
-                self.phase.end_without_ledger_entry(reason, end.message.clone());
+                self.phase.end_without_ledger_entry(reason, end.message);
             }
             Decision::ContinueDismissal { next_entry } => self.start_dismissing(next_entry),
             Decision::Superseded(other) => {
-                self.end_with(Reason::SelectionChanged, outcome::superseded_message(other, &self.account));
+                self.end_with(Reason::SelectionChanged, outcome::superseded_message(other.start(), &self.account));
             }
             Decision::Rejoin(replay) => {
                 let left_out = self.left_out() - left_out_before;
                 if let Some(steps) = self.phase.steps_mut() {
-                    steps.rejoin(&self.job, &self.account, replay, &new_moves, left_out);
+                    steps.rejoin(&self.job, &self.account, &replay, &new_moves, left_out);
                 }
             }
-            Decision::Restore { replay, may_resume } => self.restore(replay, may_resume, cancel).await?,
+            Decision::Restore { replay, may_resume } => self.restore(&replay, may_resume, cancel).await?,
         }
         Ok(())
     }

@@ -35,7 +35,7 @@ impl BatchEditor {
             dead_letter: (dead_letter.partition, dead_letter.offset),
             topic: dead_letter.source.topic.clone(),
             record: record.clone(),
-            replay: link.map(|link| link.replay.clone()),
+            replay: link.map(|link| link.replay),
         }
     }
 

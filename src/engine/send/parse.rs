@@ -47,7 +47,7 @@ impl Parser {
             let record = Position::new(&dead_letter.source, dead_letter.source_id);
             let Some(link) = self.lineage.link(record) else { continue };
             if link.replay.group == self.group {
-                dead_letter.attempt = link.sent.attempt + 1;
+                dead_letter.attempt = link.sent().attempt + 1;
             }
             if let Some(origin) = link.origin() {
                 dead_letter.replayed_from = Some(Box::new(origin.into()));

@@ -1,7 +1,6 @@
 //! Derives the facts about one dead letter from the ledger, its source topic and the record at its coordinates. Pure.
 
 use super::{Fetch, Originals};
-use crate::kafka::offset_set::by_partition;
 use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::{Cause, DeadLetter};
 use crate::ledger::{Action, Link, Position};
@@ -24,7 +23,7 @@ pub struct Rules<'a> {
 }
 
 impl<'a> Rules<'a> {
-    pub fn closed_by(&self, dead_letter: &DeadLetter) -> Option<&'a Action> {
+    pub fn closed_by(&self, dead_letter: &DeadLetter) -> Option<Action> {
         self.past.closed_by(dead_letter.partition, dead_letter.offset)
     }
 
@@ -70,7 +69,7 @@ impl<'a> Rules<'a> {
         };
         let source_id = source_id.unwrap_or_default();
         let position = Position::new(source, source_id);
-        let replayed = self.past.lineage.link(position).map(|link| Box::new(self.replayed(link, position)));
+        let replayed = self.past.lineage.link(position).map(|link| Box::new(self.replayed(&link, position)));
         let is_source_current = current_id == Some(source_id);
         Message {
             dead_letter,
@@ -96,20 +95,20 @@ impl<'a> Rules<'a> {
         let collision = self.collision(message);
         let facts = Facts {
             is_in_doubt: index.is_in_doubt(partition, offset),
-            last_action: action.map(|action| action.kind),
-            has_returned_since: action.is_some_and(|action| self.has_returned_since(message, action)),
+            last_action: action.as_ref().map(|action| action.kind),
+            has_returned_since: action.as_ref().is_some_and(|action| self.has_returned_since(message, action)),
             is_marker: self.is_marker(message, originals, fetch),
             may_be_marker: may_be_marker(message),
             // A duplicate of an unconfirmed message must stay open, because it may outlive the message's other dead letter.
             was_redundant: index.is_redundant(partition, offset)
-                && collision.is_none_or(|action| !state_after(action.kind).is_open()),
+                && collision.as_ref().is_none_or(|action| !state_after(action.kind).is_open()),
             has_collision: collision.is_some(),
             is_untraceable: self.is_untraceable(message),
             is_payload_gone: is_unavailable && (message.resolution.replaced || !self.may_hide(source)),
         };
         message.state = classify(facts);
         message.is_payload_gone = facts.is_payload_gone;
-        message.action = if facts.has_returned_since { None } else { action.cloned() };
+        message.action = if facts.has_returned_since { None } else { action };
     }
 
     /// Whether the source offset is within the log and holds no record, in a topic where only a marker can cause that.
@@ -139,8 +138,8 @@ impl<'a> Rules<'a> {
         let mut links = self.past.lineage.links_of_any_id(&dead_letter.source);
         links.any(|link| {
             link.replay.uid == uid
-                && !self.predates(dead_letter, link)
-                && self.may_come_from(message, link.sent.target_id, link.replay.started_at)
+                && !self.predates(dead_letter, &link)
+                && self.may_come_from(message, link.sent().target_id, link.replay.started_at)
         })
     }
 
@@ -184,12 +183,12 @@ impl<'a> Rules<'a> {
     }
 
     /// The origin is provisional if an older version sent the record.
-    fn replayed(&self, link: Link<'_>, record: Position<'_>) -> Replayed {
+    fn replayed(&self, link: &Link, record: Position<'_>) -> Replayed {
         Replayed {
             origin: link.origin().unwrap_or(record).into(),
             is_origin_known: link.origin().is_some(),
             replay: link.replay.clone(),
-            returns: if link.replay.group == self.group { link.sent.attempt } else { 0 },
+            returns: if link.replay.group == self.group { link.sent().attempt } else { 0 },
             first_failed_at: None,
         }
     }
@@ -199,13 +198,13 @@ impl<'a> Rules<'a> {
     fn age_by_ledger(&self, dead_letter: &DeadLetter) -> Option<Age> {
         let source = &dead_letter.source;
         let link = self.past.lineage.link(Position::new(source, self.current_id(source)?))?;
-        if self.predates(dead_letter, link) {
+        if self.predates(dead_letter, &link) {
             return Some(Age::Earlier);
         }
-        self.end_before_replay(dead_letter, link).map(|_| Age::Current)
+        self.end_before_replay(dead_letter, &link).map(|_| Age::Current)
     }
 
-    fn predates(&self, dead_letter: &DeadLetter, link: Link<'_>) -> bool {
+    fn predates(&self, dead_letter: &DeadLetter, link: &Link) -> bool {
         match self.end_before_replay(dead_letter, link) {
             Some(end) => dead_letter.offset < end,
             None => {
@@ -216,7 +215,7 @@ impl<'a> Rules<'a> {
     }
 
     /// The end offset of the dead letter's partition when the replay began, if it recorded that.
-    fn end_before_replay(&self, dead_letter: &DeadLetter, link: Link<'_>) -> Option<i64> {
+    fn end_before_replay(&self, dead_letter: &DeadLetter, link: &Link) -> Option<i64> {
         let end = link.replay.dlq_ends.get(&dead_letter.partition)?;
         (link.replay.dlq_id == self.past.dlq_id).then_some(*end)
     }
@@ -231,17 +230,17 @@ impl<'a> Rules<'a> {
         }
         let dead_letter = &message.dead_letter;
         self.past.lineage.links_of_any_id(&dead_letter.source).any(|link| {
-            let has_closed_earlier = link.is_committed && link.replay.group == self.group && self.target.is_none();
+            let has_closed_earlier = link.is_committed() && link.replay.group == self.group && self.target.is_none();
             let may_have_written = if message.source_id.is_nil() {
-                self.may_come_from(message, link.sent.target_id, link.replay.started_at)
+                self.may_come_from(message, link.sent().target_id, link.replay.started_at)
             } else {
-                message.source_id == link.sent.target_id
+                message.source_id == link.sent().target_id
             };
-            may_have_written && !has_closed_earlier && !self.predates(dead_letter, link)
+            may_have_written && !has_closed_earlier && !self.predates(dead_letter, &link)
         })
     }
 
-    fn last_action(&self, message: &Message) -> Option<&'a Action> {
+    fn last_action(&self, message: &Message) -> Option<Action> {
         let dead_letter = &message.dead_letter;
         if let Some(action) = self.closed_by(dead_letter) {
             return Some(action);
@@ -265,15 +264,15 @@ impl<'a> Rules<'a> {
     }
 
     /// Returns the latest action on a message at these coordinates, if the topic IDs can't tell whether it was this one.
-    fn collision(&self, message: &Message) -> Option<&'a Action> {
+    fn collision(&self, message: &Message) -> Option<Action> {
         let dead_letter = &message.dead_letter;
         let is_certain = message.is_source_current && message.resolution.payload == PayloadSource::Original;
         if is_certain {
             return None;
         }
-        let collisions = self.past.index.of_any_id(&dead_letter.source).filter(|&(id, action)| {
+        let collisions = self.past.index.of_any_id(&dead_letter.source).into_iter().filter(|(id, action)| {
             (id.is_nil() || message.source_id.is_nil())
-                && self.may_come_from(message, id, action.replay.started_at)
+                && self.may_come_from(message, *id, action.replay.started_at)
                 && !self.was_distinguished(dead_letter, action)
         });
         collisions.map(|(_, action)| action).max_by_key(|action| action.order)
@@ -290,8 +289,7 @@ impl<'a> Rules<'a> {
 
     /// A replay selects one dead letter for each message. If it selected this one too, it had found two different messages.
     fn was_distinguished(&self, dead_letter: &DeadLetter, action: &Action) -> bool {
-        let start = self.past.history.replays.get(&action.replay.uid).and_then(|replay| replay.start.as_ref());
-        start.is_some_and(|start| by_partition::contains(&start.selected, dead_letter.partition, dead_letter.offset))
+        self.past.index.was_selected_with(action, dead_letter.partition, dead_letter.offset)
     }
 }
 

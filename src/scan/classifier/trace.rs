@@ -48,13 +48,13 @@ impl Tracer {
     }
 
     /// Traces each replayed record, given with its position. Only the failures of `group` count toward the first one.
-    pub async fn trace<'l>(
+    pub async fn trace(
         &mut self,
-        lineage: &'l Lineage,
+        lineage: &Lineage,
         group: &str,
-        records: Vec<(Link<'l>, Origin)>,
+        records: Vec<(Link, Origin)>,
     ) -> Result<Vec<Trace>, ScanError> {
-        let mut pending: Vec<_> = records.iter().map(|(link, _)| *link).enumerate().collect();
+        let mut pending: Vec<_> = records.iter().map(|(link, _)| link.clone()).enumerate().collect();
         let start =
             |(_, origin)| Trace { origin, first_failed_at: None, is_origin_known: false, is_origin_recorded: false };
         let mut traces: Vec<_> = records.into_iter().map(start).collect();
@@ -63,7 +63,7 @@ impl Tracer {
                 break;
             }
             self.look_up_topics(&pending).await?;
-            let wanted: Vec<_> = pending.iter().map(|(_, link)| self.readable_dead_letter(*link)).collect();
+            let wanted: Vec<_> = pending.iter().map(|(_, link)| self.readable_dead_letter(link)).collect();
             let readable: Vec<_> = wanted.iter().flatten().collect();
             // Another queue's dead letters matter only if an older version replayed them, and that knew only share groups.
             let parse = |record: Record| broker::parse(&record).or_else(|_| self.own_format.parse(&record)).ok();
@@ -72,7 +72,7 @@ impl Tracer {
             for ((index, link), at) in pending.into_iter().zip(&wanted) {
                 let previous = at.as_ref().and_then(|at| fetched.get(at)?.as_ref());
                 let previous = previous.map(|dead_letter| (dead_letter.source.offset, dead_letter.timestamp));
-                match traces[index].step(link, previous, group).map(|record| lineage.link(record)) {
+                match traces[index].step(&link, previous, group).map(|record| lineage.link(record)) {
                     Some(Some(earlier)) => next.push((index, earlier)),
                     Some(None) => traces[index].is_origin_known = true,
                     None => {}
@@ -83,19 +83,19 @@ impl Tracer {
         Ok(traces)
     }
 
-    async fn look_up_topics(&mut self, links: &[(usize, Link<'_>)]) -> Result<(), ScanError> {
-        let names = links.iter().map(|(_, link)| self.topic_of(*link));
+    async fn look_up_topics(&mut self, links: &[(usize, Link)]) -> Result<(), ScanError> {
+        let names = links.iter().map(|(_, link)| self.topic_of(link));
         let new: BTreeSet<_> = names.filter(|name| !self.topics.contains_key(*name)).map(str::to_owned).collect();
         let found = look_up(&self.admin, &new).await?;
         self.topics.extend(found);
         Ok(())
     }
 
-    fn topic_of<'s>(&'s self, link: Link<'s>) -> &'s str {
+    fn topic_of<'s>(&'s self, link: &'s Link) -> &'s str {
         if link.replay.dlq_topic.is_empty() { &self.own_topic } else { &link.replay.dlq_topic }
     }
 
-    fn readable_dead_letter(&self, link: Link<'_>) -> Option<Coordinates> {
+    fn readable_dead_letter(&self, link: &Link) -> Option<Coordinates> {
         let (partition, offset) = link.dead_letter()?;
         let at = Coordinates::new(self.topic_of(link), partition, offset);
         let topic = self.topics.get(&at.topic)?;
@@ -106,7 +106,7 @@ impl Tracer {
 impl Trace {
     /// Goes back one replay, and returns the record that had failed before it, if that is known. `previous` holds the source
     /// offset and the time of the dead letter that was replayed.
-    fn step<'l>(&mut self, link: Link<'l>, previous: Option<(i64, Millis)>, group: &str) -> Option<Position<'l>> {
+    fn step<'l>(&mut self, link: &'l Link, previous: Option<(i64, Millis)>, group: &str) -> Option<Position<'l>> {
         if link.replay.group == group {
             // If the dead letter is gone, it had at least failed by the time of its replay.
             self.first_failed_at = Some(previous.map_or(link.replay.started_at, |(_, time)| time));
@@ -118,9 +118,9 @@ impl Trace {
             self.is_origin_known = true;
             self.is_origin_recorded = true;
         }
-        let sources = &link.sent.source_offsets;
+        let sources = &link.sent().source_offsets;
         let only_source = if sources.len() == 1 { sources.first() } else { None };
-        let record = link.sent.source_partition().at(previous.map(|(offset, _)| offset).or(only_source)?);
+        let record = link.sent().source_partition().at(previous.map(|(offset, _)| offset).or(only_source)?);
         if !self.is_origin_recorded {
             self.origin = record.into();
         }

@@ -125,7 +125,7 @@ impl EditPass<'_> {
         };
         let topic = if is_replaced { None } else { self.topics.get(&source.topic).and_then(TopicInfo::found) };
         let link = topic.and_then(|topic| self.lineage.link(Position::new(&source, topic.id)));
-        let replay = link.map(|link| link.replay.clone());
+        let replay = link.map(|link| link.replay);
         Some(Editable { dead_letter: (partition, offset), topic: source.topic, record, replay })
     }
 

@@ -48,7 +48,7 @@ impl Scanner<'_> {
             // A dead letter that passed only because its origin may be named is not known to match yet.
             && (!may_be_replayed || self.matcher.miss(&dead_letter, false).is_none())
         {
-            self.result.skip_handled(state_after(action.kind), Some(action));
+            self.result.skip_handled(state_after(action.kind), Some(&action));
             return None;
         }
         if !may_be_replayed && self.limit.as_ref().is_some_and(|limit| limit.is_beyond(&dead_letter.source)) {

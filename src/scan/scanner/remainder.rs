@@ -7,17 +7,18 @@ use crate::scan::classifier::Rules;
 use crate::scan::message::{Message, State};
 use crate::scan::scope::ScanError;
 
-pub struct Remainder<'a> {
-    uid: &'a str,
+pub struct Remainder {
+    uid: String,
     /// The dead letters that the replay selected and neither sent nor dismissed.
     unsent: PartitionSets,
     /// Those that it sent without confirmation. Only a selection that asks for unconfirmed messages takes them.
     unconfirmed: PartitionSets,
 }
 
-impl<'a> Remainder<'a> {
-    pub fn find(history: &'a History, group: &str, name: &str) -> Result<Self, ScanError> {
-        let (start, replay) = history.find(group, name).ok_or_else(|| ScanError::ReplayNotFound(name.to_owned()))?;
+impl Remainder {
+    pub fn find(history: &History, group: &str, name: &str) -> Result<Self, ScanError> {
+        let replay = history.find(group, name).ok_or_else(|| ScanError::ReplayNotFound(name.to_owned()))?;
+        let start = replay.start();
         let mut unconfirmed = replay.uncertain_offsets();
         let mut unsent = start.selected.clone();
         for handled in [&replay.sent(), &replay.dismissed(), &unconfirmed] {
@@ -27,7 +28,7 @@ impl<'a> Remainder<'a> {
             by_partition::add(&mut unconfirmed, &entry.expired);
             by_partition::add(&mut unconfirmed, &entry.skipped);
         }
-        Ok(Self { uid: &start.uid, unsent, unconfirmed })
+        Ok(Self { uid: start.uid.clone(), unsent, unconfirmed })
     }
 
     pub fn has_left(&self, dead_letter: &DeadLetter) -> bool {
@@ -37,7 +38,7 @@ impl<'a> Remainder<'a> {
     pub fn contains(&self, message: &Message, rules: Rules<'_>) -> bool {
         has(&self.unsent, &message.dead_letter)
             || (has(&self.unconfirmed, &message.dead_letter) && matches!(message.state, State::Unconfirmed(_)))
-            || rules.may_have_returned_from(message, self.uid)
+            || rules.may_have_returned_from(message, &self.uid)
     }
 }
 

@@ -330,8 +330,8 @@ fn duplicate_of_an_unconfirmed_message_outlives_its_other_dead_letter() {
     let only = |offset: i64| PartitionSets::from([(0, OffsetSet::from_iter([offset]))]);
     let mut fixture = Fixture { topic, ..fixture(vec![dead_letter(1, 7, REJECTED, Some("a"))]) };
     fixture = fixture.replay_in(TopicId::from_u128(77), "first", "orders", "0", [0, 7, 50]);
-    let replay = std::sync::Arc::make_mut(fixture.history.replays.get_mut("first").expect("a replay"));
-    replay.start.as_mut().expect("a start").redundant = only(1);
+    let start = fixture.history.started("first").expect("a replay").start().clone();
+    fixture.history.add(Entry::Start(Start { redundant: only(1), ..start }));
     assert_eq!(fixture.selects(json!({"unconfirmed": true})), "");
     fixture.history.add(Entry::Unconfirmed(Unconfirmed {
         uid: "first".into(),

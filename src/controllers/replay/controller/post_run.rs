@@ -143,8 +143,8 @@ impl Controller {
             return Err(PollError::NoSettlingGroup);
         }
         let history = job.queue.history().await.map_err(StartError::from)?;
-        let replay = history.replays.get(&job.start.uid).ok_or(PollError::LedgerEntryMissing)?;
-        Ok(PostRunWatch::new(job, replay, watch::checkpoint(status)))
+        let replay = history.replay(&job.start.uid).ok_or(PollError::LedgerEntryMissing)?;
+        Ok(PostRunWatch::new(job, &replay, watch::checkpoint(status)))
     }
 
     async fn write_watch_status(

@@ -66,7 +66,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
     let problems = truncate::problems(problems);
     let remainder_of = request.spec.selection.as_ref().and_then(|selection| selection.remainder_of.as_ref());
     let earlier = remainder_of.and_then(|replay| observed.history.find(request.group, replay));
-    let earlier_name = earlier.map(|(start, _)| start.name.as_str());
+    let earlier_name = earlier.as_ref().map(|replay| replay.start().name.as_str());
     let selection = describe::selection(request.spec, earlier_name, &observed.scan, &targets);
     let includes_ledger = observed.ledger.is_some() && request.token_includes_ledger();
     let mut preview = Preview {

@@ -95,7 +95,7 @@ pub async fn resumed_job(
     let Some(ledger) = Ledger::find(&queue.admin, &context.config.ledger_topic).await? else { return Ok(None) };
     let Some(queue_handle) = find_start(queue, ledger, uid).await? else { return Ok(None) };
     let history = queue_handle.history().await?;
-    let Some(mut start) = history.replays.get(uid).and_then(|replay| replay.start.clone()) else { return Ok(None) };
+    let Some(mut start) = history.started(uid).map(|replay| replay.start().clone()) else { return Ok(None) };
     if start.destination.is_source() {
         start.destination = destination(spec);
     }
@@ -112,7 +112,7 @@ async fn find_start(queue: &Queue, ledger: Ledger, uid: &str) -> Result<Option<Q
         let current = queue.bind(ledger.clone(), topic.id);
         // Both read the whole ledger after a takeover, so they run side by side and fill the cache.
         let (history, _) = tokio::try_join!(current.history(), current.lineage())?;
-        if history.replays.contains_key(uid) {
+        if history.replay(uid).is_some() {
             return Ok(Some(current));
         }
     }
@@ -215,9 +215,9 @@ fn job(
 fn recorded_progress(history: &History, start: &Start) -> (Account, SentIndex) {
     let mut account = Account::new(start.selected.clone(), start.skipped.clone());
     let mut index = SentIndex::default();
-    if let Some(replay) = history.replays.get(&start.uid) {
-        account.update_from_ledger(replay, &mut index);
-        if history.needs_recovery(replay) {
+    if let Some(replay) = history.replay(&start.uid) {
+        account.update_from_ledger(&replay, &mut index);
+        if history.needs_recovery(&replay) {
             account.in_doubt = replay.unresolved();
         }
     }

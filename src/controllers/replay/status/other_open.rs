@@ -17,7 +17,8 @@ pub async fn find(context: &Context, queue: &Queue, handle: &QueueHandle, uid: &
     let history =
         history.ok()?.inspect_err(|error| tracing::warn!(%error, "cannot count the other open messages")).ok()?;
     let open = open?;
-    Some(open.count.saturating_sub(count_own(&open, history.replays.get(uid)?)))
+    let replay = history.replay(uid)?;
+    Some(open.count.saturating_sub(count_own(&open, &replay)))
 }
 
 /// Counts the open messages that the replay selected. Sent ones are matched by origin, because one that returned has a new
@@ -27,10 +28,8 @@ fn count_own(open: &OpenMessages, replay: &ReplayHistory) -> u64 {
     let mut origins = PositionSet::default();
     for (sent_move, ..) in replay.sent_moves().chain(replay.uncertain_moves()) {
         unsent.entry(sent_move.dlq_partition).or_default().subtract(&sent_move.dlq_offsets);
-        match &sent_move.origins {
-            Some(sent) => origins.add(sent.partition(), &sent.offsets),
-            None => origins.add(sent_move.source_partition(), &sent_move.source_offsets),
-        }
+        let (partition, offsets) = sent_move.origins_or_sources();
+        origins.add(partition, offsets);
     }
     let mut closed = unsent.clone();
     by_partition::subtract(&mut closed, &open.dead_letters);

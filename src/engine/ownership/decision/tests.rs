@@ -39,7 +39,7 @@ fn summary(start: &Start, ledger: &[&[Entry]], adjust: fn(&mut RunState<'_>)) ->
         Decision::KeepEnding => "keep ending".into(),
         Decision::AlreadyEnded(end) => format!("ended {}", end.reason),
         Decision::ContinueDismissal { next_entry } => format!("dismiss from {next_entry}"),
-        Decision::Superseded(other) => format!("superseded by {}", other.name),
+        Decision::Superseded(other) => format!("superseded by {}", other.start().name),
         Decision::Rejoin(_) => "rejoin".into(),
         Decision::Restore { may_resume: true, .. } => "resume".into(),
         Decision::Restore { may_resume: false, .. } => "interrupt".into(),

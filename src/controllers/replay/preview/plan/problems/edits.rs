@@ -6,7 +6,7 @@ use crate::api::{Action, Problem, ProblemType};
 use crate::controllers::replay::preview::plan::input::target_topic;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::{self, count};
-use crate::ledger::{ReplayHistory, Start};
+use crate::ledger::{Start, StartedReplay};
 use crate::runtime::plural::pluralize;
 
 fn unsendable(
@@ -61,8 +61,10 @@ pub(super) fn edit_unfinished(input: &RuleInput<'_>) -> Vec<Problem> {
     if spec.edit.is_some() || is_remainder || spec.action == Action::Dismiss {
         return Vec::new();
     }
-    for replay in input.observed.history.replays.values().filter(|replay| replay.is_for_group(input.request.group)) {
-        let Some(start) = replay.start.as_ref().filter(|start| start.edit.is_some()) else { continue };
+    let candidates = input.observed.history.candidates_for(&input.observed.scan.selected);
+    for replay in candidates.filter(|replay| replay.is_for_group(input.request.group) && replay.start().edit.is_some())
+    {
+        let start = replay.start();
         let mut unsent = intersection(&input.observed.scan.selected, &start.selected);
         by_partition::subtract(&mut unsent, &start.skipped);
         by_partition::subtract(&mut unsent, &replay.sent_or_uncertain_to(start.destination.topic.as_deref()));
@@ -89,7 +91,8 @@ fn already_replayed(subtype: &str, count: u64, message: &str) -> Vec<Problem> {
 pub(super) fn remainder_has_other_edit(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let name = input.request.spec.selection.as_ref().and_then(|selection| selection.remainder_of.as_ref());
     let earlier = name.and_then(|name| input.observed.history.find(input.request.group, name));
-    let Some((start, _)) = earlier.filter(|(start, _)| start.edit.is_some() && !has_same_edit(input, start)) else {
+    let start = earlier.as_ref().map(StartedReplay::start);
+    let Some(start) = start.filter(|start| start.edit.is_some() && !has_same_edit(input, start)) else {
         return Vec::new();
     };
     let unsent = intersection(&input.observed.scan.selected, &start.selected);
@@ -107,9 +110,9 @@ pub(super) fn other_version_sent(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         return Vec::new();
     }
     let mut dead_letters = PartitionSets::new();
-    for replay in input.observed.history.replays.values().filter(|replay| replay.is_for_group(input.request.group)) {
-        if let Some(start) = replay.start.as_ref().filter(|start| !has_same_edit(input, start)) {
-            by_partition::add(&mut dead_letters, &sent_differently(input, start, replay));
+    for replay in input.observed.history.replays().filter(|replay| replay.is_for_group(input.request.group)) {
+        if !has_same_edit(input, replay.start()) {
+            by_partition::add(&mut dead_letters, &sent_differently(input, &replay));
         }
     }
     unsendable("OtherVersionSent", &dead_letters, |count, exclude| {
@@ -120,7 +123,8 @@ pub(super) fn other_version_sent(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 }
 
 /// The selected dead letters that conflict with what a replay with another edit, or with none, has sent for them.
-fn sent_differently(input: &RuleInput<'_>, start: &Start, replay: &ReplayHistory) -> PartitionSets {
+fn sent_differently(input: &RuleInput<'_>, replay: &StartedReplay) -> PartitionSets {
+    let start = replay.start();
     let scan = &input.observed.scan;
     let target = target_topic(input.request.spec).map(String::as_str);
     let mut sent = intersection(&scan.selected, &replay.sent_or_uncertain_to(target));

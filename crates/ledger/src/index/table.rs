@@ -1,0 +1,188 @@
+//! Indexes the actions of some replays by dead letter and by message.
+
+use super::{Action, ActionKind, latest};
+use crate::moves::Move;
+use crate::position::{Partition, PartitionMap, Position};
+use crate::replay_history::{ReplayHistory, StartedReplay, may_have_sent_to};
+use crate::replay_ref::ReplayRef;
+use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
+use redrive_kafka::{Coordinates, TopicId};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+/// Which replays and which of their moves count.
+#[derive(Debug, Default)]
+pub struct Scope {
+    pub dlq: TopicId,
+    pub group: String,
+    /// `None` means the source topics.
+    pub target: Option<String>,
+}
+
+/// Given a dead letter's partition and offset, returns the latest action of the archived replays that started before a position.
+pub type ArchivedAction<'a> = dyn Fn(i32, i64, usize) -> Option<Action> + 'a;
+
+#[derive(Debug, Default)]
+pub struct ActionTable {
+    by_dead_letter: BTreeMap<i32, Actions>,
+    /// Holds each message under its origin, and under the record that failed, which is all that older versions recorded.
+    by_position: PartitionMap<Actions>,
+    /// Keyed by UID.
+    pub replays: HashMap<String, StartedReplay>,
+    /// Dead letters that a replay found to be duplicates, or to name an offset without a record.
+    pub redundant: PartitionSets,
+}
+
+/// The actions on one partition, oldest first.
+#[derive(Debug, Default)]
+struct Actions {
+    /// One lookup here rules out all actions.
+    all: OffsetSet,
+    list: Vec<(OffsetSet, Action)>,
+}
+
+impl Actions {
+    fn add(&mut self, offsets: &OffsetSet, action: &Action) {
+        self.all.union_with(offsets);
+        match self.list.last_mut() {
+            Some((earlier, last)) if last.order == action.order => earlier.union_with(offsets),
+            _ => self.list.push((offsets.clone(), action.clone())),
+        }
+    }
+
+    /// Returns the latest action first.
+    fn at(&self, offset: i64) -> impl Iterator<Item = &Action> {
+        let list = if self.all.contains(offset) { self.list.as_slice() } else { &[] };
+        list.iter().rev().filter(move |(offsets, _)| offsets.contains(offset)).map(|(_, action)| action)
+    }
+}
+
+impl ActionTable {
+    pub fn new(
+        replays: impl Iterator<Item = Arc<ReplayHistory>>,
+        scope: &Scope,
+        archived: &ArchivedAction<'_>,
+    ) -> Self {
+        let replays = replays.filter(|replay| replay.is_for_group(&scope.group));
+        let mut replays: Vec<_> = replays.filter_map(StartedReplay::new).collect();
+        replays.sort_by_key(|replay| replay.start_position);
+        let mut table = Self::default();
+        for replay in &replays {
+            table.add(replay, scope, archived);
+        }
+        table
+    }
+
+    fn add(&mut self, replay: &StartedReplay, scope: &Scope, archived: &ArchivedAction<'_>) {
+        let target = scope.target.as_deref();
+        let start = replay.start();
+        self.replays.insert(start.uid.clone(), replay.clone());
+        by_partition::add(&mut self.redundant, &start.redundant);
+        let replay_ref = Arc::new(ReplayRef::new(scope.dlq, start));
+        let at = replay.last_action_time().unwrap_or(start.at);
+        let action = |kind| Action { kind, replay: replay_ref.clone(), at, order: (replay.start_position, kind as u8) };
+        // A dead letter without coordinates is its own source, and its message is replayed once any topic of the group has it.
+        let reaches_group = start.destination.topic.is_some() && !start.destination.is_elsewhere;
+        let counts =
+            |sent: &Move| sent.is_to(target) || (reaches_group && sent.source.topic == start.dead_letter_topic);
+        let sent = || replay.sent_moves().map(|(sent, ..)| sent).filter(|sent| counts(sent));
+
+        sent().for_each(|sent| self.add_move(sent, &action(ActionKind::Sent)));
+        self.add_dismissals(replay, &action(ActionKind::Dismissed));
+        let interrupted = self.without_sent(replay.uncertain_offsets(), replay, archived);
+        for (aborted, ..) in replay.uncertain_moves().filter(|(aborted, ..)| counts(aborted)) {
+            self.add_part(aborted, &interrupted, &action(ActionKind::Interrupted));
+        }
+        if may_have_sent_to(start, target) {
+            for entry in &replay.uncertain {
+                let unlocated = self.without_sent(entry.unlocated.clone(), replay, archived);
+                self.add_dead_letters(&unlocated, &action(ActionKind::Interrupted));
+            }
+        }
+        if let Some(unconfirmed) = &replay.unconfirmed {
+            sent().for_each(|sent| self.add_part(sent, &unconfirmed.expired, &action(ActionKind::Expired)));
+            sent().for_each(|sent| self.add_part(sent, &unconfirmed.skipped, &action(ActionKind::Skipped)));
+        }
+    }
+
+    /// An interrupted attempt to send a message a second time does not reopen it.
+    fn without_sent(
+        &self,
+        mut dead_letters: PartitionSets,
+        replay: &ReplayHistory,
+        archived: &ArchivedAction<'_>,
+    ) -> PartitionSets {
+        for (partition, offsets) in &mut dead_letters {
+            let is_sent = |offset| {
+                let own = self.of_dead_letter(*partition, offset).next().cloned();
+                let last = latest(own.into_iter().chain(archived(*partition, offset, replay.start_position)));
+                last.is_some_and(|last| last.kind == ActionKind::Sent)
+            };
+            *offsets = offsets.iter().filter(|offset| !is_sent(*offset)).collect();
+        }
+        dead_letters
+    }
+
+    fn add_move(&mut self, sent: &Move, action: &Action) {
+        self.by_dead_letter.entry(sent.dlq_partition).or_default().add(&sent.dlq_offsets, action);
+        self.add_positions(sent.source_partition(), &sent.source_offsets, action);
+        if let Some(origins) = &sent.origins {
+            self.add_positions(origins.partition(), &origins.offsets, action);
+        }
+    }
+
+    /// Adds the messages of a move whose dead letters are among `dead_letters`.
+    fn add_part(&mut self, sent: &Move, dead_letters: &PartitionSets, action: &Action) {
+        let Some(wanted) = dead_letters.get(&sent.dlq_partition) else { return };
+        let part: OffsetSet = sent.dlq_offsets.iter().filter(|offset| wanted.contains(*offset)).collect();
+        if part.is_empty() {
+            return;
+        }
+        if part == sent.dlq_offsets {
+            return self.add_move(sent, action);
+        }
+        self.by_dead_letter.entry(sent.dlq_partition).or_default().add(&part, action);
+        if let Some(origins) = &sent.origins {
+            let messages = sent.pairs().zip(origins.offsets.iter());
+            let offsets = messages.filter(|((dlq_offset, _), _)| part.contains(*dlq_offset)).map(|(_, origin)| origin);
+            self.add_positions(origins.partition(), &offsets.collect(), action);
+        }
+    }
+
+    fn add_dismissals(&mut self, replay: &ReplayHistory, action: &Action) {
+        self.add_dead_letters(&replay.dismissed(), action);
+        for dismissal in replay.dismissed.iter().flat_map(|entry| &entry.dismissals) {
+            self.add_positions(dismissal.source_partition(), &dismissal.source_offsets, action);
+            if let Some(origins) = &dismissal.origins {
+                self.add_positions(origins.partition(), &origins.offsets, action);
+            }
+        }
+    }
+
+    fn add_dead_letters(&mut self, dead_letters: &PartitionSets, action: &Action) {
+        for (partition, offsets) in dead_letters {
+            self.by_dead_letter.entry(*partition).or_default().add(offsets, action);
+        }
+    }
+
+    fn add_positions(&mut self, partition: Partition<'_>, offsets: &OffsetSet, action: &Action) {
+        self.by_position.get_or_default(partition).add(offsets, action);
+    }
+
+    /// Returns the actions on this exact dead letter, the latest first.
+    pub fn of_dead_letter(&self, partition: i32, offset: i64) -> impl Iterator<Item = &Action> {
+        self.by_dead_letter.get(&partition).into_iter().flat_map(move |actions| actions.at(offset))
+    }
+
+    /// Returns the latest action on the message of this record.
+    pub fn of_record(&self, record: Position<'_>) -> Option<&Action> {
+        self.by_position.get(record.partition())?.at(record.offset).next()
+    }
+
+    /// Returns the actions on messages at these coordinates, in every topic that has had the name, each with that topic's ID.
+    pub fn of_any_id(&self, at: &Coordinates) -> impl Iterator<Item = (TopicId, &Action)> + use<'_> {
+        let offset = at.offset;
+        let topics = self.by_position.of_any_id(&at.topic, at.partition);
+        topics.flat_map(move |(id, actions)| actions.at(offset).map(move |action| (id, action)))
+    }
+}

@@ -1,0 +1,233 @@
+//! Folds the entries of one replay.
+
+use super::entry::{Dismissed, End, Entry, Intent, Outcome, Start, Uncertain, Unconfirmed};
+use super::moves::Move;
+use super::position::Partition;
+use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
+use serde::{Deserialize, Serialize};
+use std::ops::Deref;
+use std::sync::Arc;
+
+/// All entries of one replay.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReplayHistory {
+    pub start: Option<Start>,
+    /// The latest intent.
+    pub intent: Option<Intent>,
+    /// The position of that intent among the history's entries.
+    pub(super) intent_position: usize,
+    /// The positions of the start, and of the latest entry that sent or dismissed messages.
+    pub(super) start_position: usize,
+    last_action_position: usize,
+    /// Sorted by step and batch.
+    pub outcomes: Vec<Outcome>,
+    /// Sorted by step and number.
+    pub uncertain: Vec<Uncertain>,
+    pub unconfirmed: Option<Unconfirmed>,
+    /// Sorted by number.
+    pub dismissed: Vec<Dismissed>,
+    /// Whether the last owner released the replay gracefully, and nothing was sent since.
+    pub released: bool,
+    pub end: Option<End>,
+}
+
+/// A replay whose start is in the ledger.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StartedReplay(Arc<ReplayHistory>);
+
+impl StartedReplay {
+    pub(super) fn new(replay: Arc<ReplayHistory>) -> Option<Self> {
+        replay.start.is_some().then_some(Self(replay))
+    }
+
+    pub fn start(&self) -> &Start {
+        self.0.start.as_ref().expect("the constructor checks for the start")
+    }
+}
+
+impl Deref for StartedReplay {
+    type Target = ReplayHistory;
+
+    fn deref(&self) -> &ReplayHistory {
+        &self.0
+    }
+}
+
+impl ReplayHistory {
+    /// Returns whether this replays dead letters of `group`.
+    pub fn is_for_group(&self, group: &str) -> bool {
+        self.start.as_ref().is_some_and(|start| start.group == group)
+    }
+
+    pub(super) fn add(&mut self, entry: Entry, position: usize) {
+        match entry {
+            Entry::Claim(_) | Entry::Owned(_) => {}
+            Entry::Start(start) => self.add_start(start, position),
+            Entry::Intent(intent) => self.add_intent(intent, position),
+            Entry::Outcome(outcome) => self.add_outcome(outcome, position),
+            Entry::Uncertain(uncertain) => self.add_uncertain(uncertain),
+            Entry::Unconfirmed(unconfirmed) => self.unconfirmed = Some(unconfirmed),
+            Entry::Dismissed(dismissed) => self.add_dismissed(dismissed, position),
+            Entry::Release(_) => self.released = true,
+            Entry::End(end) => self.add_end(end),
+        }
+    }
+
+    /// A start entry may be rewritten with more information, but the replay's position stays that of the first.
+    fn add_start(&mut self, start: Start, position: usize) {
+        if self.start.replace(start).is_none() {
+            self.start_position = position;
+        }
+    }
+
+    fn add_intent(&mut self, intent: Intent, position: usize) {
+        self.released = false;
+        self.intent_position = position;
+        self.intent = Some(intent);
+    }
+
+    fn add_outcome(&mut self, outcome: Outcome, position: usize) {
+        self.released = false;
+        self.last_action_position = position;
+        let compare = |other: &Outcome| (other.step, other.batch).cmp(&(outcome.step, outcome.batch));
+        match self.outcomes.binary_search_by(compare) {
+            Ok(index) => self.outcomes[index] = outcome,
+            Err(index) => self.outcomes.insert(index, outcome),
+        }
+    }
+
+    fn add_uncertain(&mut self, uncertain: Uncertain) {
+        let key = |entry: &Uncertain| (entry.step, entry.number);
+        match self.uncertain.binary_search_by_key(&key(&uncertain), key) {
+            Ok(index) => self.uncertain[index] = uncertain,
+            Err(index) => self.uncertain.insert(index, uncertain),
+        }
+    }
+
+    fn add_dismissed(&mut self, dismissed: Dismissed, position: usize) {
+        self.released = false;
+        self.last_action_position = position;
+        match self.dismissed.binary_search_by_key(&dismissed.number, |entry| entry.number) {
+            Ok(index) => self.dismissed[index] = dismissed,
+            Err(index) => self.dismissed.insert(index, dismissed),
+        }
+    }
+
+    /// Returns whether this replay sent or dismissed anything after `other` started.
+    pub fn has_acted_since(&self, other: &Self) -> bool {
+        self.last_action_position > other.start_position
+    }
+
+    /// Returns when this replay last sent or dismissed anything, or learned that a send was interrupted.
+    pub fn last_action_time(&self) -> Option<i64> {
+        let sent = self.outcomes.last().map(|outcome| outcome.at);
+        let uncertain = self.uncertain.last().map(|entry| entry.at);
+        sent.max(uncertain).max(self.dismissed.last().map(|entry| entry.at))
+    }
+
+    /// Merges the outcomes, because nothing needs the batches of a finished replay and one outcome takes far less memory.
+    fn add_end(&mut self, end: End) {
+        self.end = Some(end);
+        let mut outcomes = std::mem::take(&mut self.outcomes).into_iter();
+        let Some(mut merged_outcome) = outcomes.next() else { return };
+        for outcome in outcomes {
+            merged_outcome.extend(outcome);
+        }
+        merged_outcome.moves.shrink_to_fit();
+        self.outcomes = vec![merged_outcome];
+    }
+
+    /// Returns the committed moves, each with its step and time.
+    pub fn sent_moves(&self) -> impl Iterator<Item = (&Move, u32, i64)> {
+        self.outcomes
+            .iter()
+            .flat_map(|outcome| outcome.moves.iter().map(|sent_move| (sent_move, outcome.step, outcome.at)))
+    }
+
+    /// Returns the moves that were found in an aborted transaction, each with its step and time.
+    pub fn uncertain_moves(&self) -> impl Iterator<Item = (&Move, u32, i64)> {
+        self.uncertain.iter().flat_map(|entry| entry.moves.iter().map(|sent_move| (sent_move, entry.step, entry.at)))
+    }
+
+    /// Returns the dead letters whose records were committed.
+    pub fn sent(&self) -> PartitionSets {
+        let mut sent = PartitionSets::new();
+        self.sent_moves().for_each(|(sent_move, ..)| add_move(&mut sent, sent_move));
+        sent
+    }
+
+    /// Returns the dead letters whose records only `read_uncommitted` consumers may have seen.
+    pub fn uncertain_offsets(&self) -> PartitionSets {
+        let mut uncertain = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
+        self.uncertain_moves().for_each(|(sent_move, ..)| add_move(&mut uncertain, sent_move));
+        uncertain
+    }
+
+    /// Returns the dead letters that were sent to `topic` or are uncertain there. `None` means their source topics.
+    pub fn sent_or_uncertain_to(&self, topic: Option<&str>) -> PartitionSets {
+        let mut handled = PartitionSets::new();
+        if self.start.as_ref().is_none_or(|start| may_have_sent_to(start, topic)) {
+            handled = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
+        }
+        for (sent_move, ..) in self.sent_moves().chain(self.uncertain_moves()) {
+            if sent_move.is_to(topic) {
+                add_move(&mut handled, sent_move);
+            }
+        }
+        handled
+    }
+
+    /// Returns the dead letters that were skipped as unsendable, at the start or later.
+    pub fn skipped(&self) -> PartitionSets {
+        let start = self.start.iter().map(|start| &start.skipped);
+        merged(start.chain(self.outcomes.iter().map(|outcome| &outcome.skipped)))
+    }
+
+    /// Returns the dead letters that were dismissed.
+    pub fn dismissed(&self) -> PartitionSets {
+        let mut dismissed = PartitionSets::new();
+        self.dismissed.iter().for_each(|entry| by_partition::add(&mut dismissed, &entry.dlq_offsets()));
+        dismissed
+    }
+
+    /// Returns the source and origin positions of the messages that were sent, are uncertain or were dismissed.
+    pub fn messages(&self) -> impl Iterator<Item = (Partition<'_>, &OffsetSet)> {
+        let moves = self.sent_moves().chain(self.uncertain_moves());
+        let moves = moves.map(|(sent, ..)| (sent.source_partition(), &sent.source_offsets, &sent.origins));
+        let dismissals = self.dismissed.iter().flat_map(|entry| &entry.dismissals);
+        let dismissals = dismissals.map(|entry| (entry.source_partition(), &entry.source_offsets, &entry.origins));
+        moves.chain(dismissals).flat_map(|(source, offsets, origins)| {
+            let origins = origins.iter().map(|origins| (origins.partition(), &origins.offsets));
+            origins.chain([(source, offsets)])
+        })
+    }
+
+    /// Returns the dead letters of the last intent that have no outcome. A new owner searches the targets for them.
+    pub fn unresolved(&self) -> PartitionSets {
+        let mut unresolved = self.intent.as_ref().map(|intent| intent.dlq_offsets.clone()).unwrap_or_default();
+        for resolved in [self.sent(), self.uncertain_offsets(), self.skipped()] {
+            by_partition::subtract(&mut unresolved, &resolved);
+        }
+        unresolved
+    }
+}
+
+pub(super) fn merged<'s>(sets: impl Iterator<Item = &'s PartitionSets>) -> PartitionSets {
+    let mut merged = PartitionSets::new();
+    sets.for_each(|set| by_partition::add(&mut merged, set));
+    merged
+}
+
+fn add_move(sets: &mut PartitionSets, sent_move: &Move) {
+    sets.entry(sent_move.dlq_partition).or_default().union_with(&sent_move.dlq_offsets);
+}
+
+/// Returns whether a replay's unlocated records may have gone to `topic`. `None` means their source topics.
+pub(super) fn may_have_sent_to(start: &Start, topic: Option<&str>) -> bool {
+    match (start.destination.topic.as_deref(), topic) {
+        (Some(destination), Some(topic)) => destination == topic,
+        (None, None) => true,
+        (None, Some(topic)) => start.topics.contains_key(topic),
+        (Some(_), None) => !start.destination.is_elsewhere,
+    }
+}
