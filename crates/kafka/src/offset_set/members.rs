@@ -1,6 +1,6 @@
 //! Stores the members of an offset set as a Roaring bitmap, or as a short list of ranges.
 //!
-//! Even the smallest bitmap takes about 400 bytes, and the ledger's history holds a dozen sets for every past replay. Most of
+//! Even the smallest bitmap takes about 400 bytes, and each replay that is decoded from the ledger has a dozen sets. Most of
 //! those are a few ranges that never change again.
 
 use either::Either;
