@@ -33,13 +33,25 @@ async fn incident(scenario: &Scenario, queue: &str, name: &str) {
 /// Lets messages fail on a queue with automatic replay, and waits until they have been replayed.
 async fn outage(scenario: &Scenario, queue: &str) {
     let status = async || scenario.dlqs().get(queue).await.expect("the queue").status.unwrap_or_default();
-    let before = status().await.backlog.map_or(0, |backlog| backlog.messages);
+    let last_run = |status: &ShareGroupDLQStatus| status.auto_replay.as_ref()?.last_run.clone();
+    let before = last_run(&status().await).map_or(0, |run| run.number);
     queues::produce_dead_letters(scenario, queue, MESSAGES).await;
     let has_recovered = |status: &ShareGroupDLQStatus| {
         let backlog = status.backlog.clone().unwrap_or_default();
-        backlog.messages >= before + MESSAGES as i64 && backlog.not_replayed == Some(0) && !backlog.provisional
+        let has_run = last_run(status).is_some_and(|run| run.number > before && run.end_time.is_some());
+        has_run && backlog.not_replayed == Some(0) && !backlog.provisional
     };
     until_within(TIMEOUT, "the automatic replay", status, has_recovered).await;
+}
+
+/// Deletes all but the newest dead letters, as retention would over a longer time. A preview's read buffers depend on the size of
+/// the topic, and would otherwise hide whether anything accumulates.
+async fn apply_retention(scenario: &Scenario, queue: &str) {
+    let topic = format!("dlq.{queue}");
+    let end =
+        scenario.clients.request("offsets", json!({"topic": topic})).await["0"]["end"].as_u64().expect("an offset");
+    let before = end.saturating_sub(env_number("BENCH_LETTERS", 500) as u64);
+    scenario.clients.request("deleteRecords", json!({"topic": topic, "partition": 0, "before": before})).await;
 }
 
 async fn enable_auto_replay(scenario: &Scenario, queue: &str) {
@@ -106,6 +118,7 @@ async fn sustained_load_fires_no_alerts() {
     for (index, queue) in (1..=incidents).zip(names.iter().cycle()) {
         let name = format!("incident-{index}");
         tokio::join!(incident(&scenario, queue, &name), outage(&scenario, &automatic));
+        tokio::join!(apply_retention(&scenario, queue), apply_retention(&scenario, &automatic));
         interval.tick().await;
         allocated.push(scenario.operator.allocated_memory());
         if index % incidents.div_ceil(REPORTS) == 0 {
