@@ -148,7 +148,7 @@ async fn timeout_names_the_broker() {
     .await;
     let started = Instant::now();
     let error = fake.request_within(Duration::from_millis(1500)).await.unwrap_err();
-    assert!(started.elapsed() < Duration::from_secs(5));
+    assert!(started.elapsed() < Duration::from_secs(2));
     assert!(matches!(error, ConnectionError::TimedOut { .. }) && error.address() == fake.address, "{error}");
 }
 
