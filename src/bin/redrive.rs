@@ -34,6 +34,20 @@ enum Command {
     Reference,
 }
 
+/// Scans and replays need tens of MiB for a few seconds. glibc would keep that memory in each worker thread's arena, so the process
+/// would grow with every peak.
+#[cfg(target_os = "linux")]
+mod allocator {
+    #[global_allocator]
+    static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+
+    /// A background thread returns free pages after a second, even if the operator is idle. The other options keep memory from
+    /// depending on the node's core count and huge page setting.
+    // SAFETY: jemalloc reads this symbol as a pointer to a NUL-terminated string.
+    #[unsafe(export_name = "malloc_conf")]
+    static OPTIONS: &u8 = &b"background_thread:true,dirty_decay_ms:1000,narenas:4,thp:never\0"[0];
+}
+
 /// In an unoptimized build, a replay needs more than the default 2 MiB.
 const STACK_BYTES: usize = 16 << 20;
 

@@ -13,6 +13,7 @@ pub mod failover;
 pub mod fencing;
 pub mod helpers;
 pub mod librdkafka;
+pub mod memory;
 pub mod messages;
 pub mod order;
 pub mod ordinary;
