@@ -1,7 +1,7 @@
 # The operator's image: docker build -t redrive .   (or buildah bud, podman build)
 #
-# BUILD_IMAGE needs Rust, a C compiler and make. RUN_IMAGE needs glibc, libgcc and the public CA certificates, but no shell. Pin both by
-# digest for a reproducible image.
+# BUILD_IMAGE needs Rust, a C compiler and make. RUN_IMAGE needs glibc, libgcc and the public CA certificates, but no shell. Pin
+# both by digest for a reproducible image.
 ARG BUILD_IMAGE=docker.io/library/rust:1.95.0-bookworm
 ARG RUN_IMAGE=gcr.io/distroless/cc-debian12:nonroot
 
