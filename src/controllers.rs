@@ -1,9 +1,10 @@
-//! One controller for each custom resource. Controllers share a [`context::Context`] and `queue_common`, and never import each other.
+//! One controller for each custom resource. They share a [`context::Context`] and the [`runner`], and never import each other.
 
-pub mod consumer_group_dlq;
 pub mod context;
+pub mod error;
 pub mod query;
-mod queue_common;
+pub mod queue;
 pub mod replay;
 pub mod replay_cache;
-pub mod share_group_dlq;
+pub mod runner;
+pub mod supervisor;

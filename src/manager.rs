@@ -2,23 +2,25 @@
 //! gracefully on SIGTERM.
 
 use crate::api::{DLQReplay, ShareGroupDLQ};
-use crate::backlog::Backlogs;
-use crate::connect::{AdminPool, ConnectionResolver};
+use crate::connect::{ConnectionResolver, KubeResolver};
 use crate::controllers::context::Context;
-use crate::controllers::{consumer_group_dlq, query, replay, share_group_dlq};
-use crate::engine::ownership::registry::Ownerships;
-use crate::payload::SchemaStore;
-use crate::queue::corrections::Corrections;
-use crate::queue::observations::Observations;
+use crate::controllers::{query, queue, replay};
 use crate::runtime::health::{self, Health};
 use crate::runtime::lease::{Candidate, Term};
-use crate::runtime::{Config, Events, Metrics, Shutdown};
+use crate::runtime::{Config, Events, Metrics, telemetry};
 use futures::FutureExt;
 use futures::future::select_ok;
 use kube::api::ListParams;
 use kube::client::ClientBuilder;
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Resource};
+use redrive_core::backlog::Backlogs;
+use redrive_core::engine::ownership::registry::Ownerships;
+use redrive_core::queue::corrections::Corrections;
+use redrive_core::queue::observations::Observations;
+use redrive_core::queue::pool::AdminPool;
+use redrive_core::schemas::SchemaStore;
+use redrive_core::task;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -28,6 +30,7 @@ use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
 use tower::timeout::TimeoutLayer;
 
 /// How long the controllers get to finish after SIGTERM. Together with releasing the lease, shutdown stays under ten seconds.
@@ -64,10 +67,11 @@ pub async fn run(config: Config) -> Result<(), RunError> {
     let listener = listen(address).await.map_err(|source| RunError::ListenFailed { address, source })?;
     let address = listener.local_addr().unwrap_or(address);
     let metrics = Metrics::default();
+    telemetry::report_panics(metrics.clone());
     let health = Health::new(config.lease_duration());
     let identity = config.identity.clone().unwrap_or_else(unique_identity);
     tracing::info!(version = env!("CARGO_PKG_VERSION"), %identity, %address, "starting redrive");
-    tokio::spawn(config.clone().warn_of_missing_namespaces(client.clone()));
+    task::spawn(config.clone().warn_of_missing_namespaces(client.clone())).detach();
 
     let server = health::serve(listener, health.clone(), metrics.clone());
     let manager = Manager {
@@ -110,18 +114,20 @@ async fn clients() -> kube::Result<(Client, Client)> {
     Ok((request_client.build(), Client::try_from(config)?))
 }
 
-fn shutdown_on_signals() -> io::Result<Shutdown> {
+fn shutdown_on_signals() -> io::Result<CancellationToken> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
-    let (trigger, shutdown) = Shutdown::new();
-    tokio::spawn(async move {
+    let shutdown = CancellationToken::new();
+    let trigger = shutdown.clone();
+    task::spawn(async move {
         tokio::select! {
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}
         }
         tracing::info!("shutting down");
-        trigger.request();
-    });
+        trigger.cancel();
+    })
+    .detach();
     Ok(shutdown)
 }
 
@@ -145,17 +151,17 @@ struct Manager {
 }
 
 impl Manager {
-    async fn manage(&self, shutdown: Shutdown) -> Result<(), RunError> {
+    async fn manage(&self, shutdown: CancellationToken) -> Result<(), RunError> {
         let candidate = self.candidate();
         let crds_exist = async { tokio::join!(self.wait_for_crd::<ShareGroupDLQ>(), self.wait_for_crd::<DLQReplay>()) };
         tokio::select! {
             _ = crds_exist => {}
-            () = shutdown.clone().requested() => return Ok(()),
+            () = shutdown.cancelled() => return Ok(()),
         }
-        while !shutdown.is_requested() {
+        while !shutdown.is_cancelled() {
             let term = tokio::select! {
                 term = candidate.acquire() => term,
-                () = shutdown.clone().requested() => return Ok(()),
+                () = shutdown.cancelled() => return Ok(()),
             };
             self.lead(term, &shutdown).await?;
         }
@@ -206,7 +212,7 @@ impl Manager {
     }
 
     /// Runs the controllers until the term is lost or shutdown is requested.
-    async fn lead(&self, mut term: Term<'_>, shutdown: &Shutdown) -> Result<(), RunError> {
+    async fn lead(&self, mut term: Term<'_>, shutdown: &CancellationToken) -> Result<(), RunError> {
         let context = Arc::new(self.context(&term));
         tracing::info!(term = context.leadership.term(), "leading");
         self.metrics.set_leader(true);
@@ -224,10 +230,11 @@ impl Manager {
             return Ok(());
         }
         tokio::join!(term.release(), context.events.flush(EVENT_FLUSH_TIMEOUT));
-        if shutdown.is_requested() { Ok(()) } else { Err(RunError::ControllerStopped) }
+        if shutdown.is_cancelled() { Ok(()) } else { Err(RunError::ControllerStopped) }
     }
 
     fn context(&self, term: &Term<'_>) -> Context {
+        let resolver = KubeResolver { client: self.client.clone(), connections: self.connections.clone() };
         Context {
             client: self.client.clone(),
             watch_client: self.watch_client.clone(),
@@ -241,7 +248,7 @@ impl Manager {
             histories: Default::default(),
             replays: Default::default(),
             edit_key: Default::default(),
-            schemas: SchemaStore::new(self.client.clone(), self.connections.clone(), self.metrics.clone()),
+            schemas: SchemaStore::new(Arc::new(resolver), self.metrics.schema_registries.clone()),
             observations: Observations::new(self.config.resync()),
             backlogs: Backlogs::new(&self.config.ledger_topic),
             ownerships: self.ownerships.clone(),
@@ -257,12 +264,11 @@ fn error_message(error: &kube::Error) -> String {
     }
 }
 
-fn start_controllers(context: &Arc<Context>, shutdown: &Shutdown) -> JoinSet<()> {
+fn start_controllers(context: &Arc<Context>, shutdown: &CancellationToken) -> JoinSet<()> {
     let mut controllers = JoinSet::new();
-    controllers.spawn(share_group_dlq::controller::run(context.clone(), shutdown.clone()));
-    controllers.spawn(consumer_group_dlq::controller::run(context.clone(), shutdown.clone()));
+    controllers.spawn(queue::run(context.clone(), shutdown.clone()));
     controllers.spawn(replay::controller::run(context.clone(), shutdown.clone()));
-    controllers.spawn(query::controller::run(context.clone(), shutdown.clone()));
+    controllers.spawn(query::run(context.clone(), shutdown.clone()));
     controllers
 }
 
@@ -276,8 +282,8 @@ async fn wait_for_controllers(controllers: &mut JoinSet<()>) {
     }
 }
 
-async fn grace_period_expired(shutdown: &Shutdown) {
-    shutdown.clone().requested().await;
+async fn grace_period_expired(shutdown: &CancellationToken) {
+    shutdown.cancelled().await;
     sleep(GRACE_PERIOD).await;
     tracing::warn!("the controllers did not finish in time, aborting them");
 }

@@ -7,9 +7,6 @@ mod binding;
 mod registry;
 mod secret;
 
-pub use self::registry::RegistrySettings;
-pub(crate) use self::secret::decode_text;
-
 use self::secret::{SecretContents, SecretValues};
 use super::error::ConnectError;
 use super::strimzi::{self, Listener};
@@ -17,11 +14,11 @@ use crate::api::{self, SaslMechanism};
 use crate::kafka::connection::check_system_roots;
 use crate::kafka::oauth::{self, TokenProvider};
 use crate::kafka::settings::{Credentials, Identity, Mechanism, Redacted, Sasl, Settings, Tls};
-use crate::runtime::IdleCache;
-use crate::runtime::cache::Cache;
 use crate::runtime::object::{self, GetError};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
+use redrive_core::cache::Cache;
+use redrive_core::idle_cache::IdleCache;
 use std::time::Duration;
 
 /// Namespace and name of a Secret, or namespace and `spec.kafka`.

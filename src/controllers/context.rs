@@ -3,21 +3,25 @@
 //! It is separate from the manager, so that controllers know nothing about leader election, probes or signals.
 
 use super::replay_cache::ReplayCache;
+use super::supervisor::Supervised;
 use crate::api::{ConsumerGroupDLQ, DlqRef, QueueKind, QueueResource, ShareGroupDLQ};
-use crate::backlog::Backlogs;
-use crate::connect::{AdminPool, ConnectionResolver};
-use crate::engine::ownership::registry::Ownerships;
+use crate::connect::{ConnectionResolver, KubeResolver};
 use crate::ledger::HistoryCache;
-use crate::payload::SchemaStore;
-use crate::queue::corrections::Corrections;
-use crate::queue::handle::Services;
-use crate::queue::observations::Observations;
-use crate::runtime::{Config, Events, Leadership, Metrics};
-use crate::scan::edit::EditKey;
+use crate::runtime::{Config, Events, Metrics};
 use kube::core::NamespaceResourceScope;
 use kube::core::error_boundary::InvalidObject;
 use kube::{Api, Client, Resource, ResourceExt};
+use redrive_core::backlog::Backlogs;
+use redrive_core::engine::ownership::registry::Ownerships;
+use redrive_core::leadership::Leadership;
+use redrive_core::queue::corrections::Corrections;
+use redrive_core::queue::handle::Services;
+use redrive_core::queue::observations::Observations;
+use redrive_core::queue::pool::AdminPool;
+use redrive_core::scan::edit::EditKey;
+use redrive_core::schemas::SchemaStore;
 use serde::de::DeserializeOwned;
+use std::sync::Arc;
 
 /// Each term gets a new context. Connections, metrics and ownership records carry over.
 #[derive(Clone)]
@@ -47,7 +51,8 @@ impl Context {
     /// Returns the parts of the context that a resolved queue holds on to.
     pub fn services(&self) -> Services {
         Services {
-            connections: self.connections.clone(),
+            resolver: Arc::new(KubeResolver { client: self.client.clone(), connections: self.connections.clone() }),
+            ledger: self.config.ledger(),
             clusters: self.clusters.clone(),
             histories: self.histories.clone(),
             observations: self.observations.clone(),
@@ -95,13 +100,14 @@ impl Context {
         self.config.namespaces.iter().map(|namespace| Api::namespaced(self.watch_client.clone(), namespace)).collect()
     }
 
-    /// Reports an object that can't be deserialized. `controller` is also the kind's name in kubectl.
-    pub fn report_invalid_object<K: Resource<DynamicType = ()>>(
-        &self,
-        controller: &str,
-        object: &K,
-        error: &InvalidObject,
-    ) {
+    pub fn report_watch_error(&self, controller: &str, error: &kube::runtime::watcher::Error) {
+        tracing::warn!(controller, %error, "a watch failed, retrying");
+        self.metrics.failed(controller, "Watch");
+    }
+
+    /// Reports an object that can't be deserialized.
+    pub fn report_invalid_object<K: Supervised>(&self, object: &K, error: &InvalidObject) {
+        let controller = K::CONTROLLER;
         let name = object.name_any();
         let namespace = object.namespace().unwrap_or_default();
         let note = format!(

@@ -1,39 +1,202 @@
-//! The DLQQuery controller. It only reads from Kafka, and a page needs no state but its cursor.
-//!
-//! - `controller` reconciles an object, `limits` decides when it may run, and `status` builds its status.
-//! - `messages`, `message`, `export`, `groups`, `why`, `activity` and `sent` each answer one type of query.
-//! - `discover` describes the cluster's groups, and needs only the queue's connection.
-//! - Every other query starts from a `snapshot` of the queue and returns a `page`.
-//! - `ordered_scan` yields the selected dead letters in time order, starting at a `cursor`.
-//! - `rows` reads and decodes the records of a page, and `view` turns each into a row. `edit` adds diffs and drafts.
+//! Answers each DLQQuery once, and deletes it a minute later.
 
-mod activity;
-pub mod controller;
-mod cursor;
-mod discover;
-mod edit;
-mod error;
-mod export;
-mod groups;
 mod limits;
-mod message;
-mod messages;
-mod ordered_scan;
-mod page;
-mod returned;
-mod rows;
-mod sent;
-mod snapshot;
 mod status;
-mod superseded;
-mod view;
-mod why;
 
-use crate::api::Time;
-use jiff::Timestamp;
+use self::limits::{Limits, QueueLimits};
+use crate::api::dlq_query::{DLQQuerySpec, DLQQueryStatus, QueryReason, Recipient};
+use crate::api::{DLQQuery, DlqRef, QueueResource, conditions};
+use crate::controllers::context::Context;
+use crate::controllers::error::ReconcileError;
+use crate::controllers::runner::{Reconciler, Runner};
+use crate::controllers::supervisor::Supervised;
+use crate::runtime::apply_status;
+use futures::FutureExt;
+use kube::api::{ApiResource, DeleteParams, Object, Preconditions};
+use kube::core::PartialObjectMeta;
+use kube::runtime::controller::Action;
+use kube::{Api, ResourceExt};
+use redrive_core::idle_cache::IdleCache;
+use redrive_core::query::{self, Page, QueryError, SupersededCache, discover};
+use redrive_core::queue::Queue;
+use serde_json::Value;
+use std::pin::pin;
+use std::sync::Arc;
+use tokio::sync::SemaphorePermit;
+use tokio::time::{Duration, Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
 
-/// Converts milliseconds since the epoch. A record may carry any number, and an invalid one becomes the epoch, which clients show
-/// as unknown.
-fn time(millis: i64) -> Time {
-    Time(Timestamp::from_millisecond(millis.max(0)).unwrap_or_default())
+const QUERY_TYPES: [&str; 8] = ["messages", "message", "export", "groups", "why", "activity", "sent", "discover"];
+/// A shorter wait is not worth a status write.
+const SHORT_WAIT: Duration = Duration::from_millis(500);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
+const READ_TIMEOUT: Duration = Duration::from_secs(20);
+const FIRST_STATUS_TIMEOUT: Duration = Duration::from_secs(5);
+const FIRST_STATUS_POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Only metadata is watched, so that the cache holds no results.
+type Query = PartialObjectMeta<DLQQuery>;
+/// The spec is untyped, so that a query that cannot be parsed still gets an error status and is deleted.
+type UntypedQuery = Object<Value, DLQQueryStatus>;
+
+struct Controller {
+    context: Arc<Context>,
+    limits: Limits,
+    /// Keyed by the queue's UID.
+    superseded: IdleCache<String, Arc<SupersededCache>>,
+}
+
+/// Runs until `shutdown`. The next leader answers the queries that are still pending.
+pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
+    let runner = Runner::new(&context);
+    let controller = Controller { context, limits: Limits::default(), superseded: IdleCache::default() };
+    shutdown.run_until_cancelled(runner.run(Arc::new(controller), shutdown.clone())).await;
+}
+
+impl Supervised for Query {
+    const CONTROLLER: &'static str = "dlqquery";
+
+    async fn write_internal_error(&self, context: &Context) -> kube::Result<()> {
+        apply_status(&context.client, self, None, &status::internal_error()).await.map(drop)
+    }
+}
+
+impl Reconciler for Controller {
+    type Object = Query;
+
+    const MAX_RECONCILES: u16 = 0;
+    const IGNORES_STATUS: bool = false;
+    const IS_OPTIONAL: bool = true;
+
+    async fn reconcile(&self, query: &Query) -> Result<Action, ReconcileError> {
+        let stored = self.api(query).get(&query.name_any()).await?;
+        if stored.metadata.uid != query.uid() || stored.metadata.deletion_timestamp.is_some() {
+            return Ok(Action::await_change());
+        }
+        match stored.status.as_ref().and_then(status::time_left) {
+            None => self.answer(query, stored.spec).await?,
+            Some(Duration::ZERO) => self.delete(query).await?,
+            Some(time_left) => return Ok(Action::requeue(time_left)),
+        }
+        Ok(Action::await_change())
+    }
+}
+
+impl Controller {
+    async fn answer(&self, query: &Query, spec: Value) -> kube::Result<()> {
+        let query_type = QUERY_TYPES.into_iter().find(|name| spec.get(name).is_some()).unwrap_or("unknown");
+        let result = match serde_json::from_value(spec) {
+            Ok(spec) => self.read_within_limits(query, &spec).await?,
+            Err(error) => Err(QueryError::InvalidSpec(error.to_string())),
+        };
+        let reason = result.as_ref().map_or_else(QueryError::reason, |_| QueryReason::Answered);
+        let bytes = result.as_ref().map_or(0, |page| page.answer.len());
+        apply_status(&self.context.client, query, None, &status::finished(result)).await?;
+        self.context.metrics.query_finished(query_type, &reason.to_string(), bytes);
+        Ok(())
+    }
+
+    /// The outer error is retried. The inner one is the query's result.
+    async fn read_within_limits(&self, query: &Query, spec: &DLQQuerySpec) -> kube::Result<Result<Page, QueryError>> {
+        let namespace = query.namespace().unwrap_or_default();
+        let DlqRef { kind, name } = spec.dlq_ref.clone();
+        let dlq = match self.reconciled_queue(&namespace, &spec.dlq_ref).await {
+            Ok(Some(dlq)) => dlq,
+            Ok(None) => return Ok(Err(QueryError::QueueNotFound { kind, namespace, name })),
+            Err(kube::Error::SerdeError(error)) => {
+                return Ok(Err(QueryError::QueueNotReady { name, cause: error.to_string() }));
+            }
+            Err(error) => return Err(error),
+        };
+        let uid = dlq.object_meta().uid.clone().unwrap_or_default();
+        let limits = self.limits.for_queue(uid.clone());
+        let Some(_permits) = self.acquire(query, &limits).await? else {
+            return Ok(Err(QueryError::WaitTimeout(WAIT_TIMEOUT.as_secs())));
+        };
+        let superseded = self.superseded.get_or_insert_with(uid, Arc::default);
+        let page = timeout(READ_TIMEOUT, read(&self.context, &superseded, &*dlq, spec).boxed()).await;
+        let page = page.unwrap_or(Err(QueryError::ReadTimeout(READ_TIMEOUT.as_secs())));
+        Ok(page.inspect(|page| limits.consume(page.answer.len())))
+    }
+
+    /// Waits briefly for a new queue's first status, because users query a queue right after they declare it.
+    async fn reconciled_queue(&self, namespace: &str, queue: &DlqRef) -> kube::Result<Option<Box<dyn QueueResource>>> {
+        let deadline = Instant::now() + FIRST_STATUS_TIMEOUT;
+        loop {
+            let dlq = self.context.get_queue(namespace, queue).await?;
+            if dlq.as_ref().is_none_or(|dlq| !dlq.conditions().is_empty()) || Instant::now() >= deadline {
+                return Ok(dlq);
+            }
+            sleep(FIRST_STATUS_POLL_INTERVAL).await;
+        }
+    }
+
+    /// Waits for the concurrency and rate limits. Returns `None` on timeout.
+    async fn acquire<'l>(
+        &self,
+        query: &Query,
+        limits: &'l QueueLimits,
+    ) -> kube::Result<Option<[SemaphorePermit<'l>; 2]>> {
+        let mut permits = pin!(limits.acquire());
+        if let Ok(permits) = timeout(SHORT_WAIT, &mut permits).await {
+            return Ok(permits.ok());
+        }
+        apply_status(&self.context.client, query, None, &status::waiting(limits.is_throttled())).await?;
+        let permits = timeout(WAIT_TIMEOUT, permits).await;
+        // This fails if the requester has deleted the query in the meantime.
+        self.api(query).get_metadata(&query.name_any()).await?;
+        Ok(permits.ok().and_then(Result::ok))
+    }
+
+    async fn delete(&self, query: &Query) -> kube::Result<()> {
+        let same_uid =
+            DeleteParams::default().preconditions(Preconditions { uid: query.uid(), resource_version: None });
+        self.api(query).delete(&query.name_any(), &same_uid).await.map(drop)
+    }
+
+    fn api(&self, query: &Query) -> Api<UntypedQuery> {
+        let namespace = query.namespace().unwrap_or_default();
+        let kind = ApiResource::erase::<DLQQuery>(&());
+        Api::namespaced_with(self.context.client.clone(), &namespace, &kind)
+    }
+}
+
+async fn read(
+    context: &Context,
+    superseded: &SupersededCache,
+    dlq: &dyn QueueResource,
+    spec: &DLQQuerySpec,
+) -> Result<Page, QueryError> {
+    let recipient = spec.answer_to.as_deref().map(Recipient::new).transpose()?;
+    if let Some(request) = &spec.discover {
+        let settings = context.connections.resolve(&context.client, dlq.queue_namespace(), dlq.kafka()).await;
+        let settings = settings.map_err(|error| not_ready(dlq, error.to_string()))?;
+        let admin = context.clusters.admin(&settings);
+        return discover::answer(&admin, &settings, &context.config.required_prefix, request, recipient.as_ref()).await;
+    }
+    let queue = resolve_queue(context, dlq).await?;
+    query::answer(spec, recipient.as_ref(), &queue, &context.backlogs, superseded, &context.edit_key).await
+}
+
+/// Resolves the queue even if it is not Ready, because a broken queue is the one that users want to inspect.
+async fn resolve_queue(context: &Context, dlq: &dyn QueueResource) -> Result<Queue, QueryError> {
+    let topic = dlq.queue_status().and_then(|status| status.topic.as_ref());
+    let topic = topic.ok_or_else(|| not_ready(dlq, ready_message(dlq)))?;
+    let namespace = dlq.queue_namespace();
+    let settings = match context.connections.last_resolved(namespace, dlq.kafka()) {
+        Some(settings) => Ok(settings),
+        None => context.connections.resolve(&context.client, namespace, dlq.kafka()).await,
+    };
+    let settings = settings.map_err(|error| not_ready(dlq, error.to_string()))?;
+    Queue::resolve(dlq, topic.name.clone(), settings, context.services())
+        .ok_or_else(|| not_ready(dlq, ready_message(dlq)))
+}
+
+fn ready_message(dlq: &dyn QueueResource) -> String {
+    let ready = conditions::find(dlq.conditions(), conditions::READY);
+    ready.map_or("the operator has not checked it yet. Retry in a moment".into(), |ready| ready.message.clone())
+}
+
+fn not_ready(dlq: &dyn QueueResource, cause: String) -> QueryError {
+    QueryError::QueueNotReady { name: dlq.queue_name().into(), cause }
 }

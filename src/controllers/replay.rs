@@ -2,10 +2,10 @@
 //!
 //! - `controller` reconciles an object, from its first preview to its deletion.
 //! - `start` verifies a preview and turns it into a job for the engine.
-//! - `preview` determines what a replay would do, and `status` builds the object's status.
+//! - `reference` finds the preview that a token names, and `status` builds the object's status.
 
 pub mod controller;
-mod preview;
+mod reference;
 mod start;
 mod status;
 

@@ -65,7 +65,7 @@ impl Events {
         let (queue, tasks) = mpsc::channel(MAX_QUEUED);
         let (pending_statuses, pending_receiver) = watch::channel(0);
         let recorders = Recorders { client, reporter, warnings: HashMap::new() };
-        tokio::spawn(write_all(recorders, tasks, pending_receiver, metrics.clone()));
+        redrive_core::task::spawn(write_all(recorders, tasks, pending_receiver, metrics.clone())).detach();
         Self { queue, pending_statuses, metrics }
     }
 

@@ -3,13 +3,14 @@
 //! A replica is ready when the CRDs exist and the API server has responded recently, whether or not it is the leader. Kafka is not
 //! checked, because an outage of one cluster would then take the operator away from all the others.
 
-use super::{Metrics, boot_time};
+use super::Metrics;
 use axum::Router;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use parking_lot::Mutex;
+use redrive_core::time::boot_time;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;

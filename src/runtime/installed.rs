@@ -12,7 +12,7 @@ use std::time::Duration;
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Waits until the kind can be listed, which needs its CRD and the operator's RBAC permissions.
-pub async fn wait_until_installed<K>(api: &Api<K>)
+async fn wait_until_installed<K>(api: &Api<K>)
 where
     K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned,
 {

@@ -8,11 +8,12 @@
 //! Every write carries the resourceVersion that it is based on, so one of two concurrent writers gets a conflict.
 
 use super::health::Health;
-use super::{Leadership, boot_time};
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::api::PostParams;
 use kube::{Api, Client, ResourceExt};
+use redrive_core::leadership::Leadership;
+use redrive_core::time::boot_time;
 use std::future::Future;
 use std::time::Duration;
 use thiserror::Error;

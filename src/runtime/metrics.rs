@@ -8,11 +8,10 @@ use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue, text};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
+use prometheus_client::registry::{Metric, Registry};
+use redrive_core::schemas::RegistryMetrics;
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
-use std::time::Duration;
 
 /// How a reconcile ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
@@ -23,23 +22,6 @@ pub enum Outcome {
     Changed,
     /// The reconcile ended early. `redrive_errors_total` has the cause.
     Failed,
-}
-
-/// How a request to a schema registry ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
-pub enum RegistryOutcome {
-    Ok,
-    NotFound,
-    Denied,
-    /// The registry was unreachable, slow or failing.
-    Unavailable,
-    /// The certificate or the response was not acceptable.
-    Invalid,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct RegistryLabels {
-    outcome: RegistryOutcome,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -72,8 +54,7 @@ pub struct Metrics {
     returned: Counter,
     queries: Family<QueryLabels, Counter>,
     result_bytes: Counter,
-    registry_requests: Family<RegistryLabels, Counter>,
-    registry_seconds: Counter<f64, AtomicU64>,
+    pub schema_registries: RegistryMetrics,
     objects: Objects,
     leader: Gauge,
 }
@@ -81,55 +62,29 @@ pub struct Metrics {
 impl Default for Metrics {
     fn default() -> Self {
         let mut registry = Registry::with_prefix("redrive");
-        let reconciles = Family::default();
-        let errors = Family::default();
-        let sent = Counter::default();
-        let sent_with_edit = Counter::default();
-        let settled = Counter::default();
-        let returned = Counter::default();
-        let queries = Family::default();
-        let result_bytes = Counter::default();
-        let registry_requests = Family::default();
-        let registry_seconds = Counter::default();
         let objects = Objects::default();
-        let leader = Gauge::default();
-        registry.register("reconciles", "Reconciles, by controller and outcome", reconciles.clone());
-        registry.register("errors", "Errors, by controller and kind", errors.clone());
-        registry.register("messages_sent", "Messages sent by replays", sent.clone());
-        registry.register("messages_sent_with_edit", "Messages sent by replays with an edit", sent_with_edit.clone());
-        registry.register("messages_settled", "Replayed messages a consumer has settled", settled.clone());
-        registry.register("messages_returned", "Replayed messages that were dead-lettered again", returned.clone());
-        registry.register("queries", "Finished DLQQueries, by query type and reason", queries.clone());
-        registry.register("query_answer_bytes", "Bytes in the results of DLQQueries", result_bytes.clone());
-        registry.register(
-            "schema_registry_requests",
-            "Requests to schema registries, by outcome",
-            registry_requests.clone(),
-        );
-        registry.register(
-            "schema_registry_request_seconds",
-            "Time spent in requests to schema registries",
-            registry_seconds.clone(),
-        );
         registry.register_collector(Box::new(objects.clone()));
-        registry.register("leader", "1 while this replica is the leader", leader.clone());
-        let registry = Arc::new(registry);
         Self {
-            registry,
-            reconciles,
-            errors,
-            sent,
-            sent_with_edit,
-            settled,
-            returned,
-            queries,
-            result_bytes,
-            registry_requests,
-            registry_seconds,
+            reconciles: register(&mut registry, "reconciles", "Reconciles, by controller and outcome"),
+            errors: register(&mut registry, "errors", "Errors, by controller and kind"),
+            sent: register(&mut registry, "messages_sent", "Messages sent by replays"),
+            sent_with_edit: register(&mut registry, "messages_sent_with_edit", "Messages sent by replays with an edit"),
+            settled: register(&mut registry, "messages_settled", "Replayed messages a consumer has settled"),
+            returned: register(&mut registry, "messages_returned", "Replayed messages that were dead-lettered again"),
+            queries: register(&mut registry, "queries", "Finished DLQQueries, by query type and reason"),
+            result_bytes: register(&mut registry, "query_answer_bytes", "Bytes in the results of DLQQueries"),
+            schema_registries: RegistryMetrics::register(&mut registry),
+            leader: register(&mut registry, "leader", "1 while this replica is the leader"),
             objects,
-            leader,
+            registry: Arc::new(registry),
         }
     }
+}
+
+fn register<M: Metric + Clone + Default>(registry: &mut Registry, name: &str, help: &str) -> M {
+    let metric = M::default();
+    registry.register(name, help, metric.clone());
+    metric
 }
 
 impl Metrics {
@@ -161,11 +116,6 @@ impl Metrics {
     pub fn query_finished(&self, question: &str, reason: &str, bytes: usize) {
         self.queries.get_or_create(&QueryLabels { question: question.into(), reason: reason.into() }).inc();
         self.result_bytes.inc_by(bytes as u64);
-    }
-
-    pub fn registry_request(&self, outcome: RegistryOutcome, duration: Duration) {
-        self.registry_requests.get_or_create(&RegistryLabels { outcome }).inc();
-        self.registry_seconds.inc_by(duration.as_secs_f64());
     }
 
     /// Exports metrics for these queues while this replica is the leader.

@@ -1,6 +1,7 @@
 //! Logs to stderr, as text or as JSON lines. `RUST_LOG` sets the level.
 
-use super::LogFormat;
+use super::{LogFormat, Metrics};
+use std::backtrace::Backtrace;
 use std::io::{IsTerminal, stderr};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
@@ -13,4 +14,14 @@ pub fn start(format: LogFormat) {
         LogFormat::Text => log.with_ansi(stderr().is_terminal()).init(),
         LogFormat::Json => log.json().flatten_event(true).init(),
     }
+}
+
+/// Logs and counts every panic, including those of tasks that belong to no object. The log has the place and the current span, but
+/// not the panic's message, which may quote payload data.
+pub fn report_panics(metrics: Metrics) {
+    std::panic::set_hook(Box::new(move |panic| {
+        let location = panic.location().map(ToString::to_string);
+        tracing::error!(location, backtrace = %Backtrace::capture(), "a task panicked");
+        metrics.failed("operator", "Panic");
+    }));
 }

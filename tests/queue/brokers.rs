@@ -108,7 +108,7 @@ async fn topic_recreated_by_broker_is_adopted_and_repaired() {
     scenario.clients.request("deleteTopic", json!({"topic": topic})).await;
     let partitions = async || scenario.clients.topic(topic).await.and_then(|topic| topic["partitions"].as_u64());
     until("the topic to be gone", partitions, Option::is_none).await;
-    assert_eq!(redrive::queue::loss::dead_letter_losses(&admin, name).await.expect("a response"), []);
+    assert_eq!(redrive_core::queue::loss::dead_letter_losses(&admin, name).await.expect("a response"), []);
     scenario.clients.produce(name, 2, 2).await;
     scenario.start_consumer(reject()).await;
     until("the broker's topic", partitions, |count| *count == Some(1)).await;

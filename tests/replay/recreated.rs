@@ -4,10 +4,10 @@ use super::helpers::{gate, replay_spec, sent_count};
 use crate::support::proxy::{END_TXN, Gate, PRODUCE, Side};
 use crate::support::{Kafka, Scenario, WAIT_TIMEOUT, dead_letter_headers, message};
 use kafka_protocol::messages::ApiKey;
-use redrive::engine::settle::returns::{ReturnWatcher, TopicCursor};
-use redrive::engine::settle::sampler::WatchError;
 use redrive::kafka::admin::Admin;
 use redrive::kafka::settings::Settings;
+use redrive_core::engine::settle::returns::{ReturnWatcher, TopicCursor};
+use redrive_core::engine::settle::sampler::WatchError;
 use serde_json::json;
 
 #[tokio::test]

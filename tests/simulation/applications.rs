@@ -20,7 +20,7 @@ use crate::support::apply::merge_patch;
 use kafka_protocol::messages::ApiKey::{self, AddPartitionsToTxn, EndTxn, InitProducerId, OffsetFetch, Produce};
 use redrive::api::ConsumerGroupDLQ;
 use redrive::api::outcome::Reason;
-use redrive::controllers::{consumer_group_dlq, replay};
+use redrive::controllers::{queue, replay};
 use serde_json::json;
 use std::ops::Range;
 use std::time::Duration;
@@ -47,7 +47,7 @@ impl Applications {
         let spec = serde_json::from_value(merge_patch(&spec, application.framework.spec())).expect("a spec");
         let operators = Operators::new(Duration::from_millis(RESYNC as u64), |context, shutdown| {
             Box::pin(async move {
-                let queues = consumer_group_dlq::controller::run(context.clone(), shutdown.clone());
+                let queues = queue::run(context.clone(), shutdown.clone());
                 tokio::join!(queues, replay::controller::run(context, shutdown));
             })
         });

@@ -13,7 +13,7 @@ use super::system::{Millis, now, trace};
 use super::world::{Workload, World};
 use kafka_protocol::messages::ApiKey::{self, AddPartitionsToTxn, EndTxn, InitProducerId, Produce};
 use redrive::api::{AutoReplay, AutoReplayState, ShareGroupDLQ};
-use redrive::controllers::{replay, share_group_dlq};
+use redrive::controllers::{queue, replay};
 use serde_json::json;
 use std::ops::Range;
 use std::time::Duration;
@@ -48,7 +48,7 @@ impl AutoReplays {
             Self { policy: serde_json::from_value(policy).expect("a policy"), invariants: Invariants::default() };
         let operators = Operators::new(Duration::from_secs(60), |context, shutdown| {
             Box::pin(async move {
-                let queues = share_group_dlq::controller::run(context.clone(), shutdown.clone());
+                let queues = queue::run(context.clone(), shutdown.clone());
                 tokio::join!(queues, replay::controller::run(context, shutdown));
             })
         });

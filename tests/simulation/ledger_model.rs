@@ -2,14 +2,14 @@
 //! responses, and unsendable messages. Kafka is modeled as a list of records and the ledger as a list of entries.
 
 use proptest::prelude::*;
-use redrive::engine::accounting::{Account, next_batch_number};
-use redrive::engine::canary::{Action, Canary, Observation, Policy, Request};
-use redrive::engine::settle::offsets::Settlement;
-use redrive::engine::settle::returns::SentIndex;
 use redrive::kafka::offset_set::by_partition::count;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive::kafka::{TopicId, TopicPartition};
 use redrive::ledger::{End, Entry, History, Intent, Move, Outcome, Release, Start, Uncertain};
+use redrive_core::engine::accounting::{Account, next_batch_number};
+use redrive_core::engine::canary::{Action, Canary, Observation, Policy, Request};
+use redrive_core::engine::settle::offsets::Settlement;
+use redrive_core::engine::settle::returns::SentIndex;
 use std::collections::BTreeMap;
 
 const UID: &str = "u";

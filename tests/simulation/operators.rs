@@ -5,14 +5,16 @@ use super::api_server::ApiServer;
 use super::system::{self, Millis, now, trace};
 use clap::{Args, Command, FromArgMatches};
 use futures::future::BoxFuture;
-use redrive::connect::ConnectionResolver;
+use redrive::connect::{ConnectionResolver, KubeResolver};
 use redrive::controllers::context::Context;
-use redrive::runtime::{Config, Events, Leadership, Metrics, Shutdown, Trigger};
+use redrive::runtime::{Config, Events, Metrics};
+use redrive_core::leadership::Leadership;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
 
 /// How long after its last renewal another operator can take the lease.
 const LEASE_DURATION: Millis = 3000;
@@ -22,13 +24,13 @@ const RENEW_INTERVAL: Millis = 500;
 /// The time from SIGTERM until the process is killed.
 const GRACE_PERIOD: Millis = 6000;
 
-type Controller = fn(Arc<Context>, Shutdown) -> BoxFuture<'static, ()>;
+type Controller = fn(Arc<Context>, CancellationToken) -> BoxFuture<'static, ()>;
 
 pub struct Operator {
     runtime: Runtime,
     idle: Arc<Notify>,
     context: Context,
-    shutdown: (Trigger, Shutdown),
+    shutdown: CancellationToken,
     controller: Option<JoinHandle<()>>,
     ends_at: Option<Millis>,
     pub frozen_until: Millis,
@@ -118,7 +120,7 @@ impl Operator {
             runtime,
             idle,
             context,
-            shutdown: Shutdown::new(),
+            shutdown: CancellationToken::new(),
             controller: None,
             ends_at: None,
             frozen_until: 0,
@@ -132,7 +134,7 @@ impl Operator {
         self.context.leadership =
             Leadership::new(previous.identity(), previous.installation(), term, from_now(RENEW_DEADLINE));
         let context = Arc::new(self.context.clone());
-        let shutdown = self.shutdown.1.clone();
+        let shutdown = self.shutdown.clone();
         self.controller = Some(self.runtime.spawn(async move {
             tokio::select! {
                 () = controller(context.clone(), shutdown) => {}
@@ -172,7 +174,7 @@ impl Operator {
     }
 
     pub fn terminate(&mut self) {
-        self.shutdown.0.request();
+        self.shutdown.cancel();
         self.ends_at.get_or_insert(now() + GRACE_PERIOD);
     }
 
@@ -205,9 +207,10 @@ fn context(identity: &str, operators: &Operators, api: &ApiServer) -> Context {
     let client = api.client();
     let metrics = Metrics::default();
     let connections = ConnectionResolver::new(operators.refresh_interval);
+    let resolver = KubeResolver { client: client.clone(), connections: connections.clone() };
     Context {
-        schemas: redrive::payload::SchemaStore::new(client.clone(), connections.clone(), metrics.clone()),
-        backlogs: redrive::backlog::Backlogs::new(&operators.config.ledger_topic),
+        schemas: redrive_core::schemas::SchemaStore::new(Arc::new(resolver), metrics.schema_registries.clone()),
+        backlogs: redrive_core::backlog::Backlogs::new(&operators.config.ledger_topic),
         observations: Default::default(),
         leadership: Leadership::new(identity, "simulation", 0, Duration::ZERO),
         events: Events::new(client.clone(), identity, metrics.clone()),

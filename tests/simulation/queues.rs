@@ -54,7 +54,7 @@ impl Queues {
         kafka.broker_configs.insert(AUTO_CREATE.into(), rng.one_in(2).to_string());
         trace(format!("brokers: {}, with {:?}", kafka.brokers.len(), kafka.broker_configs));
         let operators = Operators::new(Duration::from_millis(RESYNC.unsigned_abs()), |context, shutdown| {
-            Box::pin(redrive::controllers::share_group_dlq::controller::run(context, shutdown))
+            Box::pin(redrive::controllers::queue::run(context, shutdown))
         });
         World::new(Self::default(), kafka, operators, rng)
     }

@@ -25,11 +25,11 @@ use super::world::{TICK, Workload, World};
 use kafka_protocol::messages::ApiKey::{self, AddPartitionsToTxn, EndTxn, InitProducerId, Produce};
 use redrive::controllers::context::Context;
 use redrive::kafka::topic_id_text;
-use redrive::runtime::Shutdown;
 use serde_json::json;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio_util::sync::CancellationToken;
 
 /// A run continues for this long after all replays have finished, to check that nothing more is sent.
 const COOLDOWN: Millis = 2000;
@@ -182,7 +182,7 @@ impl World<Replays> {
     }
 }
 
-async fn run_controller(context: Arc<Context>, shutdown: Shutdown) {
+async fn run_controller(context: Arc<Context>, shutdown: CancellationToken) {
     let spec = serde_json::from_value(kafka_spec()).expect("spec.kafka");
     context.connections.resolve(&context.client, NAMESPACE, &spec).await.expect("no Secret is needed");
     redrive::controllers::replay::controller::run(context, shutdown).await;

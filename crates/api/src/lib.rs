@@ -11,6 +11,7 @@ mod queue;
 mod reference;
 mod schema;
 pub mod share_group_dlq;
+pub mod text;
 
 pub use consumer_group_dlq::*;
 pub use crds::{PrintCrdError, crd_files, crds, crds_yaml};

@@ -8,15 +8,7 @@ use crate::kafka::settings::{Redacted, Tls};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use kube::{Api, Client};
-
-/// Everything that decides which registry responds, and what it lets the operator read.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct RegistrySettings {
-    pub endpoint: Endpoint,
-    pub tls: Tls,
-    /// The value of the Authorization header.
-    pub authorization: Option<Redacted>,
-}
+use redrive_core::queue::resolver::RegistrySettings;
 
 impl ConnectionResolver {
     pub async fn resolve_registry(

@@ -5,6 +5,7 @@ use crate::kafka::connection::{TlsError, check_ca, check_identity};
 use crate::kafka::settings::{Identity, Redacted};
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
+use redrive_core::queue::resolver::decode_text;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -35,19 +36,6 @@ fn strimzi_user(secret: &Secret) -> Option<String> {
     };
     let from_name = || secret.labels().contains_key("strimzi.io/cluster").then(|| secret.name_any());
     owner.map(|owner| owner.name.clone()).or_else(from_jaas).or_else(from_name)
-}
-
-/// Decodes UTF-8, or UTF-16 as written by Windows PowerShell, and strips the byte-order mark.
-pub fn decode_text(bytes: &[u8]) -> Option<String> {
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| match bytes.as_chunks::<2>() {
-        (pairs, []) => char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<String, _>>().ok(),
-        _ => None,
-    };
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, text @ ..] | text => String::from_utf8(text.to_vec()).ok(),
-    }
 }
 
 /// One Secret, with the spec field that refers to it.

@@ -2,8 +2,8 @@
 //! keeps every revision until it is compacted.
 
 use crate::api::dlq_query::ANSWER_BYTES_PER_MINUTE;
-use crate::runtime::IdleCache;
 use parking_lot::Mutex;
+use redrive_core::idle_cache::IdleCache;
 use std::sync::Arc;
 use tokio::sync::{AcquireError, Semaphore, SemaphorePermit};
 use tokio::time::{Duration, Instant, sleep};

@@ -1,15 +1,15 @@
 //! Builds the status of a DLQQuery. Pure, apart from reading the clock.
 
-use super::error::QueryError;
-use super::page::Page;
 use crate::api::Time;
 use crate::api::conditions::{self, ConditionStatus};
 use crate::api::dlq_query::{DLQQueryStatus, QueryReason};
+use crate::controllers::supervisor::INTERNAL_ERROR;
 use jiff::Timestamp;
+use redrive_core::query::{Page, QueryError};
 use std::time::Duration;
 
 /// How long a requester has to fetch the result.
-pub const RESULT_TTL: Duration = Duration::from_secs(60);
+const RESULT_TTL: Duration = Duration::from_secs(60);
 
 pub fn waiting(is_throttled: bool) -> DLQQueryStatus {
     let (reason, message) = if is_throttled {
@@ -32,6 +32,10 @@ pub fn finished(result: Result<Page, QueryError>) -> DLQQueryStatus {
     };
     let status = status(ConditionStatus::True, QueryReason::Answered, message);
     DLQQueryStatus { answer: Some(answer), cursor, scanned: Some(scanned), remaining: Some(remaining), ..status }
+}
+
+pub fn internal_error() -> DLQQueryStatus {
+    status(ConditionStatus::False, QueryReason::ReadFailed, INTERNAL_ERROR)
 }
 
 /// The time until the query is deleted, or `None` if it has not finished.

@@ -3,27 +3,22 @@
 //!
 //! Each replay runs in its own task (`engine`), so that a user request takes effect within a second even while it waits.
 
-mod backoff;
 mod cancel;
 mod cleanup;
 mod continued;
-mod error;
 mod limits;
 mod post_run;
 mod previewing;
 mod runs;
 mod starting;
 
-use self::backoff::Backoff;
 use self::cancel::Cancels;
 use self::cleanup::ttl_remaining;
 use self::continued::Continuation;
-use self::error::ReconcileError;
 use self::limits::ClusterLimits;
 use self::post_run::PostRunWatches;
 use self::runs::Runs;
-use super::preview::plan;
-use super::preview::reference::preview_of;
+use super::reference::preview_of;
 use super::start;
 use super::status::state::{
     describe_readiness, has_started, has_unobserved_spec, is_from_newer_operator, is_in_doubt, is_previewed, reason_of,
@@ -37,24 +32,31 @@ use crate::api::{
     QueueResource, ShareGroupDLQ, conditions,
 };
 use crate::controllers::context::Context;
-use crate::engine::requests;
-use crate::queue::Queue;
-use crate::runtime::{Outcome, Shutdown, spawn_reconcile, unpaged_watch_config, watch_config, watch_when_installed};
-use crate::scan::edit::Editor;
-use crate::scan::select::Matcher;
-use futures::future::BoxFuture;
+use crate::controllers::error::ReconcileError;
+use crate::controllers::runner::{Objects, Reconciler, Runner};
+use crate::controllers::supervisor::{INTERNAL_ERROR, Supervised};
+use crate::runtime::{Outcome, watch_when_installed};
+use futures::future::join_all;
 use futures::{FutureExt, StreamExt};
 use jiff::Timestamp;
 use kube::core::PartialObjectMeta;
-use kube::runtime::controller::{self, Action};
+use kube::runtime::WatchStreamExt;
+use kube::runtime::controller::Action;
 use kube::runtime::reflector::{ObjectRef, Store};
-use kube::runtime::{Controller as KubeController, WatchStreamExt, watcher};
-use kube::{Resource, ResourceExt};
+use kube::{Api, Resource, ResourceExt};
 use parking_lot::Mutex;
+use redrive_core::engine::requests;
+use redrive_core::preview::plan;
+use redrive_core::queue::Queue;
+use redrive_core::scan::edit::Editor;
+use redrive_core::scan::select::Matcher;
+use serde::de::DeserializeOwned;
 use std::collections::HashSet;
+use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
 
 /// Limits concurrent reads of queues from the API server.
 const MAX_CONCURRENT_DLQ_READS: usize = 32;
@@ -70,9 +72,8 @@ const DLQ_GONE: &str = "the queue, and with it the Kafka connection, was deleted
 
 pub(super) struct Controller {
     pub context: Arc<Context>,
-    pub stores: Vec<Store<Guarded>>,
+    pub objects: Arc<Objects<Guarded>>,
     pub runs: Runs,
-    pub backoff: Backoff,
     pub cancels: Cancels,
     post_run_watches: PostRunWatches,
     /// Limits concurrent work per Kafka cluster. Requests to running replays bypass it.
@@ -83,66 +84,81 @@ pub(super) struct Controller {
 }
 
 /// Runs until `shutdown`, at which point running replays hand over to the next owner.
-pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
-    let kube_controllers: Vec<_> = context
-        .watched::<Guarded>()
-        .into_iter()
-        // Only metadata is watched. A reconcile fetches the queue when it needs it.
-        .zip(context.watched::<PartialObjectMeta<ShareGroupDLQ>>())
-        .zip(context.watched::<PartialObjectMeta<ConsumerGroupDLQ>>())
-        .map(|((replays, share_queues), consumer_queues)| {
-            let kube_controller = KubeController::new(replays, unpaged_watch_config());
-            let store = kube_controller.store();
-            let consumer_queues = watch_when_installed(consumer_queues).default_backoff().touched_objects();
-            let kube_controller = kube_controller
-                .watches(share_queues, watch_config(), replays_of(QueueKind::ShareGroupDLQ, store.clone()))
-                .watches_stream(consumer_queues, replays_of(QueueKind::ConsumerGroupDLQ, store.clone()));
-            (store, kube_controller)
-        })
-        .collect();
-    let (stores, kube_controllers): (Vec<_>, Vec<_>) = kube_controllers.into_iter().unzip();
-    context.metrics.watch_replays(stores.clone());
-    context.replays.set(stores.clone());
+pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
+    let runner = Runner::new(&context);
+    let objects = runner.objects();
+    context.metrics.watch_replays(objects.stores.clone());
+    context.replays.set(objects.stores.clone());
     let controller = Arc::new(Controller {
         context,
-        stores,
+        objects,
         runs: Runs::default(),
-        backoff: Backoff::default(),
         cancels: Cancels::default(),
         post_run_watches: PostRunWatches::default(),
         limits: ClusterLimits::default(),
         dlq_reads: Semaphore::new(MAX_CONCURRENT_DLQ_READS),
         written: Mutex::default(),
     });
-    let loops = kube_controllers.into_iter().map(|kube_controller| {
-        let recorder = controller.clone();
-        kube_controller
-            .graceful_shutdown_on(shutdown.clone().requested())
-            .run(reconcile, on_error, controller.clone())
-            .for_each(move |result| {
-                recorder.record_error(result);
-                std::future::ready(())
-            })
-    });
     let release = async {
-        shutdown.clone().requested().await;
+        shutdown.cancelled().await;
         controller.runs.release();
     };
-    let work = async { tokio::join!(futures::future::join_all(loops), release) };
+    let work = async { tokio::join!(runner.run(controller.clone(), shutdown.clone()), release) };
     tokio::select! {
         _ = work => {}
+        _ = controller.follow_all_queues() => {}
         never = controller.forward_spec_changes() => match never {},
     }
     controller.runs.join_all().await;
 }
 
-/// Maps a changed queue of this kind to its replays.
-fn replays_of<Q: ResourceExt>(kind: QueueKind, store: Store<Guarded>) -> impl Fn(Q) -> Vec<ObjectRef<Guarded>> {
-    move |dlq| {
-        let mut replays = referring_to((dlq.namespace(), &DlqRef { kind, name: dlq.name_any() }), &store, |_| true);
-        // The store's order depends on memory addresses, which would make a simulation unrepeatable.
-        replays.sort_by_cached_key(|replay| replay.name_any());
-        replays.iter().map(|replay| ObjectRef::from_obj(&**replay)).collect()
+impl Supervised for Guarded {
+    const CONTROLLER: &'static str = CONTROLLER;
+
+    /// Keeps the reason, which is the replay's state, and the message of a replay that has finished.
+    async fn write_internal_error(&self, context: &Context) -> kube::Result<()> {
+        let replay =
+            context.namespaced::<DLQReplay>(&self.namespace().unwrap_or_default()).get(&self.name_any()).await?;
+        let reason = reason_of(&replay).unwrap_or(Reason::Previewing);
+        if reason.is_final() {
+            return Ok(());
+        }
+        let mut status = replay.status.clone().unwrap_or_default();
+        report::set_outcome(&mut status, reason, INTERNAL_ERROR, replay.metadata.generation, Timestamp::now());
+        writer::write(context, &replay, replay.resource_version(), &status).await.map(drop)
+    }
+}
+
+impl Reconciler for Controller {
+    type Object = Guarded;
+
+    const MAX_RECONCILES: u16 = 0;
+    const IGNORES_STATUS: bool = false;
+    const IS_OPTIONAL: bool = false;
+
+    async fn reconcile(&self, object: &Guarded) -> Result<Action, ReconcileError> {
+        let replay = match &object.0 {
+            Ok(replay) => replay,
+            Err(error) => {
+                self.context.report_invalid_object(object, error);
+                return Ok(Action::await_change());
+            }
+        };
+        let result = self.reconcile_replay(replay).await;
+        // A reconcile counts once, however many statuses it writes.
+        let wrote_status = self.written.lock().remove(&replay.uid().unwrap_or_default());
+        if result.is_ok() {
+            self.context
+                .metrics
+                .reconciled(CONTROLLER, if wrote_status { Outcome::Changed } else { Outcome::Unchanged });
+        }
+        result
+    }
+
+    fn on_error(&self, object: &Guarded, error: &ReconcileError, backoff: Duration) -> Duration {
+        let ReconcileError::StatusRejected(cause) = error else { return backoff };
+        writer::report_rejected_status(&self.context, object, cause);
+        REJECTED_STATUS_BACKOFF_FACTOR * backoff
     }
 }
 
@@ -157,7 +173,41 @@ fn referring_to(
 }
 
 impl Controller {
-    async fn reconcile(&self, object: &DLQReplay) -> Result<Action, ReconcileError> {
+    /// Runs until it is dropped.
+    async fn follow_all_queues(&self) {
+        let share_queues = self.context.watched::<PartialObjectMeta<ShareGroupDLQ>>().into_iter().enumerate();
+        let consumer_queues = self.context.watched::<PartialObjectMeta<ConsumerGroupDLQ>>().into_iter().enumerate();
+        tokio::join!(
+            join_all(share_queues.map(|(watch, api)| self.follow_queues(watch, api, QueueKind::ShareGroupDLQ))),
+            join_all(consumer_queues.map(|(watch, api)| self.follow_queues(watch, api, QueueKind::ConsumerGroupDLQ))),
+        );
+    }
+
+    /// Reconciles the replays of each queue that changes. Only metadata is watched, and a reconcile fetches the queue itself.
+    async fn follow_queues<Q>(&self, watch: usize, api: Api<Q>, kind: QueueKind)
+    where
+        Q: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
+    {
+        let mut queues = watch_when_installed(api).default_backoff().touched_objects().boxed();
+        while let Some(changed) = queues.next().await {
+            let queue = match changed {
+                Ok(queue) => queue,
+                Err(error) => {
+                    self.context.report_watch_error(CONTROLLER, &error);
+                    continue;
+                }
+            };
+            let reference = DlqRef { kind, name: queue.name_any() };
+            let mut replays = referring_to((queue.namespace(), &reference), &self.objects.stores[watch], |_| true);
+            // The store's order depends on memory addresses, which would make a simulation unrepeatable.
+            replays.sort_by_cached_key(|replay| replay.name_any());
+            for replay in replays {
+                self.objects.enqueue(watch, ObjectRef::from_obj(&*replay));
+            }
+        }
+    }
+
+    async fn reconcile_replay(&self, object: &DLQReplay) -> Result<Action, ReconcileError> {
         if !self.context.leadership.is_held() {
             return Err(ReconcileError::LeaseLost);
         }
@@ -176,7 +226,7 @@ impl Controller {
         }
         if self.runs.set_dlq_state(object, requests::dlq_state(dlq)) {
             // If the final status is written, the object can be cleaned up once its task ends, which may still wait for Kafka.
-            let backoff = || self.backoff.next_delay(&object.uid().unwrap_or_default());
+            let backoff = || self.objects.backoff.next_delay(object);
             return Ok(Action::requeue(if is_finished { backoff() } else { RUNNING_REQUEUE }));
         }
         // The TTL applies whatever the state of the queue.
@@ -191,6 +241,11 @@ impl Controller {
         }
         if object.spec.cancel && !has_started(object) {
             return self.finish(object, Reason::Cancelled, "cancelled before anything was sent").await;
+        }
+        if !object.spec.cancel
+            && let Some(delay) = self.runs.restart_delay(object)
+        {
+            return Ok(Action::requeue(delay));
         }
         let advance = async {
             // A cancellation skips the per-cluster limit, so that it takes effect in time.
@@ -219,7 +274,7 @@ impl Controller {
         }
         match self.continuation(&object) {
             Continuation::By(later) => self.clean_up(&self.record_continuation(&object, later).boxed().await?).await,
-            Continuation::Pending => Ok(Action::requeue(self.backoff.next_delay(&object.uid().unwrap_or_default()))),
+            Continuation::Pending => Ok(Action::requeue(self.objects.backoff.next_delay(&object))),
             Continuation::None => self.clean_up(&object).await,
         }
     }
@@ -269,7 +324,7 @@ impl Controller {
         let Some(queue) = queue else {
             // Just after the operator starts, a Ready queue has no connection until its first reconcile.
             if conditions::is_true(dlq.conditions(), conditions::READY) {
-                return Ok(Action::requeue(self.backoff.next_delay(&object.uid().unwrap_or_default())));
+                return Ok(Action::requeue(self.objects.backoff.next_delay(object)));
             }
             let message = format!("{kind} {name} is not usable yet: {}", describe_readiness(dlq));
             return self.wait(object, Reason::WaitingForDLQ, &message).await;
@@ -324,7 +379,7 @@ impl Controller {
             !referring_to((dlq.object_meta().namespace.clone(), &dlq.dlq_ref()), store, start::has_sent_or_dismissed)
                 .is_empty()
         };
-        self.stores.iter().any(has_any)
+        self.objects.stores.iter().any(has_any)
     }
 
     pub(super) async fn dlq_of(&self, object: &DLQReplay) -> Result<Option<Box<dyn QueueResource>>, ReconcileError> {
@@ -343,7 +398,7 @@ impl Controller {
             Reason::Suspended => Action::await_change(),
             Reason::WaitingForReplay => Action::requeue(WAITING_REQUEUE),
             // Changes to the queue trigger a reconcile, but its connection becoming known after a restart does not.
-            _ => Action::requeue(self.backoff.next_delay(&object.uid().unwrap_or_default())),
+            _ => Action::requeue(self.objects.backoff.next_delay(object)),
         })
     }
 
@@ -389,59 +444,4 @@ impl Controller {
         self.written.lock().insert(object.uid().unwrap_or_default());
         Ok(written)
     }
-
-    /// Reconciles the object and counts that once in the metrics, however many statuses it writes.
-    async fn reconcile_and_count(&self, object: &DLQReplay) -> Result<Action, ReconcileError> {
-        let result = self.reconcile(object).await;
-        let wrote_status = self.written.lock().remove(&object.uid().unwrap_or_default());
-        let outcome = if wrote_status { Outcome::Changed } else { Outcome::Unchanged };
-        match &result {
-            Err(error) if error.is_outdated() => return Ok(Action::requeue(SHORT_REQUEUE)),
-            Ok(_) => self.context.metrics.reconciled(CONTROLLER, outcome),
-            Err(_) => {}
-        }
-        result
-    }
-
-    fn record_error(
-        &self,
-        result: Result<(ObjectRef<Guarded>, Action), controller::Error<ReconcileError, watcher::Error>>,
-    ) {
-        match result {
-            Ok(_) | Err(controller::Error::ObjectNotFound(_)) => {}
-            Err(controller::Error::ReconcilerFailed(error, object)) => {
-                tracing::warn!(%error, %object, "reconcile failed; retrying");
-                self.context.metrics.failed(CONTROLLER, error.kind());
-                self.context.metrics.reconciled(CONTROLLER, Outcome::Failed);
-            }
-            Err(error) => {
-                tracing::warn!(%error, "watching DLQReplays failed; retrying");
-                self.context.metrics.failed(CONTROLLER, "Watch");
-            }
-        }
-    }
-}
-
-fn reconcile(object: Arc<Guarded>, controller: Arc<Controller>) -> BoxFuture<'static, Result<Action, ReconcileError>> {
-    let work = async move {
-        match &object.0 {
-            Ok(parsed) => controller.reconcile_and_count(parsed).await,
-            Err(error) => {
-                controller.context.report_invalid_object(CONTROLLER, &*object, error);
-                Ok(Action::await_change())
-            }
-        }
-    };
-    spawn_reconcile(work).map(|result| result.unwrap_or(Err(ReconcileError::TaskFailed))).boxed()
-}
-
-fn on_error(object: Arc<Guarded>, error: &ReconcileError, controller: Arc<Controller>) -> Action {
-    let delay = controller.backoff.next_delay(&object.uid().unwrap_or_default());
-    if matches!(error, ReconcileError::TaskFailed) {
-        let note = "the operator hit an internal error, so the status may be missing or out of date. It will retry. This is a bug, and the operator's log has the details";
-        controller.context.events.warning(&object.object_ref(&()), "InternalError", "Reconcile", note);
-    }
-    let ReconcileError::StatusRejected(cause) = error else { return Action::requeue(delay) };
-    writer::report_rejected_status(&controller.context, &*object, cause);
-    Action::requeue(REJECTED_STATUS_BACKOFF_FACTOR * delay)
 }

@@ -7,8 +7,8 @@ use crate::simulation::kafka::share_group::DeadLetter;
 use crate::simulation::kafka::{DEAD_LETTERS, LEDGER, SOURCE};
 use crate::simulation::system::trace;
 use redrive::api::DLQReplay;
-use redrive::backlog::OpenMessages;
 use redrive::ledger::{Start, Unconfirmed};
+use redrive_core::backlog::OpenMessages;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub fn check_origin_order(messages: &Messages<'_>) {

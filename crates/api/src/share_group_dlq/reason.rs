@@ -67,6 +67,8 @@ pub enum DlqReason {
     Ready,
     ResourceConflict,
     DeletionBlocked,
+    /// A bug stopped the last reconcile.
+    InternalError,
     // Suspended
     Suspended,
     NotSuspended,

@@ -99,6 +99,6 @@ impl Controller {
         let is_live = |guarded: &Arc<Guarded>| {
             guarded.uid().as_deref() == Some(uid) && guarded.meta().deletion_timestamp.is_none()
         };
-        self.stores.iter().filter_map(|store| store.get(&reference)).find(is_live)
+        self.objects.stores.iter().filter_map(|store| store.get(&reference)).find(is_live)
     }
 }

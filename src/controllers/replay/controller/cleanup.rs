@@ -3,13 +3,13 @@
 use super::{Controller, RUNNING_REQUEUE, ReconcileError};
 use crate::api::outcome::Reason;
 use crate::api::{self, DLQReplay, QueueResource};
-use crate::controllers::replay::preview::reference;
+use crate::controllers::replay::reference;
 use crate::controllers::replay::start;
-use crate::engine::requests;
 use jiff::Timestamp;
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Preconditions};
 use kube::runtime::controller::Action;
+use redrive_core::engine::requests;
 use std::time::Duration;
 
 const LEDGER_ENTRY_LOST: &str = "cancelled, but the ledger no longer has an entry for this DLQReplay, so it is unknown what was sent last. status.sent and status.inDoubt show the last known state. Check what happened to the ledger topic";
@@ -32,10 +32,10 @@ impl Controller {
         dlq: &dyn QueueResource,
     ) -> Result<Action, ReconcileError> {
         let _permit = self.limits.acquire(dlq).await;
-        let retry = || Ok(Action::requeue(self.backoff.next_delay(&object.uid().unwrap_or_default())));
+        let retry = || Ok(Action::requeue(self.objects.backoff.next_delay(object)));
         let Some(queue) = self.queue(dlq).or_else(|| self.queue_without_topic(dlq)) else { return retry() };
         let slot = self.runs.claim(object, &queue.cluster_id, &queue.dead_letter_topic, &queue.group);
-        let (Ok(slot), Ok(referenced)) = (slot, reference::preview_to_run(&self.stores, object, true)) else {
+        let (Ok(slot), Ok(referenced)) = (slot, reference::preview_to_run(&self.objects.stores, object, true)) else {
             return retry();
         };
         let error = match start::unfinished_job(&self.context, &queue, object, &referenced).await {

@@ -25,7 +25,7 @@ impl Controller {
             return Continuation::None;
         }
         let of_queue = |store| referring_to((object.namespace(), &object.spec.dlq_ref), store, |_| true);
-        let replays: Vec<_> = self.stores.iter().flat_map(of_queue).collect();
+        let replays: Vec<_> = self.objects.stores.iter().flat_map(of_queue).collect();
         match successor(object, replays.iter().flat_map(|replay| &replay.0)).filter(|later| later.left == 0) {
             Some(later) if handled(later.replay) > 0 => Continuation::By(later.replay.name_any()),
             Some(later) if later.replay.is_running() => Continuation::Pending,

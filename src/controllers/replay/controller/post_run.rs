@@ -4,18 +4,18 @@ use super::cleanup::ttl_remaining;
 use super::{Controller, ReconcileError};
 use crate::api::outcome::Reason;
 use crate::api::{DLQReplay, DLQReplayStatus, QueueResource};
-use crate::controllers::replay::preview::reference;
+use crate::controllers::replay::reference;
 use crate::controllers::replay::start::{self, StartError};
 use crate::controllers::replay::status::state::reason_of;
 use crate::controllers::replay::status::{advice, watch, writer};
-use crate::engine::requests;
-use crate::engine::settle::post_run::{PostRunError, PostRunWatch};
-use crate::engine::settle::sampler::WatchError;
 use crate::ledger::LedgerError;
 use futures::FutureExt;
 use kube::ResourceExt;
 use kube::runtime::controller::Action;
 use parking_lot::Mutex;
+use redrive_core::engine::requests;
+use redrive_core::engine::settle::post_run::{PostRunError, PostRunWatch};
+use redrive_core::engine::settle::sampler::WatchError;
 use std::collections::HashMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -135,7 +135,8 @@ impl Controller {
     ) -> Result<PostRunWatch, PollError> {
         let _permit = self.limits.acquire(dlq).await;
         let queue = self.queue_without_topic(dlq).ok_or(PollError::NoConnection)?;
-        let referenced = reference::preview_to_run(&self.stores, object, true).map_err(PollError::PreviewNotFound)?;
+        let referenced =
+            reference::preview_to_run(&self.objects.stores, object, true).map_err(PollError::PreviewNotFound)?;
         let job = start::unfinished_job(&self.context, &queue, object, &referenced)
             .await?
             .ok_or(PollError::LedgerEntryMissing)?;
@@ -175,7 +176,7 @@ fn unconfirmed(status: &DLQReplayStatus) -> i64 {
 }
 
 fn poll_interval(status: &DLQReplayStatus, poll_duration: Duration) -> Duration {
-    let is_recent = crate::runtime::now() - watch::completion_millis(status) < EARLY_PERIOD_MILLIS;
+    let is_recent = redrive_core::time::now() - watch::completion_millis(status) < EARLY_PERIOD_MILLIS;
     let min_interval = if is_recent { EARLY_POLL_INTERVAL } else { LATE_POLL_INTERVAL };
     (poll_duration * POLL_INTERVAL_FACTOR).clamp(min_interval, MAX_POLL_INTERVAL)
 }

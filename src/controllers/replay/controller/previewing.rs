@@ -4,15 +4,15 @@ use super::{Controller, ReconcileError};
 use crate::api::outcome::Reason;
 use crate::api::{Action as ReplayAction, DLQReplay, DLQReplaySpec, Preview, Progress};
 use crate::controllers::replay::CONTROLLER;
-use crate::controllers::replay::preview::observe::Observed;
-use crate::controllers::replay::preview::plan::PreviewPlan;
-use crate::controllers::replay::preview::reference;
+use crate::controllers::replay::reference;
 use crate::controllers::replay::start::{self, PreviewScan, Purpose, StartError};
 use crate::controllers::replay::status::report;
 use crate::controllers::replay::status::state::{after_preview, start_instructions};
-use crate::queue::Queue;
+use kube::Resource;
 use kube::runtime::controller::Action;
-use kube::{Resource, ResourceExt};
+use redrive_core::preview::observe::Observed;
+use redrive_core::preview::plan::PreviewPlan;
+use redrive_core::queue::Queue;
 use std::time::Duration;
 
 impl Controller {
@@ -23,7 +23,7 @@ impl Controller {
         queue: &Queue,
         previous: Option<&Preview>,
     ) -> Result<Action, ReconcileError> {
-        let referenced = match reference::referenced_from_other(&self.stores, object) {
+        let referenced = match reference::referenced_from_other(&self.objects.stores, object) {
             Ok(referenced) => referenced,
             Err(message) => return self.finish(object, Reason::TokenUnknown, &message).await,
         };
@@ -74,7 +74,7 @@ impl Controller {
                 format!("{selected} selected: {description}"),
             );
         }
-        self.backoff.reset(&object.uid().unwrap_or_default());
+        self.objects.backoff.reset(object);
         Ok(if reason == Reason::Previewing { Action::requeue(Duration::ZERO) } else { Action::await_change() })
     }
 
@@ -108,7 +108,7 @@ impl Controller {
         let mut status = object.status.clone().unwrap_or_default();
         report::set_previewed(&mut status, false, reason, &message, object.metadata.generation);
         self.write(object, status, reason, &message).await?;
-        Ok(Action::requeue(self.backoff.next_delay(&object.uid().unwrap_or_default())))
+        Ok(Action::requeue(self.objects.backoff.next_delay(object)))
     }
 
     pub(super) async fn await_replay(&self, object: &DLQReplay, preview: &Preview) -> Result<Action, ReconcileError> {

@@ -4,18 +4,25 @@ use crate::api::{DLQReplay, Kafka};
 use crate::controllers::context::Context;
 use crate::controllers::replay::Guarded;
 use crate::controllers::replay::status::writer::{StatusWriter, WriterExit, emit_transition};
-use crate::engine::requests;
-use crate::engine::{self, DlqState, Job, Requests, Snapshot};
-use crate::queue::Queue;
-use crate::queue::handle::SharedKafkaSpec;
+use crate::controllers::supervisor::supervise;
 use futures::FutureExt;
 use kube::ResourceExt;
+use kube::core::DeserializeGuard;
 use parking_lot::Mutex;
+use redrive_core::engine::requests;
+use redrive_core::engine::{self, DlqState, Job, Requests};
+use redrive_core::queue::Queue;
+use redrive_core::queue::handle::SharedKafkaSpec;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio::time::{Duration, Instant};
+use tracing::Instrument;
+
+/// How long a replay whose task panicked waits. Each restart reads the topic again, and may abort a transaction.
+const RESTART_DELAY: Duration = Duration::from_secs(60);
 
 /// A resource that only one replay can use at a time.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -24,7 +31,7 @@ enum Claim {
     Group { cluster: String, group: String },
 }
 
-struct Entry {
+struct SlotHolder {
     /// The replay's `namespace/name`.
     name: String,
     claims: [Claim; 2],
@@ -59,12 +66,12 @@ impl RunHandle {
 }
 
 /// The replays that hold a slot, by UID.
-type Entries = Arc<Mutex<HashMap<String, Entry>>>;
+type SlotHolders = Arc<Mutex<HashMap<String, SlotHolder>>>;
 
 /// Exclusive use of a dead-letter topic and a group, released on drop.
 pub struct Slot {
     uid: String,
-    entries: Entries,
+    entries: SlotHolders,
 }
 
 impl Slot {
@@ -84,9 +91,11 @@ impl Drop for Slot {
 
 #[derive(Default)]
 pub struct Runs {
-    entries: Entries,
+    entries: SlotHolders,
     /// Dropping the controller aborts these tasks, because a process that lost the lease must stop sending.
     tasks: Mutex<JoinSet<()>>,
+    /// When each replay whose task panicked may start again, by UID.
+    restarts: Arc<Mutex<HashMap<String, Instant>>>,
     /// Set during shutdown, so that no replay starts and none is resumed after its handover.
     stopping: AtomicBool,
 }
@@ -151,7 +160,7 @@ impl Runs {
         if let Some(holder) = entries.values().find(|entry| entry.claims.iter().any(|claim| claims.contains(claim))) {
             return Err(holder.name.clone());
         }
-        entries.insert(uid.clone(), Entry { name, claims, running: None });
+        entries.insert(uid.clone(), SlotHolder { name, claims, running: None });
         Ok(Slot { uid, entries: self.entries.clone() })
     }
 
@@ -166,15 +175,30 @@ impl Runs {
         requests: Requests,
     ) {
         let (requests_tx, requests_rx) = watch::channel(requests);
-        let (snapshots_tx, snapshots_rx) = watch::channel(None);
         let generation = Arc::new(AtomicI64::new(object.metadata.generation.unwrap_or_default()));
         let kafka = job.queue.connector.spec.clone();
         self.register(&slot, RunHandle { requests: requests_tx, generation: generation.clone(), kafka });
-        let writer = StatusWriter { context, object, generation, queue, handle: job.queue.clone() };
+        let span = tracing::info_span!(parent: None, "replay", namespace = job.start.namespace, name = job.start.name);
+        let guarded = DeserializeGuard(Ok(object.clone()));
+        let writer = StatusWriter { context: context.clone(), object, generation, queue, handle: job.queue.clone() };
+        let restarts = self.restarts.clone();
+        let run = async move {
+            if supervise(&context, &guarded, run_and_report(&slot, writer, job, requests_rx)).await.is_none() {
+                restarts.lock().insert(slot.uid.clone(), Instant::now() + RESTART_DELAY);
+            }
+        };
         let mut tasks = self.tasks.lock();
         // A finished task keeps its memory until it is joined.
         while tasks.try_join_next().is_some() {}
-        tasks.spawn(run_and_report(slot, writer, job, requests_rx, snapshots_tx, snapshots_rx));
+        tasks.spawn(run.instrument(span));
+    }
+
+    /// Returns how much longer a replay must wait because its task panicked.
+    pub fn restart_delay(&self, object: &DLQReplay) -> Option<Duration> {
+        let now = Instant::now();
+        let mut restarts = self.restarts.lock();
+        restarts.retain(|_, restart_at| *restart_at > now);
+        Some(*restarts.get(&object.uid()?)? - now)
     }
 
     /// Checks `stopping` under the lock, so that a concurrent [`Self::release`] cannot miss this replay.
@@ -210,15 +234,8 @@ impl Runs {
     }
 }
 
-async fn run_and_report(
-    slot: Slot,
-    writer: StatusWriter,
-    job: Job,
-    requests: watch::Receiver<Requests>,
-    snapshots_tx: watch::Sender<Option<Snapshot>>,
-    snapshots_rx: watch::Receiver<Option<Snapshot>>,
-) {
-    let name = format!("{}/{}", job.start.namespace, job.start.name);
+async fn run_and_report(slot: &Slot, writer: StatusWriter, job: Job, requests: watch::Receiver<Requests>) {
+    let (snapshots_tx, snapshots_rx) = watch::channel(None);
     let context = writer.context.clone();
     let object = writer.object.clone();
     let last_snapshot = snapshots_rx.clone();
@@ -232,22 +249,19 @@ async fn run_and_report(
         }
         writer_exit
     };
-    let (stop, writer_exit) = tokio::join!(run, report);
+    let (_, writer_exit) = tokio::join!(run, report);
     // Without a status, an Event is the only way to report the outcome.
     if writer_exit == WriterExit::ObjectDeleted
         && let Some(snapshot) = last_snapshot.borrow().as_ref()
     {
         emit_transition(&context, &object, snapshot.reason, &snapshot.message);
     }
-    tracing::info!(replay = name, ?stop, "replay task finished");
-    drop(slot);
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::api::DLQReplaySpec;
-    use kube::core::DeserializeGuard;
 
     fn object(name: &str) -> DLQReplay {
         let mut object = DLQReplay::new(name, DLQReplaySpec::preview_of("orders"));

@@ -3,20 +3,20 @@
 use super::runs::Slot;
 use super::{Controller, RUNNING_REQUEUE, ReconcileError, referring_to};
 use crate::api::outcome::Reason;
+use crate::api::text::counted;
 use crate::api::{DLQReplay, Preview, QueueResource};
 use crate::controllers::replay::CONTROLLER;
-use crate::controllers::replay::preview::reference::{self, ReferencedPreview};
+use crate::controllers::replay::reference::{self, ReferencedPreview};
 use crate::controllers::replay::start::{self, Decision, StartError};
 use crate::controllers::replay::status::report;
 use crate::controllers::replay::status::state::{has_started, wait_reason};
-use crate::engine::{self, requests};
 use crate::ledger;
-use crate::queue::Queue;
-use crate::runtime::plural::counted;
 use futures::FutureExt;
 use jiff::Timestamp;
 use kube::runtime::controller::Action;
 use kube::{Resource, ResourceExt};
+use redrive_core::engine::{self, requests};
+use redrive_core::queue::Queue;
 
 impl Controller {
     pub(super) async fn start(
@@ -29,7 +29,7 @@ impl Controller {
             return Ok(Action::await_change());
         }
         let started = has_started(object);
-        let referenced = match reference::preview_to_run(&self.stores, object, started) {
+        let referenced = match reference::preview_to_run(&self.objects.stores, object, started) {
             Ok(referenced) => referenced,
             Err(message) => return self.finish(object, Reason::TokenUnknown, &message).await,
         };
@@ -66,7 +66,7 @@ impl Controller {
         let (reason, message) =
             if object.spec.suspend { (Reason::Suspended, format!("suspended; {message}")) } else { (reason, message) };
         self.report_wait(object, reason, &message).await?;
-        Ok(Action::requeue(self.backoff.next_delay(&object.uid().unwrap_or_default())))
+        Ok(Action::requeue(self.objects.backoff.next_delay(object)))
     }
 
     async fn launch(
@@ -96,7 +96,7 @@ impl Controller {
         if let Some(edit) = job.start.edit.as_ref().filter(|_| !job.is_started) {
             self.report_edit(&object, edit);
         }
-        self.backoff.reset(&object.uid().unwrap_or_default());
+        self.objects.backoff.reset(&object);
         let requests = requests::from_spec(&object.spec, requests::dlq_state(Some(dlq)));
         self.runs.start(self.context.clone(), object, queue.clone(), slot, job, requests);
         Ok(Action::requeue(RUNNING_REQUEUE))
@@ -114,7 +114,7 @@ impl Controller {
     fn find_unfinished(&self, object: &DLQReplay) -> Option<String> {
         let unfinished = |other: &DLQReplay| other.uid() != object.uid() && other.is_running();
         let dlq_key = || (object.namespace(), &object.spec.dlq_ref);
-        let other = self.stores.iter().find_map(|store| referring_to(dlq_key(), store, unfinished).pop())?;
+        let other = self.objects.stores.iter().find_map(|store| referring_to(dlq_key(), store, unfinished).pop())?;
         Some(format!("{}/{}", other.namespace().unwrap_or_default(), other.name_any()))
     }
 }

@@ -3,15 +3,15 @@
 use super::error::StartError;
 use crate::api::{self, Action, DLQReplay, DLQReplaySpec, Preview};
 use crate::controllers::context::Context;
-use crate::controllers::replay::preview::observe::Observed;
 use crate::kafka::TopicId;
 use crate::kafka::offset_set::by_partition::count;
 use crate::ledger::{self, Start};
-use crate::queue::Queue;
-use crate::scan::edit::pass::EditPass;
-use crate::scan::edit::{Editor, InvalidEdit, queue_name};
-use crate::scan::scope::{Scope, SendOptions};
 use kube::ResourceExt;
+use redrive_core::preview::observe::Observed;
+use redrive_core::queue::Queue;
+use redrive_core::scan::edit::pass::EditPass;
+use redrive_core::scan::edit::{Editor, InvalidEdit, queue_name};
+use redrive_core::scan::scope::{Scope, SendOptions};
 use std::sync::Arc;
 
 fn editor(context: &Context, queue: &Queue, topic: TopicId, edit: &api::Edit) -> Result<Editor, InvalidEdit> {

@@ -1,12 +1,12 @@
 //! Why a preview cannot be taken or a replay cannot start.
 
 use crate::api::outcome::Reason;
-use crate::controllers::replay::preview::plan::TokenError;
-use crate::engine::ownership::claim::OwnershipError;
 use crate::kafka::admin::AdminError;
 use crate::ledger::LedgerError;
-use crate::scan::edit::InvalidEdit;
-use crate::scan::scope::ScanError;
+use redrive_core::engine::ownership::claim::OwnershipError;
+use redrive_core::preview::plan::TokenError;
+use redrive_core::scan::edit::InvalidEdit;
+use redrive_core::scan::scope::ScanError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {

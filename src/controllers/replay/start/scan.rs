@@ -4,19 +4,19 @@ use super::edit;
 use super::error::StartError;
 use crate::api::{self, DLQReplaySpec, Preview};
 use crate::controllers::context::Context;
-use crate::controllers::replay::preview::left_out;
-use crate::controllers::replay::preview::observe::{self, Observed};
-use crate::controllers::replay::preview::plan::{self, PreviewPlan, PreviewRequest};
 use crate::controllers::replay::status::report::whole_second;
-use crate::engine::DEFAULT_MAX_MESSAGE_BYTES;
-use crate::engine::ownership::claim::Owner;
 use crate::kafka::Span;
 use crate::kafka::offset_set::PartitionSets;
-use crate::queue::Queue;
-use crate::scan::scope::{PreviewSkips, ScanError, Scope, SendOptions};
-use crate::scan::select::Matcher;
 use futures::FutureExt;
 use jiff::Timestamp;
+use redrive_core::engine::DEFAULT_MAX_MESSAGE_BYTES;
+use redrive_core::engine::ownership::claim::Owner;
+use redrive_core::preview::left_out;
+use redrive_core::preview::observe::{self, Observed};
+use redrive_core::preview::plan::{self, PreviewPlan, PreviewRequest};
+use redrive_core::queue::Queue;
+use redrive_core::scan::scope::{PreviewSkips, ScanError, Scope, SendOptions};
+use redrive_core::scan::select::Matcher;
 
 /// Why a scan is made. A scan that follows an earlier preview stays within its bounds.
 #[derive(Clone, Copy)]
@@ -111,7 +111,7 @@ impl PreviewScan<'_> {
             target,
             settling_group: spec.target.as_ref().and_then(|target| target.settling_group()),
         };
-        let mut observed = observe::observe(request, context, queue).await?;
+        let mut observed = observe::observe(request, &context.backlogs, queue).await?;
         edit::try_on_selection(context, queue, spec, send, &mut observed).boxed().await?;
         let input = PreviewRequest {
             spec,

@@ -4,11 +4,11 @@
 //! still receive. It names selection fields in prose, because YAML that is mistyped in flow style drops a filter silently.
 
 use crate::api::outcome::Reason;
+use crate::api::text::pluralize;
 use crate::api::{
     Action, DLQReplay, DLQReplayStatus, Diagnosis, FIELD_MANAGER_FLAG, Progress, QueueKind, Tolerance, Watch, clip,
     conditions,
 };
-use crate::runtime::plural::pluralize;
 use kube::ResourceExt;
 
 /// Leaves room for the start of the message, which gives the cause.

@@ -1,11 +1,11 @@
 //! Counts the open messages that a replay did not select, so that its result does not suggest that the queue is empty.
 
-use crate::backlog::OpenMessages;
 use crate::controllers::context::Context;
 use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{PositionSet, ReplayHistory};
-use crate::queue::Queue;
-use crate::queue::handle::QueueHandle;
+use redrive_core::backlog::OpenMessages;
+use redrive_core::queue::Queue;
+use redrive_core::queue::handle::QueueHandle;
 use std::time::Duration;
 
 /// The final status waits for the count, so it is left out if it takes longer than this.

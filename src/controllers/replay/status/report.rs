@@ -2,15 +2,15 @@
 
 use crate::api::outcome::{self, Reason};
 use crate::api::{self, DLQReplayStatus, PartitionRanges, Progress, StepVerdict, Time, conditions};
-use crate::engine::accounting::Account;
-use crate::engine::canary::Step;
-use crate::engine::settle::returns::Returned;
-use crate::engine::{Outstanding, Snapshot, StepCounts};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::count;
-use crate::runtime::signed;
-use crate::scan::select;
 use jiff::Timestamp;
+use redrive_core::engine::accounting::Account;
+use redrive_core::engine::canary::Step;
+use redrive_core::engine::settle::returns::Returned;
+use redrive_core::engine::{Outstanding, Snapshot, StepCounts};
+use redrive_core::scan::select;
+use redrive_core::signed;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 

@@ -4,11 +4,12 @@
 use super::report;
 use crate::api::outcome::{self, Reason};
 use crate::api::{DLQReplay, DLQReplayStatus, PartitionRanges, Watch, clip, conditions};
-use crate::engine::settle::post_run::{Checkpoint, PollResult};
-use crate::engine::{Outstanding, Snapshot};
 use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
-use crate::runtime::{Millis, signed};
+use redrive_core::engine::settle::post_run::{Checkpoint, PollResult};
+use redrive_core::engine::{Outstanding, Snapshot};
+use redrive_core::signed;
+use redrive_core::time::Millis;
 
 const MAX_DOUBT_CHARS: usize = 1024;
 

@@ -4,14 +4,16 @@ use super::{advice, other_open, report, watch};
 use crate::api::outcome::{self, Reason};
 use crate::api::{DLQReplay, DLQReplayStatus};
 use crate::controllers::context::Context;
+use crate::controllers::error::is_rejection;
 use crate::controllers::replay::CONTROLLER;
-use crate::engine::Snapshot;
-use crate::queue::Queue;
-use crate::queue::handle::QueueHandle;
-use crate::runtime::{apply_status, signed};
+use crate::runtime::apply_status;
 use futures::FutureExt;
 use jiff::Timestamp;
 use kube::{Resource, ResourceExt};
+use redrive_core::engine::Snapshot;
+use redrive_core::queue::Queue;
+use redrive_core::queue::handle::QueueHandle;
+use redrive_core::signed;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
@@ -24,11 +26,6 @@ const MIN_WRITE_INTERVAL: Duration = Duration::from_secs(1);
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// The cap on the backoff after repeated rejections.
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
-
-/// Whether the HTTP status code is a rejection of the request rather than a transient error.
-pub fn is_rejection(code: u16) -> bool {
-    matches!(code, 400 | 403 | 413 | 422)
-}
 
 /// Writes the status if it has changed, and returns the updated object. See [`apply_status`] for `version`.
 pub async fn write(

@@ -1,0 +1,39 @@
+//! Rules for names and wording that the operator and the plugin share.
+
+use std::fmt::Display;
+
+/// Kafka's limit on the length of a topic name.
+pub const MAX_TOPIC_NAME_BYTES: usize = 249;
+
+/// Whether Kafka accepts the characters and the length of a topic name.
+pub fn is_topic_name(name: &str) -> bool {
+    (1..=MAX_TOPIC_NAME_BYTES).contains(&name.len())
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
+}
+
+/// Formats a count with a noun that has a regular plural: `1 message`, `2 messages`.
+pub fn counted(count: impl TryInto<u8> + Display + Copy, noun: &str) -> String {
+    format!("{count} {noun}{}", if is_one(count) { "" } else { "s" })
+}
+
+/// Replaces each `<singular|plural>` with the form that fits `count`. Topic and object names cannot contain these characters.
+///
+/// ```
+/// use redrive_api::text::pluralize;
+/// assert_eq!(pluralize(1, "message<|s> <is|are> in <topic>"), "message is in <topic>");
+/// assert_eq!(pluralize(0, "message<|s> <is|are> in <topic>"), "messages are in <topic>");
+/// ```
+pub fn pluralize(count: impl TryInto<u8>, text: &str) -> String {
+    let is_singular = is_one(count);
+    text.split_inclusive('>').map(|piece| choose_form(piece, is_singular).unwrap_or_else(|| piece.into())).collect()
+}
+
+fn choose_form(piece: &str, is_singular: bool) -> Option<String> {
+    let (before, forms) = piece.strip_suffix('>')?.rsplit_once('<')?;
+    let (singular, plural) = forms.split_once('|')?;
+    Some([before, if is_singular { singular } else { plural }].concat())
+}
+
+fn is_one(count: impl TryInto<u8>) -> bool {
+    matches!(count.try_into(), Ok(1))
+}

@@ -1,0 +1,124 @@
+//! Counts a queue's open messages. The status, the metrics, previews and queries all take their number from here.
+//!
+//! The dead-letter topic is counted in chunks, and a chunk is read again only if something has happened to one of its messages. A
+//! count after the first therefore costs little more than the new dead letters and ledger entries.
+
+mod attempts;
+mod changes;
+mod chunk;
+mod counter;
+mod deadline;
+
+pub use self::attempts::{AttemptGroup, Attempts};
+pub use self::changes::COMPACTION_CHECK_INTERVAL;
+use self::counter::Counter;
+pub use self::deadline::{Deadline, UNLIMITED_RETENTION};
+use crate::api::AutoReplaySelection;
+use crate::idle_cache::IdleCache;
+use crate::kafka::offset_set::PartitionSets;
+use crate::ledger::PositionSet;
+use crate::queue::Queue;
+use crate::queue::format::Format;
+use crate::scan::identity::MessageSet;
+use crate::scan::scope::ScanError;
+use crate::task;
+use crate::time::Millis;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Mutex, Semaphore};
+
+/// Limits the chunks that are read at once, across all queues. Each reader holds tens of MiB.
+const MAX_READERS: usize = 2;
+
+/// The open messages of one queue at one time.
+#[derive(Debug, Default)]
+pub struct OpenMessages {
+    /// Includes the unconfirmed and the lost ones.
+    pub count: u64,
+    /// Those that are neither.
+    pub pending: u64,
+    pub unconfirmed: u64,
+    pub lost: u64,
+    pub messages: MessageSet,
+    /// The dead letters of the open messages. A message may have several.
+    pub dead_letters: PartitionSets,
+    pub unconfirmed_dead_letters: PartitionSets,
+    /// The source records that have a dead letter, open or not. Topic IDs are nil, and stand for the current topic.
+    pub failed: PositionSet,
+    /// When the oldest open message first failed.
+    pub oldest_failure: Option<Millis>,
+    /// When the group's newest dead letter was written, open or not.
+    pub newest_failure: Option<Millis>,
+    pub deadline: Option<Deadline>,
+    /// A topic whose `retention.bytes` may delete an open message before the deadline.
+    pub size_limited_topic: Option<String>,
+    /// The source topics that open messages depend on, because their dead letters embed no payload.
+    pub needed_sources: BTreeSet<String>,
+    pub attempts: Attempts,
+    /// The position of a record that does not have the format, and the cause.
+    pub first_unreadable: Option<String>,
+}
+
+/// The cluster ID, the dead-letter topic and the group. It includes the queue's namespace, because credentials differ by namespace.
+/// A new format, or a new selection for automatic replay, starts a new count.
+type Key = (String, String, String, String, Format, Option<AutoReplaySelection>);
+
+fn key(queue: &Queue) -> Key {
+    let namespace = queue.connector.namespace.clone();
+    (
+        namespace,
+        queue.cluster_id.clone(),
+        queue.dead_letter_topic.clone(),
+        queue.group.clone(),
+        queue.format.clone(),
+        queue.auto_replay.clone(),
+    )
+}
+
+/// Clones share the counts.
+#[derive(Clone)]
+pub struct Backlogs {
+    ledger_topic: Arc<str>,
+    counters: IdleCache<Key, Arc<Mutex<Counter>>>,
+    readers: Arc<Semaphore>,
+}
+
+impl Backlogs {
+    pub fn new(ledger_topic: &str) -> Self {
+        Self {
+            ledger_topic: ledger_topic.into(),
+            counters: IdleCache::default(),
+            readers: Arc::new(Semaphore::new(MAX_READERS)),
+        }
+    }
+
+    /// Counts what is open now. If the call is canceled, the next one continues from where it stopped.
+    pub async fn count(&self, queue: &Queue) -> Result<Arc<OpenMessages>, ScanError> {
+        let counter = self.counters.get_or_insert_with(key(queue), Arc::default);
+        let mut counter = counter.lock().await;
+        counter.refresh(queue, &self.ledger_topic, &self.readers).await
+    }
+
+    /// Keeps what has been counted in memory, so that the next count does not start over.
+    pub fn keep_alive(&self, queue: &Queue) {
+        self.counters.get(&key(queue));
+    }
+
+    /// Counts for a caller that can do without the number. After `timeout` it returns `None`, and counting goes on in the
+    /// background.
+    pub async fn count_within(&self, queue: &Queue, timeout: Duration) -> Option<Arc<OpenMessages>> {
+        /// Ends background counts that queue up behind an unreachable broker.
+        const BACKGROUND_TIMEOUT: Duration = Duration::from_secs(30);
+        let backlogs = self.clone();
+        let queue = queue.clone();
+        let count = async move {
+            let counted = tokio::time::timeout(timeout.max(BACKGROUND_TIMEOUT), backlogs.count(&queue)).await.ok()?;
+            counted.inspect_err(|error| tracing::warn!(%error, queue.group, "cannot count the open messages")).ok()
+        };
+        let mut count = task::spawn(count);
+        let counted = tokio::time::timeout(timeout, &mut count).await;
+        count.detach();
+        counted.ok()?
+    }
+}

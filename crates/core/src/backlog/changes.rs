@@ -1,0 +1,119 @@
+//! Decides which chunks are out of date. Pure.
+
+use super::chunk::Chunk;
+use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::ledger::{Checkpoint, History, Lineage, PositionSet, ReplayHistory};
+use crate::scan::topics::{LogRange, TopicInfo};
+use crate::time::Millis;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Compaction removes records without moving any offset, so the only way to notice is to fetch them again.
+pub const COMPACTION_CHECK_INTERVAL: Duration = Duration::from_secs(600);
+
+/// Changes whenever a replay handles more messages or learns more about them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Revision {
+    sent: u64,
+    other_entries: usize,
+    unconfirmed_at: Option<i64>,
+}
+
+impl Revision {
+    fn new(replay: &ReplayHistory) -> Self {
+        Self {
+            sent: replay.sent_moves().map(|(sent, ..)| sent.dlq_offsets.len()).sum(),
+            other_entries: replay.uncertain.len() + replay.dismissed.len(),
+            unconfirmed_at: replay.unconfirmed.as_ref().map(|entry| entry.at),
+        }
+    }
+}
+
+/// The state of a group's replays at the time of a count.
+#[derive(Default)]
+pub struct Revisions {
+    checkpoint: Checkpoint,
+    /// The replays that the checkpoint does not cover, by UID.
+    replays: BTreeMap<String, Revision>,
+}
+
+impl Revisions {
+    pub fn new(history: &History, group: &str) -> Self {
+        let checkpoint = history.checkpoint();
+        let replays = history.candidates_since(&checkpoint).filter(|replay| replay.is_for_group(group));
+        let replays = replays.map(|replay| (replay.start().uid.clone(), Revision::new(&replay))).collect();
+        Self { checkpoint, replays }
+    }
+}
+
+/// What the replays that have changed may have closed or reopened.
+#[derive(Default)]
+pub struct LedgerChanges<'a> {
+    handled_dead_letters: PartitionSets,
+    handled_messages: PositionSet,
+    reopened_dead_letters: PartitionSets,
+    /// Set if it has grown. A dead letter can be read before the ledger entry that explains it.
+    lineage: Option<&'a Lineage>,
+}
+
+impl<'a> LedgerChanges<'a> {
+    pub fn new(history: &History, group: &str, before: &Revisions, lineage: Option<&'a Lineage>) -> Self {
+        let mut changes = Self { lineage, ..Self::default() };
+        for replay in history.candidates_since(&before.checkpoint).filter(|replay| replay.is_for_group(group)) {
+            let revision = Revision::new(&replay);
+            let previous = before.replays.get(&replay.start().uid);
+            if previous == Some(&revision) {
+                continue;
+            }
+            changes.add_handled(&replay);
+            if let Some(entry) = &replay.unconfirmed
+                && previous.and_then(|previous| previous.unconfirmed_at) != revision.unconfirmed_at
+            {
+                by_partition::add(&mut changes.reopened_dead_letters, &entry.expired);
+                by_partition::add(&mut changes.reopened_dead_letters, &entry.skipped);
+            }
+        }
+        changes
+    }
+
+    fn add_handled(&mut self, replay: &ReplayHistory) {
+        let redundant = replay.start.iter().map(|start| &start.redundant);
+        for handled in [&replay.sent(), &replay.uncertain_offsets(), &replay.dismissed()].into_iter().chain(redundant) {
+            by_partition::add(&mut self.handled_dead_letters, handled);
+        }
+        for (partition, offsets) in replay.messages() {
+            self.handled_messages.add(partition, offsets);
+        }
+    }
+
+    pub fn affect(&self, chunk: &Chunk) -> bool {
+        let span = chunk.span;
+        let handled = self.handled_dead_letters.get(&span.partition);
+        let reopened = self.reopened_dead_letters.get(&span.partition);
+        handled.is_some_and(|handled| !handled.is_disjoint(&chunk.dead_letters))
+            || reopened.is_some_and(|reopened| !reopened.within(span.from, span.until).is_empty())
+            || chunk.open_sets().iter().any(|open| {
+                open.may_include(&self.handled_messages)
+                    || self.lineage.is_some_and(|lineage| lineage.wrote_any(open.positions()))
+            })
+    }
+}
+
+/// Whether Kafka may have deleted a dead letter or a needed original of the chunk since it was scanned.
+pub fn has_lost_records(
+    chunk: &Chunk,
+    dlq: Option<&LogRange>,
+    topics: &BTreeMap<String, TopicInfo>,
+    now: Millis,
+) -> bool {
+    let Some(dlq) = dlq else { return true };
+    if chunk.span.until > dlq.end || chunk.dead_letters.first().is_some_and(|first| first < dlq.start) {
+        return true;
+    }
+    let age = Duration::from_millis(u64::try_from(now - chunk.scanned_at).unwrap_or(0));
+    chunk.needed_originals.iter().any(|(at, offsets)| {
+        let Some(topic) = topics.get(at.topic) else { return true };
+        let start = topic.log_ranges.get(&at.partition).map_or(i64::MAX, |log| log.start);
+        offsets.first().is_some_and(|first| first < start) || (topic.is_compacted() && age > COMPACTION_CHECK_INTERVAL)
+    })
+}

@@ -1,0 +1,171 @@
+//! What is open in one range of a dead-letter partition. Pure.
+
+use super::attempts::AttemptTally;
+use crate::kafka::offset_set::OffsetSet;
+use crate::kafka::{Coordinates, Span, TopicId};
+use crate::ledger::{Position, PositionSet};
+use crate::scan::identity::MessageSet;
+use crate::scan::message::{Message, State, state_after};
+use crate::scan::resolve::PayloadSource;
+use crate::time::Millis;
+
+#[derive(Debug)]
+pub struct Chunk {
+    pub span: Span,
+    pub scanned_at: Millis,
+    /// A message in `pending` counts as neither of the other two. An unconfirmed one can be lost too.
+    pub pending: MessageSet,
+    pub unconfirmed: MessageSet,
+    pub lost: MessageSet,
+    pub dead_letters: OffsetSet,
+    pub unconfirmed_dead_letters: OffsetSet,
+    /// The records without which an open message can't be sent unchanged.
+    pub needed_originals: PositionSet,
+    /// The source records of all dead letters, open or not. See [`super::OpenMessages::failed`].
+    pub failed: PositionSet,
+    pub oldest_failure: Option<Millis>,
+    /// The time of the oldest open dead letter whose message can still be sent.
+    pub oldest_sendable: Option<Millis>,
+    pub newest_failure: Option<Millis>,
+    /// Empty unless the queue has automatic replay.
+    pub attempts: AttemptTally,
+    /// The position of the first record that does not have the format, and the cause.
+    pub first_unreadable: Option<String>,
+}
+
+impl Chunk {
+    pub fn new(span: Span, scanned_at: Millis) -> Self {
+        Self {
+            span,
+            scanned_at,
+            pending: MessageSet::default(),
+            unconfirmed: MessageSet::default(),
+            lost: MessageSet::default(),
+            dead_letters: OffsetSet::new(),
+            unconfirmed_dead_letters: OffsetSet::new(),
+            needed_originals: PositionSet::default(),
+            failed: PositionSet::default(),
+            oldest_failure: None,
+            oldest_sendable: None,
+            newest_failure: None,
+            attempts: AttemptTally::default(),
+            first_unreadable: None,
+        }
+    }
+
+    /// Must see every dead letter of the group.
+    pub fn note_failure(&mut self, time: Millis) {
+        self.newest_failure = self.newest_failure.max(Some(time));
+    }
+
+    /// Must see every dead letter of the group whose source topic has not been recreated since.
+    pub fn note_failed_record(&mut self, source: &Coordinates) {
+        self.failed.insert(Position::new(source, TopicId::nil()));
+    }
+
+    /// `is_auto_selected` says whether the queue's automatic replay selects the message, if it has one.
+    pub fn add(&mut self, message: &Message, is_auto_selected: Option<bool>) {
+        let dead_letter = &message.dead_letter;
+        if !message.resolution.replaced {
+            self.note_failed_record(&dead_letter.source);
+        }
+        match message.state {
+            // A replay to another topic can be sending a message that is closed.
+            State::InDoubt if message.action.as_ref().is_some_and(|action| !state_after(action.kind).is_open()) => {
+                return;
+            }
+            State::Pending | State::InDoubt => self.pending.insert(message),
+            State::Lost => self.lost.insert(message),
+            State::Unconfirmed(_) => {
+                if message.is_payload_gone {
+                    self.lost.insert(message);
+                }
+                self.unconfirmed_dead_letters.insert(dead_letter.offset);
+                self.unconfirmed.insert(message)
+            }
+            State::Sent | State::Dismissed | State::Duplicate | State::NotAMessage => return,
+        };
+        if let Some(is_selected) = is_auto_selected {
+            self.attempts.add(message, is_selected);
+        }
+        self.dead_letters.insert(dead_letter.offset);
+        keep_oldest(&mut self.oldest_failure, message.first_failed_at());
+        let payload = message.resolution.payload;
+        if message.state == State::Pending || payload != PayloadSource::Unavailable {
+            keep_oldest(&mut self.oldest_sendable, dead_letter.timestamp);
+        }
+        if payload == PayloadSource::Original && !dead_letter.has_exact_payload() {
+            self.needed_originals.insert(message.source());
+        }
+    }
+
+    /// Adds the chunk that begins where this one ends.
+    pub fn append(&mut self, next: &Self) {
+        let oldest = |a: Option<Millis>, b: Option<Millis>| a.into_iter().chain(b).min();
+        self.span.until = next.span.until;
+        self.scanned_at = self.scanned_at.min(next.scanned_at);
+        self.pending.add(&next.pending);
+        self.unconfirmed.add(&next.unconfirmed);
+        self.lost.add(&next.lost);
+        self.dead_letters.union_with(&next.dead_letters);
+        self.unconfirmed_dead_letters.union_with(&next.unconfirmed_dead_letters);
+        next.needed_originals.iter().for_each(|(at, offsets)| self.needed_originals.add(at, offsets));
+        next.failed.iter().for_each(|(at, offsets)| self.failed.add(at, offsets));
+        self.oldest_failure = oldest(self.oldest_failure, next.oldest_failure);
+        self.oldest_sendable = oldest(self.oldest_sendable, next.oldest_sendable);
+        self.newest_failure = self.newest_failure.max(next.newest_failure);
+        self.attempts.merge(&next.attempts);
+        self.first_unreadable = self.first_unreadable.take().or_else(|| next.first_unreadable.clone());
+    }
+
+    /// A replay closes whole chunks, which then need not be read again.
+    pub fn clear_if_closed(&mut self, is_closed: impl Fn(i64) -> bool) {
+        if self.dead_letters.iter().all(is_closed) {
+            let failed = std::mem::take(&mut self.failed);
+            let first_unreadable = self.first_unreadable.take();
+            *self = Self {
+                failed,
+                first_unreadable,
+                newest_failure: self.newest_failure,
+                ..Self::new(self.span, self.scanned_at)
+            };
+        }
+    }
+
+    /// Estimates the memory in bytes.
+    pub fn size(&self) -> usize {
+        let messages: usize = self.open_sets().iter().map(|set| set.size()).sum();
+        let dead_letters = self.dead_letters.size() + self.unconfirmed_dead_letters.size();
+        let records = self.needed_originals.size() + self.failed.size();
+        size_of::<Self>() + messages + dead_letters + records + self.attempts.size()
+    }
+
+    pub fn open_sets(&self) -> [&MessageSet; 3] {
+        [&self.pending, &self.unconfirmed, &self.lost]
+    }
+}
+
+/// A negative time stands for a record without a timestamp.
+pub fn keep_oldest(oldest: &mut Option<Millis>, time: Millis) {
+    if time >= 0 && oldest.is_none_or(|oldest| time < oldest) {
+        *oldest = Some(time);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failed_records_survive_appending_and_closing() {
+        let chunk = |from, source| {
+            let mut chunk = Chunk::new(Span { partition: 0, from, until: from + 1 }, 0);
+            chunk.note_failed_record(&Coordinates::new("orders", 0, source));
+            chunk
+        };
+        let mut both = chunk(0, 7);
+        both.append(&chunk(1, 9));
+        both.clear_if_closed(|_| true);
+        assert_eq!(both.failed.iter().map(|(_, offsets)| offsets.to_ranges()).collect::<Vec<_>>(), ["7,9"]);
+    }
+}

@@ -1,0 +1,356 @@
+//! Keeps the chunks of one queue up to date, and adds them up.
+
+use super::OpenMessages;
+use super::attempts::AttemptTally;
+use super::changes::{self, LedgerChanges, Revisions};
+use super::chunk::Chunk;
+use super::deadline::{self, OriginalTimes};
+use crate::kafka::reader::{Order, Reader};
+use crate::kafka::record::Record;
+use crate::kafka::{Span, TopicId};
+use crate::ledger::dead_letter::DeadLetter;
+use crate::ledger::{Ledger, PositionSet};
+use crate::queue::Queue;
+use crate::scan::classifier::{Classifier, Fetch};
+use crate::scan::identity::MessageSet;
+use crate::scan::past::Past;
+use crate::scan::record_summary::{RecordSummary, SummaryOptions};
+use crate::scan::resolve::fingerprint;
+use crate::scan::scope::{ScanError, Scope};
+use crate::scan::select::Matcher;
+use crate::scan::timeline::Age;
+use crate::scan::topics::{LogRange, TopicInfo, look_up, readable};
+use crate::time::now;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use tokio::sync::Semaphore;
+
+/// A chunk covers at most this many offsets, and starts at a multiple of it or at the log start.
+const CHUNK_OFFSETS: i64 = 50_000;
+/// A smaller last chunk is simply read again with the dead letters after it.
+const MIN_CHUNK_OFFSETS: i64 = 1000;
+/// One read covers at most this many offsets, after which other queues get a turn.
+const OFFSETS_PER_READ: i64 = 200_000;
+/// Counting stops once the chunks of one queue take this much memory, and resumes when messages are closed or expire.
+const MAX_BYTES: usize = 64 << 20;
+
+#[derive(Default)]
+pub struct Counter {
+    basis: Basis,
+    revisions: Revisions,
+    lineage_revision: u64,
+    /// By partition and first offset. A range without a chunk has yet to be read.
+    chunks: BTreeMap<(i32, i64), Chunk>,
+    original_times: OriginalTimes,
+}
+
+/// A change to any of this can change the state of any dead letter.
+#[derive(Default, PartialEq, Eq)]
+struct Basis {
+    dlq_id: TopicId,
+    ledger_id: Option<TopicId>,
+    /// The recorded ID of each source topic, its current one, and whether it can be read.
+    sources: Vec<(String, Option<TopicId>, bool)>,
+}
+
+impl Counter {
+    pub async fn refresh(
+        &mut self,
+        queue: &Queue,
+        ledger_topic: &str,
+        readers: &Semaphore,
+    ) -> Result<Arc<OpenMessages>, ScanError> {
+        let scope = Scope::new(queue);
+        let admin = &queue.admin;
+        let name = &queue.dead_letter_topic;
+        // The dead-letter topic comes first, so that the source logs and the ledger are at least as new as its dead letters.
+        let mut topics = look_up(admin, &BTreeSet::from([name.clone()])).await?;
+        let Some((dlq_id, log)) = topics.get(name).and_then(|info| Some((info.found()?.id, info.log_ranges.clone())))
+        else {
+            return Err(ScanError::DeadLetterTopicNotFound {
+                topic: name.clone(),
+                lookup: topics.remove(name).map(|info| info.lookup),
+            });
+        };
+        let log = readable(log, queue.format.isolation());
+        if log.values().all(|range| range.start == range.end) {
+            *self = Self::default();
+            return Ok(Arc::default());
+        }
+        let source_names = self.source_names(queue);
+        let read_past = async {
+            let ledger = Ledger::find(admin, ledger_topic).await?;
+            let past = Past::read(&scope, dlq_id, ledger.as_ref(), &queue.connector.services.histories).await?;
+            Ok((ledger.map(|ledger| ledger.id), past))
+        };
+        let (sources, (ledger_id, past)) = tokio::try_join!(look_up(admin, &source_names), read_past)?;
+        topics.extend(sources);
+
+        self.set_basis(Basis { dlq_id, ledger_id, sources: source_basis(queue, &topics) });
+        self.drop_outdated(&past, &queue.group, &log, &topics);
+        let mut classifier = Classifier::new(&scope, &past);
+        classifier.topics = topics;
+        classifier.traces_first_failure = true;
+        let auto_replay = queue.auto_replay.as_ref().map(|selection| Matcher::new(Some(&selection.to_selection())));
+        let auto_replay = auto_replay.transpose()?;
+        loop {
+            let spans = self.next_spans(&log);
+            if spans.is_empty() {
+                break;
+            }
+            self.check_size(MAX_BYTES)?;
+            let _permit = readers.acquire().await;
+            read(&mut classifier, spans, auto_replay.as_ref())
+                .await?
+                .into_values()
+                .for_each(|chunk| self.add_chunk(chunk));
+        }
+        self.add_up(queue, &classifier.topics).await.map(Arc::new)
+    }
+
+    fn check_size(&self, max_bytes: usize) -> Result<(), ScanError> {
+        if self.chunks.values().map(Chunk::size).sum::<usize>() > max_bytes {
+            return Err(ScanError::TooManyToCount { mebibytes: max_bytes >> 20 });
+        }
+        Ok(())
+    }
+
+    /// Extends the previous chunk where possible. A queue that grows steadily would otherwise gain a chunk with every count, and
+    /// small chunks take several times more memory for each message.
+    fn add_chunk(&mut self, chunk: Chunk) {
+        let Span { partition, from, .. } = chunk.span;
+        match chunk_at(&mut self.chunks, partition, from) {
+            Some(previous) if previous.span.until == from && from % CHUNK_OFFSETS != 0 => previous.append(&chunk),
+            _ => {
+                self.chunks.insert((partition, from), chunk);
+            }
+        }
+    }
+
+    fn source_names(&self, queue: &Queue) -> BTreeSet<String> {
+        let needed = self.chunks.values().flat_map(|chunk| chunk.needed_originals.iter()).map(|(at, _)| at.topic);
+        let names: BTreeSet<_> = queue.sources.iter().map(|source| source.topic.as_str()).chain(needed).collect();
+        names.into_iter().map(str::to_owned).collect()
+    }
+
+    fn set_basis(&mut self, basis: Basis) {
+        // The first replay creates the ledger, which changes nothing by itself.
+        self.basis.ledger_id = self.basis.ledger_id.or(basis.ledger_id);
+        if self.basis != basis {
+            *self = Self { basis, ..Self::default() };
+        }
+    }
+
+    fn drop_outdated(
+        &mut self,
+        past: &Past,
+        group: &str,
+        log: &BTreeMap<i32, LogRange>,
+        topics: &BTreeMap<String, TopicInfo>,
+    ) {
+        let lineage = (past.lineage.revision() != self.lineage_revision).then_some(&*past.lineage);
+        let changes = LedgerChanges::new(&past.history, group, &self.revisions, lineage);
+        let now = now();
+        self.chunks.retain(|(partition, _), chunk| {
+            chunk.clear_if_closed(|offset| past.closed_by(*partition, offset).is_some());
+            let Span { from, until, .. } = chunk.span;
+            let log = log.get(partition);
+            let is_deleted = log.is_some_and(|log| until <= log.start);
+            let can_grow = until - from < MIN_CHUNK_OFFSETS
+                && until % CHUNK_OFFSETS != 0
+                && log.is_some_and(|log| until < log.end);
+            !is_deleted && !can_grow && !changes.affect(chunk) && !changes::has_lost_records(chunk, log, topics, now)
+        });
+        self.revisions = Revisions::new(&past.history, group);
+        self.lineage_revision = past.lineage.revision();
+    }
+
+    /// Returns the next ranges without a chunk, each within the bounds of one.
+    fn next_spans(&self, log: &BTreeMap<i32, LogRange>) -> Vec<Span> {
+        let mut spans = Vec::new();
+        let mut total = 0;
+        for (&partition, range) in log {
+            let counted = self.chunks.range((partition, 0)..=(partition, i64::MAX)).map(|(_, chunk)| chunk.span);
+            let mut from = range.start;
+            for next in counted.chain([Span { partition, from: range.end, until: range.end }]) {
+                while from < next.from {
+                    if total >= OFFSETS_PER_READ {
+                        return spans;
+                    }
+                    let until = next.from.min((from / CHUNK_OFFSETS + 1) * CHUNK_OFFSETS);
+                    spans.push(Span { partition, from, until });
+                    total += until - from;
+                    from = until;
+                }
+                from = from.max(next.until);
+            }
+        }
+        spans
+    }
+
+    async fn add_up(&mut self, queue: &Queue, topics: &BTreeMap<String, TopicInfo>) -> Result<OpenMessages, ScanError> {
+        let chunks = || self.chunks.values();
+        let mut open = OpenMessages::default();
+        let mut needed = PositionSet::default();
+        for chunk in chunks().filter(|chunk| !chunk.dead_letters.is_empty()) {
+            open.messages.add(&chunk.pending);
+            open.dead_letters.entry(chunk.span.partition).or_default().union_with(&chunk.dead_letters);
+            if !chunk.unconfirmed_dead_letters.is_empty() {
+                open.unconfirmed_dead_letters
+                    .entry(chunk.span.partition)
+                    .or_default()
+                    .union_with(&chunk.unconfirmed_dead_letters);
+            }
+            chunk.needed_originals.iter().for_each(|(at, offsets)| needed.add(at, offsets));
+        }
+        chunks().flat_map(|chunk| chunk.failed.iter()).for_each(|(at, offsets)| open.failed.add(at, offsets));
+        open.pending = open.messages.count();
+        let unconfirmed = union(chunks().map(|chunk| &chunk.unconfirmed));
+        let lost = union(chunks().map(|chunk| &chunk.lost));
+        open.unconfirmed = unconfirmed.count_without(&open.messages);
+        open.lost = lost.count_without(&open.messages);
+        open.messages.add(&unconfirmed);
+        open.messages.add(&lost);
+        open.count = open.messages.count();
+        open.oldest_failure = chunks().filter_map(|chunk| chunk.oldest_failure).min();
+        open.first_unreadable = chunks().find_map(|chunk| chunk.first_unreadable.clone());
+        open.newest_failure = chunks().filter_map(|chunk| chunk.newest_failure).max();
+        open.attempts = AttemptTally::add_up(chunks().map(|chunk| &chunk.attempts));
+        open.needed_sources = needed.iter().map(|(at, _)| at.topic.to_owned()).collect();
+        let oldest_dead_letter = chunks().filter_map(|chunk| chunk.oldest_sendable).min();
+
+        self.original_times.update(&queue.settings, &needed).await?;
+        let records =
+            self.original_times.iter().chain(oldest_dead_letter.map(|time| (queue.dead_letter_topic.as_str(), time)));
+        open.deadline = deadline::earliest(records.clone(), topics);
+        let mut names = records.map(|(topic, _)| topic);
+        open.size_limited_topic =
+            names.find(|name| topics.get(*name).is_some_and(deadline::is_size_limited)).map(str::to_owned);
+        Ok(open)
+    }
+}
+
+fn source_basis(queue: &Queue, topics: &BTreeMap<String, TopicInfo>) -> Vec<(String, Option<TopicId>, bool)> {
+    let basis = queue.sources.iter().map(|source| {
+        let info = topics.get(&source.topic);
+        (
+            source.id.clone(),
+            info.and_then(TopicInfo::found).map(|topic| topic.id),
+            info.is_some_and(TopicInfo::is_readable),
+        )
+    });
+    basis.collect()
+}
+
+fn union<'a>(sets: impl Iterator<Item = &'a MessageSet>) -> MessageSet {
+    let mut all = MessageSet::default();
+    sets.for_each(|set| all.add(set));
+    all
+}
+
+async fn read(
+    classifier: &mut Classifier<'_>,
+    spans: Vec<Span>,
+    auto_replay: Option<&Matcher>,
+) -> Result<BTreeMap<(i32, i64), Chunk>, ScanError> {
+    let scope = classifier.scope;
+    let mut chunks: BTreeMap<_, _> =
+        spans.iter().map(|span| ((span.partition, span.from), Chunk::new(*span, now()))).collect();
+    let mut reader =
+        Reader::open(scope.settings, scope.dead_letter_topic, spans, scope.format.isolation(), Order::ByPartition);
+    while let Some(records) = reader.next_batch().await {
+        let mut dead_letters = Vec::new();
+        let mut open_records: Vec<Record> = Vec::new();
+        for record in records? {
+            let dead_letter = match scope.format.parse(&record) {
+                Ok(dead_letter) if dead_letter.group == scope.group => dead_letter,
+                Ok(_) => continue,
+                Err(error) => {
+                    if let Some(chunk) = chunk_at(&mut chunks, record.partition, record.offset) {
+                        chunk
+                            .first_unreadable
+                            .get_or_insert_with(|| format!("{}@{}: {error}", record.partition, record.offset));
+                    }
+                    continue;
+                }
+            };
+            let is_closed = classifier.rules().closed_by(&dead_letter).is_some();
+            if let Some(chunk) = chunk_at(&mut chunks, record.partition, record.offset) {
+                chunk.note_failure(record.timestamp);
+                if is_closed && classifier.rules().age(&dead_letter) != Age::Earlier {
+                    chunk.note_failed_record(&dead_letter.source);
+                }
+            }
+            if !is_closed {
+                dead_letters.push(dead_letter);
+                open_records.push(record);
+            }
+        }
+        classifier.look_up_sources(&dead_letters).await?;
+        let needs_fingerprints = dead_letters.iter().any(DeadLetter::has_exact_payload);
+        let options = SummaryOptions { fingerprint: needs_fingerprints, hashes: false, max_bytes: usize::MAX };
+        let summarize = |record: &Record| RecordSummary::new(record, None, options);
+        let originals = classifier.fetch_originals(&dead_letters, Fetch::Needed, summarize).await?;
+        let embedded = |index: usize| Some(fingerprint(&open_records[index]));
+        let messages = classifier.classify(dead_letters, embedded, &originals, Fetch::Needed).await?;
+        for (message, record) in messages.iter().zip(&open_records) {
+            let is_selected = |selection: &Matcher| {
+                selection.miss(&message.dead_letter, false).is_none()
+                    && selection.error_miss(&message.dead_letter, scope.format.error_texts(record)).is_none()
+                    && !scope.format.lacks_coordinates(&message.dead_letter.source.topic)
+            };
+            if let Some(chunk) = chunk_at(&mut chunks, message.dead_letter.partition, message.dead_letter.offset) {
+                chunk.add(message, auto_replay.map(is_selected));
+            }
+        }
+    }
+    Ok(chunks)
+}
+
+fn chunk_at(chunks: &mut BTreeMap<(i32, i64), Chunk>, partition: i32, offset: i64) -> Option<&mut Chunk> {
+    chunks.range_mut((partition, 0)..=(partition, offset)).next_back().map(|(_, chunk)| chunk)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn growing_queue_keeps_one_chunk_for_each_range() {
+        let mut counter = Counter::default();
+        for from in (0..60_000).step_by(2000) {
+            let mut chunk = Chunk::new(Span { partition: 0, from, until: from + 2000 }, 0);
+            chunk.dead_letters.insert(from);
+            counter.add_chunk(chunk);
+        }
+        let chunks: Vec<_> =
+            counter.chunks.values().map(|chunk| (chunk.span.until, chunk.dead_letters.len())).collect();
+        assert_eq!(chunks, [(50_000, 25), (60_000, 5)]);
+    }
+
+    #[test]
+    fn only_uncounted_ranges_are_read() {
+        let mut counter = Counter::default();
+        for (from, until) in [(0, 50_000), (100_000, 110_000)] {
+            counter.chunks.insert((0, from), Chunk::new(Span { partition: 0, from, until }, 0));
+        }
+        let range = |start, end| LogRange { start, end, stable: end };
+        let log = BTreeMap::from([(0, range(7, 160_000)), (1, range(5, 5)), (2, range(40_000, 900_000))]);
+        let spans: Vec<_> =
+            counter.next_spans(&log).iter().map(|span| (span.partition, span.from, span.until)).collect();
+        let first = [(0, 50_000, 100_000), (0, 110_000, 150_000), (0, 150_000, 160_000), (2, 40_000, 50_000)];
+        assert_eq!(spans, [&first[..], &[(2, 50_000, 100_000), (2, 100_000, 150_000)]].concat());
+    }
+
+    #[test]
+    fn counting_stops_at_the_memory_limit() {
+        let mut counter = Counter::default();
+        let mut chunk = Chunk::new(Span { partition: 0, from: 0, until: CHUNK_OFFSETS }, 0);
+        for offset in 0..CHUNK_OFFSETS {
+            chunk.note_failed_record(&crate::kafka::Coordinates::new("orders", 0, offset << 16));
+        }
+        counter.add_chunk(chunk);
+        assert!(counter.check_size(MAX_BYTES).is_ok());
+        assert!(matches!(counter.check_size(100_000), Err(ScanError::TooManyToCount { .. })));
+    }
+}

@@ -1,0 +1,111 @@
+//! The inputs of one replay, fixed when it starts.
+
+use super::accounting::Account;
+use super::canary::Policy;
+use super::canary::consumer_wait::ConsumerWait;
+use super::ownership::registry::Ownerships;
+use super::send::route::Route;
+use super::settle::hold::GracePeriod;
+use super::settle::returns::SentIndex;
+use super::settle::sampler::SettlingGroup;
+use crate::api::RetryTopic;
+use crate::kafka::TopicId;
+use crate::leadership::Leadership;
+use crate::ledger::{Lineage, Start};
+use crate::queue::corrections::Corrections;
+use crate::queue::handle::QueueHandle;
+use crate::queue::settlement::CommitRule;
+use crate::scan::edit::Editor;
+use crate::time::Millis;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+pub struct Job {
+    pub queue: QueueHandle,
+    pub leadership: Leadership,
+    pub corrections: Corrections,
+    pub ownerships: Ownerships,
+    /// The Kafka cluster ID.
+    pub cluster_id: String,
+    /// The dead-letter topic's name.
+    pub dead_letter_topic: String,
+    /// The group that produced the dead letters.
+    pub group: String,
+    /// The group whose progress settles a message. With `None`, messages are sent without a check.
+    pub settling_group: Option<SettlingGroup>,
+    pub route: Route,
+    /// Set if the replay has an edit.
+    pub editor: Option<Arc<Editor>>,
+    pub policy: Policy,
+    pub consumer_wait: ConsumerWait,
+    pub start: Start,
+    /// What earlier owners sent, according to the ledger.
+    pub prior_progress: (Account, SentIndex),
+    /// Whether an earlier owner already recorded the start of this replay in the ledger.
+    pub is_started: bool,
+    /// Whether an earlier owner reported the replay as cancelled and stopped before it learned the outcome of its last batch.
+    pub is_cancelled: bool,
+    /// Whether a new owner may resume the replay after an interruption.
+    pub resume_on_interruption: bool,
+    /// Whether the spec has a preview token, which pins the exact set of messages.
+    pub has_preview_token: bool,
+    /// Whether unsendable messages are skipped instead of failing the replay.
+    pub skip_unsendable: bool,
+    pub include_replayed: bool,
+    /// The records that earlier replays wrote, to find the origin of a returned message.
+    pub lineage: Arc<Lineage>,
+}
+
+impl Job {
+    /// The group and the dead-letter topic that the messages come from.
+    pub(super) fn group_and_topic_id(&self) -> (&str, TopicId) {
+        (&self.group, self.queue.dead_letter_topic_id)
+    }
+
+    /// The rule for an application's commits, if the queue's own group settles the messages and is not a share group.
+    pub(super) fn commit_rule(&self) -> Option<&CommitRule> {
+        self.settling_group.as_ref()?.commit_rule.as_deref()
+    }
+
+    pub(super) fn retry_topics(&self) -> &[RetryTopic] {
+        self.settling_group.as_ref().map_or(&[], |group| &group.retry_topics)
+    }
+
+    pub(super) fn grace_period(&self) -> GracePeriod {
+        GracePeriod::new(self.commit_rule().map_or(0, |rule| rule.grace_period))
+    }
+
+    /// The expected ID of every topic that must not be recreated during the replay.
+    pub(super) fn topic_ids(&self) -> BTreeMap<String, TopicId> {
+        let mut topics = self.route.ids.clone();
+        topics.insert(self.dead_letter_topic.clone(), self.queue.dead_letter_topic_id);
+        topics
+    }
+
+    /// Whether the replay relies on failed messages returning as dead letters. `AllAtOnce` does not require that of a share
+    /// group other than the one that produced the dead letters.
+    pub(super) fn relies_on_dead_letters(&self) -> bool {
+        let Some(settling_group) = &self.settling_group else { return false };
+        settling_group.is_share() && (settling_group.group == self.group || !self.policy.all_at_once)
+    }
+
+    /// Describes a misconfiguration that this process has corrected after `since`. Until the correction, the brokers may have
+    /// dropped dead letters unnoticed.
+    pub(super) fn correction_since(&self, since: Millis) -> Option<String> {
+        if self.relies_on_dead_letters()
+            && let Some(settling_group) = &self.settling_group
+            && let Some(correction) = self.corrections.since(&self.cluster_id, &settling_group.group, since)
+        {
+            return Some(correction);
+        }
+        self.corrections.since(&self.cluster_id, &self.dead_letter_topic, since)
+    }
+
+    /// The topics that messages are sent to.
+    pub(super) fn targets(&self) -> BTreeSet<String> {
+        match &self.route.target {
+            Some(target) => BTreeSet::from([target.clone()]),
+            None => self.route.ids.keys().cloned().collect(),
+        }
+    }
+}

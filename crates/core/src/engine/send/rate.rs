@@ -1,0 +1,113 @@
+//! The rate limit: how many messages a batch may carry, and when the next batch may start. No I/O.
+//!
+//! The replay waits between transactions, never inside one, because an open transaction blocks read_committed consumers.
+
+use crate::time::Millis;
+
+/// A batch carries at most this many milliseconds' worth of messages at the requested rate.
+const BATCH_MILLIS: u64 = 500;
+/// The maximum number of messages in a batch, which bounds how many a crash can leave uncertain.
+const MAX_BATCH_SIZE: u64 = 10_000;
+/// A `messagesPerSecond` of this value or more means no limit.
+const UNLIMITED: u64 = 1_000_000;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RateLimiter {
+    last_started: Millis,
+    last_sent: u64,
+    /// The size of the most recently started batch.
+    in_flight: u64,
+    /// A temporary cap on the batch size, set after a batch failed or was truncated.
+    size_limit: Option<u64>,
+}
+
+impl RateLimiter {
+    /// The number of messages that the next batch may carry.
+    pub fn batch_size(&self, per_second: u64) -> u64 {
+        Self::size_at_rate(per_second).min(self.size_limit.unwrap_or(MAX_BATCH_SIZE))
+    }
+
+    fn size_at_rate(per_second: u64) -> u64 {
+        if per_second >= UNLIMITED {
+            MAX_BATCH_SIZE
+        } else {
+            (per_second * BATCH_MILLIS / 1000).clamp(1, MAX_BATCH_SIZE)
+        }
+    }
+
+    pub fn begin(&mut self, size: u64) {
+        self.in_flight = size;
+    }
+
+    /// Halves the batch size after a failure. If the target is too slow, every full-size batch would fail and become uncertain.
+    pub fn back_off(&mut self) {
+        if self.in_flight > 0 {
+            self.size_limit = Some((self.in_flight / 2).max(1));
+        }
+    }
+
+    /// Caps the batch size after a batch was truncated to `sent` messages, so that the next one does not read too many.
+    pub fn limit_to(&mut self, sent: u64) {
+        self.size_limit = Some(sent.max(1));
+    }
+
+    /// When the next batch may start. A changed rate applies to the current wait too.
+    pub fn next_batch_at(&self, per_second: u64) -> Millis {
+        if per_second >= UNLIMITED || self.last_sent == 0 {
+            return self.last_started;
+        }
+        // After the rate is lowered, a large batch sent at the old rate must not cause a long wait.
+        let sent = self.last_sent.min(Self::size_at_rate(per_second));
+        self.last_started + (sent * 1000).div_ceil(per_second.max(1)) as Millis
+    }
+
+    pub fn record(&mut self, sent: u64, started: Millis) {
+        self.last_sent = sent;
+        self.last_started = started;
+        self.size_limit =
+            self.size_limit.map(|size_limit| 2 * size_limit).filter(|size_limit| *size_limit < MAX_BATCH_SIZE);
+    }
+}
+
+/// Kafka's console share consumer fetches 500 records at a time and stalls when only a transaction marker is left. This
+/// avoids batch sizes that would put exactly 500 records on each of up to ten partitions.
+pub fn avoid_full_fetch_size(size: u64) -> u64 {
+    if size.is_multiple_of(500) && (500..=5000).contains(&size) { size - 100 } else { size }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn batch_holds_half_a_second_of_messages() {
+        let table = [(1, 1), (2, 1), (100, 50), (20_000, 10_000), (999_999, 10_000), (1_000_000, 10_000)];
+        for (rate, size) in table {
+            assert_eq!(RateLimiter::size_at_rate(rate), size, "at {rate}/s");
+        }
+    }
+
+    #[test]
+    fn batches_shrink_after_failure_and_grow_after_success() {
+        let mut limiter = RateLimiter::default();
+        limiter.back_off();
+        assert_eq!(limiter.batch_size(100), 50, "no batch has been attempted");
+        let mut sizes = vec![];
+        for succeeds in [false, false, true, true, true] {
+            let size = limiter.batch_size(100);
+            sizes.push(size);
+            limiter.begin(size);
+            if succeeds { limiter.record(size, 0) } else { limiter.back_off() }
+        }
+        assert_eq!(sizes, [50, 25, 12, 24, 48]);
+    }
+
+    #[test]
+    fn rate_change_applies_immediately() {
+        let mut limiter = RateLimiter::default();
+        limiter.record(50, 1_000);
+        assert_eq!(limiter.next_batch_at(100), 1_500);
+        assert_eq!(limiter.next_batch_at(10), 1_500, "a batch sent at the old rate does not cause a five-second wait");
+        assert_eq!(limiter.next_batch_at(1_000_000), 1_000);
+    }
+}

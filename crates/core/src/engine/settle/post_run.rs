@@ -1,0 +1,290 @@
+//! Keeps watching the sent messages after a replay has ended, until they can no longer settle or return.
+//!
+//! The watch has no transactional producer, so the next replay of the same dead-letter topic can run alongside it. All that it
+//! writes is the replay's list of unconfirmed messages.
+
+use super::checkpoint::{find_unobserved_loss, restore_return_watcher};
+use super::hold::GracePeriod;
+use super::loss_detection::LossDetector;
+use super::offsets::{Cause, Offsets, Sample, WatchedMessages};
+use super::returns::{ReturnWatcher, SentIndex};
+use super::sampler::WatchError;
+use super::targets::{self, check_sample};
+use super::unconfirmed::{UnconfirmedMessages, deleted, idle_epoch, may_have_skipped, skipped_since};
+use crate::api::Kafka;
+use crate::api::outcome::Reason;
+use crate::engine::accounting::Account;
+use crate::engine::clock::Clock;
+use crate::engine::counts::Outstanding;
+use crate::engine::job::Job;
+use crate::engine::outcome::{self, Criteria};
+use crate::engine::requests::DlqState;
+use crate::kafka::admin::AdminError;
+use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::offset_set::by_partition::{self, count};
+use crate::ledger::{LedgerError, ReplayHistory};
+use crate::time::{Millis, now};
+
+/// The key, in the counts of the ledger's `End` entry, for messages whose settlement the group's offsets could not prove.
+pub const DOUBTED: &str = "doubted";
+/// The key, in the same counts, for the messages that had settled by the end.
+pub const SETTLED: &str = "settled";
+const SETTLEMENT_UNKNOWN: &str = "retention has deleted sent messages, and it is unknown which of them had settled";
+
+#[derive(Debug, thiserror::Error)]
+pub enum PostRunError {
+    #[error(transparent)]
+    Watch(#[from] WatchError),
+    #[error(transparent)]
+    Ledger(#[from] LedgerError),
+    #[error("cannot record the unconfirmed messages in the ledger: {0}")]
+    AppendFailed(AdminError),
+    #[error("the lease was lost")]
+    LeaseLost,
+}
+
+/// The state from which the watch continues, taken from the replay's status.
+pub struct Checkpoint {
+    pub outstanding: Outstanding,
+    /// False if the status lists are truncated or missing, in which case every sent message is judged again.
+    pub is_complete: bool,
+    pub settled: u64,
+    /// The size of the last step if none of its messages had settled when the replay ended, and otherwise 0.
+    pub unsettled_step: u64,
+    pub ended_at: Millis,
+}
+
+/// The result of one poll.
+pub struct PollResult<'a> {
+    pub account: &'a Account,
+    pub outstanding: Outstanding,
+    pub settled: u64,
+    /// The new reason and message, if late settlements or returns change the replay's outcome.
+    pub revised: Option<(Reason, String)>,
+    /// Whether a later poll could give a different result.
+    pub can_change: bool,
+}
+
+pub struct PostRunWatch {
+    job: Job,
+    account: Account,
+    index: SentIndex,
+    watched: WatchedMessages,
+    /// The target offsets of uncertain messages, which never settle but can return.
+    uncertain: Offsets,
+    returns: ReturnWatcher,
+    grace_period: GracePeriod,
+    clock: Clock,
+    has_read_returns: bool,
+    loss_detector: LossDetector,
+    /// `None` until the first poll has taken a baseline.
+    last_sample: Option<Sample>,
+    /// Every message found to be unconfirmed, whether or not the ledger has it yet.
+    unconfirmed: UnconfirmedMessages,
+    /// How many messages had settled when the replay ended.
+    settled_at_end: u64,
+    checkpoint: Checkpoint,
+}
+
+impl PostRunWatch {
+    pub fn new(mut job: Job, history: &ReplayHistory, mut checkpoint: Checkpoint) -> Self {
+        let (account, index) = std::mem::take(&mut job.prior_progress);
+        // Only sending needs the lineage, and a watch may last for days.
+        job.lineage = Default::default();
+        let outstanding = &mut checkpoint.outstanding;
+        if !checkpoint.is_complete {
+            outstanding.unsettled = account.unresolved();
+            outstanding.expired = PartitionSets::new();
+            outstanding.idle_epoch = None;
+            checkpoint.ended_at = job.start.at;
+            outstanding.doubt = outstanding.doubt.take().or_else(|| recorded_doubt(history));
+        }
+        // The ledger is written before the status, so it may be ahead.
+        by_partition::subtract(&mut outstanding.unsettled, &account.unconfirmed.all());
+        Self {
+            watched: WatchedMessages::new(index.offsets_of(&outstanding.unsettled), Sample::default()),
+            uncertain: index.offsets_of(&account.uncertain),
+            returns: restore_return_watcher(&job, history),
+            grace_period: job.grace_period(),
+            clock: Clock::start(),
+            has_read_returns: false,
+            loss_detector: LossDetector::new(),
+            last_sample: None,
+            unconfirmed: UnconfirmedMessages { expired: outstanding.expired.clone(), ..UnconfirmedMessages::default() },
+            settled_at_end: history.end.as_ref().and_then(|end| end.counts.get(SETTLED)).copied().unwrap_or(0),
+            job,
+            account,
+            index,
+            checkpoint,
+        }
+    }
+
+    /// Takes the first sample, and accounts for what happened since the checkpoint.
+    async fn take_baseline(&mut self) -> Result<Sample, WatchError> {
+        let baseline = sample(&self.job, [self.watched.unsettled(), &self.uncertain]).await?;
+        let Checkpoint { outstanding, is_complete, settled, .. } = &mut self.checkpoint;
+        let unsettled = self.watched.unsettled().clone();
+        if !*is_complete && *settled > count(&self.account.checkpointed) && !deleted(&unsettled, &baseline).is_empty() {
+            outstanding.doubt.get_or_insert_with(|| SETTLEMENT_UNKNOWN.into());
+        }
+        self.watched = WatchedMessages::new(unsettled, baseline.clone());
+        if let Some(doubt) = &outstanding.doubt {
+            self.watched.invalidate(Cause::Recorded(doubt.clone()));
+        }
+        let skipped = outstanding.idle_epoch.map(|epoch| skipped_since(epoch, &self.watched, &baseline));
+        match skipped.filter(|skipped| !skipped.is_empty()) {
+            Some(skipped) => self.unconfirmed.add(&UnconfirmedMessages::skipped(self.index.dead_letters_at(&skipped))),
+            None => outstanding.group_was_empty |= may_have_skipped(outstanding.idle_epoch, &self.watched, &baseline),
+        }
+        self.last_sample = Some(baseline.clone());
+        Ok(baseline)
+    }
+
+    /// Switches to the queue's current connection settings and credentials, provided they reach the same cluster.
+    pub fn reconnect(&mut self, connection: Option<(&str, &Kafka)>) {
+        if let Some((_, kafka)) = connection.filter(|(cluster, _)| *cluster == self.job.cluster_id) {
+            self.job.queue.connector.spec.set(kafka);
+        }
+        self.job.queue.refresh_connection();
+    }
+
+    /// Reads the group's offsets first and the dead-letter topics second, because a failed record leaves the lag only after its
+    /// dead letter is written.
+    pub async fn poll(&mut self, reason: Reason, dlq: DlqState) -> Result<PollResult<'_>, PostRunError> {
+        let before = match &self.last_sample {
+            Some(sample) => sample.clone(),
+            None => self.take_baseline().await?,
+        };
+        let dropped = self.loss_detector.check(&self.job, dlq, &before).await?;
+        if let Some(cause) =
+            dropped.or_else(|| find_unobserved_loss(&self.job, &self.returns, &before, self.checkpoint.ended_at))
+        {
+            self.watched.invalidate(cause);
+        }
+        let current = sample(&self.job, [self.watched.unsettled(), &self.uncertain]).await?;
+        self.grace_period.update(&current, &[&self.watched], self.clock.now());
+        self.read_returns(&current).await?;
+        self.judge(&before, &current);
+        let can_return = has_pending(&self.uncertain, &before, &current);
+        self.last_sample = Some(current);
+        self.record_unconfirmed().await?;
+        Ok(self.result(reason, can_return))
+    }
+
+    /// Ends the watch for a permanent `cause`. Nothing can confirm the unsettled messages any more.
+    pub async fn give_up(&mut self, reason: Reason, cause: String) -> Result<PollResult<'_>, PostRunError> {
+        self.checkpoint.outstanding.doubt = Some(cause);
+        self.mark_unsettled_as_unconfirmed();
+        self.record_unconfirmed().await?;
+        let result = self.result(reason, false);
+        // A watch that never read the dead-letter topic would count late returns as settled.
+        let max_settled = if self.has_read_returns { u64::MAX } else { self.checkpoint.settled };
+        Ok(PollResult { settled: result.settled.min(max_settled), ..result })
+    }
+
+    async fn read_returns(&mut self, current: &Sample) -> Result<(), WatchError> {
+        self.returns.follow(&self.job.queue.admin, &current.group.dead_letter_topic).await?;
+        let returned = self.returns.read(&self.job, &self.index).await?;
+        returned.iter().for_each(|message| self.watched.forget(&message.target));
+        self.account.add_returned(returned);
+        self.has_read_returns = true;
+        Ok(())
+    }
+
+    fn judge(&mut self, before: &Sample, current: &Sample) {
+        let settlement = self.watched.judge_with(before, current, &self.grace_period.hold(self.returns.retrying()));
+        let is_in_doubt = settlement.cause.invalidates_offsets();
+        self.unconfirmed.add(&UnconfirmedMessages::find(&self.watched, is_in_doubt, current, &self.index));
+        // The offsets decide nothing while the group has no start offset, but a deleted message can never be received.
+        let expired = self.index.dead_letters_at(&deleted(self.watched.unsettled(), current));
+        self.unconfirmed.add(&UnconfirmedMessages { expired, ..UnconfirmedMessages::default() });
+        if is_in_doubt && !has_pending(self.watched.unsettled(), before, current) {
+            self.mark_unsettled_as_unconfirmed();
+        }
+        let outstanding = &mut self.checkpoint.outstanding;
+        outstanding.group_was_empty |= settlement.group_was_empty;
+        outstanding.idle_epoch = idle_epoch(&self.watched, current);
+        if is_in_doubt {
+            outstanding.doubt = Some(settlement.cause.to_string());
+        } else if self.unconfirmed.skipped.is_empty() && self.account.unconfirmed.skipped.is_empty() {
+            outstanding.doubt = None;
+        }
+    }
+
+    fn mark_unsettled_as_unconfirmed(&mut self) {
+        self.unconfirmed.add(&UnconfirmedMessages::skipped(self.index.dead_letters_at(self.watched.unsettled())));
+    }
+
+    /// Appends the entry outside any transaction, because taking the transactional ID would fence a running replay. After an
+    /// error, the next poll tries again.
+    async fn record_unconfirmed(&mut self) -> Result<(), PostRunError> {
+        if self.account.revised_unconfirmed(&self.unconfirmed).is_none() {
+            return Ok(());
+        }
+        // The entry replaces the previous one, which a former leader may have written after this watch began.
+        let queue = &self.job.queue;
+        let uid = &self.job.start.uid;
+        if let Some(replay) = queue.history().await?.replay(uid) {
+            self.unconfirmed.add(&UnconfirmedMessages::recorded(&replay));
+        }
+        let Some(revised) = self.account.revised_unconfirmed(&self.unconfirmed) else { return Ok(()) };
+        if !self.job.leadership.is_held() {
+            return Err(PostRunError::LeaseLost);
+        }
+        let record = revised.to_entry(uid).append(&queue.ledger, queue.dead_letter_topic_id, now());
+        queue.admin.append(record).await.map_err(PostRunError::AppendFailed)?;
+        self.account.unconfirmed = revised;
+        Ok(())
+    }
+
+    /// `can_return` is whether an uncertain message can still return.
+    fn result(&self, reason: Reason, can_return: bool) -> PollResult<'_> {
+        let account = &self.account;
+        let unconfirmed = account.unconfirmed.all();
+        let mut unsettled = self.index.dead_letters_at(self.watched.unsettled());
+        by_partition::subtract(&mut unsettled, &unconfirmed);
+        let mut settled = account.not_returned();
+        by_partition::subtract(&mut settled, &unsettled);
+        by_partition::subtract(&mut settled, &unconfirmed);
+        let settled = count(&settled);
+        let has_unsettled = count(&unsettled) > 0;
+        let have_all_returned = !has_unsettled && unconfirmed.is_empty() && settled <= self.settled_at_end;
+        let failed_step = if have_all_returned { self.checkpoint.unsettled_step } else { 0 };
+        let Outstanding { doubt, group_was_empty, idle_epoch, .. } = &self.checkpoint.outstanding;
+        let outstanding = Outstanding {
+            unsettled,
+            expired: account.unconfirmed.expired.clone(),
+            doubt: doubt.clone(),
+            group_was_empty: *group_was_empty,
+            idle_epoch: *idle_epoch,
+        };
+        PollResult {
+            account,
+            settled,
+            revised: outcome::revise(reason, Criteria::of(&self.job), account, &outstanding, failed_step),
+            can_change: has_unsettled || can_return,
+            outstanding,
+        }
+    }
+}
+
+async fn sample(job: &Job, offsets: [&Offsets; 2]) -> Result<Sample, WatchError> {
+    let non_empty = offsets.into_iter().flatten().filter(|(_, offsets)| !offsets.is_empty());
+    let mut sample = targets::sample(job, &non_empty.map(|(partition, _)| partition.clone()).collect()).await?;
+    check_sample(job, &sample)?;
+    // The isolation level no longer matters, because everything that can settle is committed. Users may change it to unblock
+    // a stalled consumer.
+    sample.group.isolation.clear();
+    Ok(sample)
+}
+
+fn recorded_doubt(history: &ReplayHistory) -> Option<String> {
+    let invalidation = history.intent.as_ref().and_then(|intent| intent.invalidation.as_ref());
+    let end = history.end.as_ref().filter(|end| end.counts.contains_key(DOUBTED));
+    invalidation.map(|invalidation| &invalidation.cause).or(end.map(|end| &end.message)).cloned()
+}
+
+/// Whether the group has yet to pass some of these offsets, regardless of whether passing them would prove settlement.
+fn has_pending(offsets: &Offsets, before: &Sample, current: &Sample) -> bool {
+    WatchedMessages::new(offsets.clone(), before.clone()).judge(before, current).pending > 0
+}

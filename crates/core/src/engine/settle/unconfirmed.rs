@@ -1,0 +1,172 @@
+//! Determines which sent messages may never have been processed. The ledger lists them, which makes them open again. No I/O.
+
+use super::offsets::{Offsets, Sample, WatchedMessages};
+use super::returns::SentIndex;
+use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::offset_set::by_partition::{self, count};
+use crate::ledger::{Entry, ReplayHistory, Unconfirmed};
+use crate::time::now;
+
+/// The unconfirmed messages of one replay, as offsets in the dead-letter topic.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct UnconfirmedMessages {
+    /// Deleted from the target before they settled.
+    pub expired: PartitionSets,
+    /// Out of the group's reach, with nothing to show that a consumer processed them.
+    pub skipped: PartitionSets,
+}
+
+impl UnconfirmedMessages {
+    pub fn recorded(history: &ReplayHistory) -> Self {
+        let Some(entry) = &history.unconfirmed else { return Self::default() };
+        Self { expired: entry.expired.clone(), skipped: entry.skipped.clone() }
+    }
+
+    pub fn skipped(skipped: PartitionSets) -> Self {
+        Self { skipped, ..Self::default() }
+    }
+
+    /// The unconfirmed ones among the `watched` messages. Returns must have been read after `sample` was taken.
+    ///
+    /// If the group's offsets are in doubt, a message that they have passed can never settle: it may not have been delivered,
+    /// or its dead letter may have been lost.
+    pub fn find(watched: &WatchedMessages, is_in_doubt: bool, sample: &Sample, index: &SentIndex) -> Self {
+        let mut found = Self {
+            expired: index.dead_letters_at(watched.expired()),
+            skipped: index.dead_letters_at(watched.skipped()),
+        };
+        if is_in_doubt {
+            for offsets in [watched.passed(sample), deleted(watched.unsettled(), sample)] {
+                by_partition::add(&mut found.skipped, &index.dead_letters_at(&offsets));
+            }
+        }
+        found
+    }
+
+    /// Adds the messages that are not listed yet. A listed message keeps its cause.
+    pub fn add(&mut self, other: &Self) {
+        by_partition::add(&mut self.expired, &other.expired);
+        by_partition::subtract(&mut self.expired, &self.skipped);
+        by_partition::add(&mut self.skipped, &other.skipped);
+        by_partition::subtract(&mut self.skipped, &self.expired);
+    }
+
+    pub fn remove(&mut self, messages: &PartitionSets) {
+        by_partition::subtract(&mut self.expired, messages);
+        by_partition::subtract(&mut self.skipped, messages);
+    }
+
+    pub fn all(&self) -> PartitionSets {
+        let mut all = self.expired.clone();
+        by_partition::add(&mut all, &self.skipped);
+        all
+    }
+
+    pub fn is_empty(&self) -> bool {
+        count(&self.expired) + count(&self.skipped) == 0
+    }
+
+    pub fn to_entry(&self, uid: &str) -> Entry {
+        let Self { expired, skipped } = self.clone();
+        Entry::Unconfirmed(Unconfirmed { uid: uid.into(), expired, skipped, at: now() })
+    }
+}
+
+/// The `offsets` that are no longer in their partition's log.
+pub fn deleted(offsets: &Offsets, sample: &Sample) -> Offsets {
+    let mut deleted = Offsets::new();
+    for (partition, offsets) in offsets {
+        if let Some(sampled) = sample.partitions.get(partition) {
+            deleted.insert(partition.clone(), offsets.within(0, sampled.log_start));
+        }
+    }
+    deleted.retain(|_, offsets| !offsets.is_empty());
+    deleted
+}
+
+/// The epoch of a share group that has no members and has passed none of the `watched` messages. For as long as the epoch
+/// stays the same, no consumer has joined, so a later watch can tell that any message passed in between was skipped.
+pub fn idle_epoch(watched: &WatchedMessages, sample: &Sample) -> Option<i32> {
+    let is_idle = is_empty_share_group(sample) && !watched.is_empty() && watched.passed(sample).is_empty();
+    is_idle.then_some(sample.group.epoch)
+}
+
+/// The `watched` messages that the group has skipped since it was idle at `epoch`. Deleted ones are expired instead.
+pub fn skipped_since(epoch: i32, watched: &WatchedMessages, sample: &Sample) -> Offsets {
+    if !is_empty_share_group(sample) || sample.group.epoch != epoch {
+        return Offsets::new();
+    }
+    let mut passed = watched.passed(sample);
+    for (partition, deleted) in deleted(&passed, sample) {
+        passed.entry(partition).or_default().subtract(&deleted);
+    }
+    passed
+}
+
+/// Whether the group passed `watched` messages between two watches, and had no members at the start or the end of that gap.
+pub fn may_have_skipped(idle_epoch: Option<i32>, watched: &WatchedMessages, sample: &Sample) -> bool {
+    (idle_epoch.is_some() || is_empty_share_group(sample)) && !watched.passed(sample).is_empty()
+}
+
+fn is_empty_share_group(sample: &Sample) -> bool {
+    sample.group.empty && !sample.group.is_consumer_group
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::settle::offsets::{GroupSample, PartitionSample};
+    use crate::kafka::{TopicId, TopicPartition};
+
+    fn sets(from: i64, until: i64) -> PartitionSets {
+        PartitionSets::from([(0, (from..until).collect())])
+    }
+
+    fn offsets(from: i64, until: i64) -> Offsets {
+        Offsets::from([(TopicPartition::new("orders", 0), (from..until).collect())])
+    }
+
+    fn empty_group(epoch: i32, log_start: i64, start: i64) -> Sample {
+        let partition = PartitionSample {
+            topic_id: TopicId::nil(),
+            log_start,
+            high_watermark: 20,
+            last_stable: 20,
+            start: Some(start),
+            lag: Some(20 - start),
+        };
+        Sample {
+            group: GroupSample { empty: true, epoch, ..GroupSample::default() },
+            partitions: [(TopicPartition::new("orders", 0), partition)].into(),
+        }
+    }
+
+    #[test]
+    fn listed_message_keeps_its_cause() {
+        let mut messages = UnconfirmedMessages { expired: sets(0, 2), skipped: sets(2, 4) };
+        messages.add(&UnconfirmedMessages::default());
+        messages.add(&UnconfirmedMessages { expired: sets(1, 3), skipped: sets(0, 6) });
+        assert_eq!(messages, UnconfirmedMessages { expired: sets(0, 2), skipped: sets(2, 6) });
+    }
+
+    #[test]
+    fn reset_between_two_watches_is_noticed() {
+        let watched = WatchedMessages::new(offsets(10, 20), Sample::default());
+        assert_eq!(idle_epoch(&watched, &empty_group(4, 0, 10)), Some(4));
+        assert_eq!(idle_epoch(&watched, &empty_group(4, 0, 11)), None, "the next sample may settle the first message");
+        assert_eq!(skipped_since(4, &watched, &empty_group(4, 0, 15)), offsets(10, 15));
+        assert_eq!(skipped_since(4, &watched, &empty_group(4, 12, 15)), offsets(12, 15), "the others expired");
+        assert_eq!(skipped_since(4, &watched, &empty_group(6, 0, 15)), Offsets::new(), "a consumer came and went");
+    }
+
+    #[test]
+    fn empty_group_at_either_end_of_a_gap_may_have_skipped_messages() {
+        let watched = WatchedMessages::new(offsets(10, 20), Sample::default());
+        let mut active = empty_group(5, 0, 20);
+        active.group.empty = false;
+        assert!(may_have_skipped(None, &watched, &empty_group(5, 0, 20)));
+        assert!(may_have_skipped(Some(4), &watched, &active));
+        assert!(!may_have_skipped(None, &watched, &active));
+        assert!(!may_have_skipped(Some(5), &watched, &empty_group(5, 0, 10)));
+    }
+}

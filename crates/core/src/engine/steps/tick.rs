@@ -1,0 +1,159 @@
+//! One iteration of a sending replay: poll Kafka, let the canary decide, report the status, and act.
+
+use super::ActiveSteps;
+use crate::api::outcome::Reason;
+use crate::engine::canary::{Action, Request, Verdict};
+use crate::engine::outcome::Criteria;
+use crate::engine::progress::SUSPENDED_MESSAGE;
+use crate::engine::settle::offsets::Cause;
+use crate::engine::settle::poll::PollContext;
+use crate::engine::{DlqState, Run, RunError, StepCounts, outcome};
+use crate::kafka::offset_set::by_partition::{self, count};
+use crate::ledger::{Entry, Intent};
+use crate::time::now;
+use futures::FutureExt;
+
+const SETTLING: &str = "the step is fully sent; waiting for the group to settle it";
+const HOLD_SUFFIX: &str = "so a failed message could be lost. Sending continues once that is fixed";
+const GROUP_WAS_EMPTY: &str = ". GroupWasEmpty: the group's start offset moved while it may have had no members, so the step size does not grow for now";
+
+impl Run {
+    pub async fn tick(&mut self) -> Result<(), RunError> {
+        let requests = *self.requests.borrow_and_update();
+        // While no operator was running, the queue may have been recreated for a different group.
+        if requests.dlq == DlqState::Deleted || self.job.start.group != self.job.group {
+            self.end_with(Reason::DLQGone, outcome::dlq_deleted_message(&self.account));
+            return Ok(());
+        }
+        let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
+        let operation = self.progress.begin_operation("checking the group's progress");
+        let context = PollContext { job: &self.job, account: &mut self.account, index: &self.index, requests };
+        let polled = steps.observe(context).boxed().await;
+        drop(operation);
+        let Some(observation) = self.unless_cancelled(polled, requests.cancel)? else { return Ok(()) };
+        let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
+        let request = Request { suspend: requests.suspend, cancel: requests.cancel };
+        let action = steps.canary.next(&observation, request, steps.clock.now());
+        let poll_interval = steps.poll_interval();
+        steps.archive_ended_step();
+        self.record_watched_topics().await?;
+        self.record_checkpoint(matches!(action, Action::Pause | Action::Hold)).await?;
+        // A replay that finishes records them together with its end.
+        if !matches!(action, Action::Finish(_)) {
+            self.record_with_unconfirmed(Vec::new()).await?;
+        }
+        self.publish_action(&action);
+        match action {
+            Action::BeginStep { number, size } => self.begin_step(number, size),
+            Action::Send { at_most } => self.send(at_most, requests).await?,
+            Action::Watch | Action::Pause | Action::Hold => self.sleep(poll_interval).await,
+            Action::Finish(verdict) => self.finish(&verdict),
+        }
+        Ok(())
+    }
+
+    /// Records a dead-letter topic that the group switched to during the replay, so that the next owner watches it too.
+    async fn record_watched_topics(&mut self) -> Result<(), RunError> {
+        let Some(steps) = self.phase.steps() else { return Ok(()) };
+        let starts = steps.returns.starts();
+        if starts.len() <= self.job.start.watch_starts.len() {
+            return Ok(());
+        }
+        self.job.start.watch_starts = starts;
+        self.record(vec![Entry::Start(self.job.start.clone())]).await
+    }
+
+    /// Records what the next owner could not find out again: which batches settled, because a pause may outlast the target's
+    /// retention, and whether the group's offsets were invalidated. The intent lists no messages, because none is in flight
+    /// and the remaining ones get a new intent.
+    async fn record_checkpoint(&mut self, is_paused: bool) -> Result<(), RunError> {
+        let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
+        let has_new_settled =
+            steps.settled.as_ref().is_some_and(|settled| is_paused && settled.batches > steps.recorded.settled_batches);
+        let is_newly_invalidated = steps.invalidation().is_some() && !steps.recorded.invalidated;
+        // Messages sent after a pause must be judged and recovered from the offsets at that time, so they need a new intent.
+        let has_unused_intent = is_paused && steps.intended > 0;
+        if !has_new_settled && !is_newly_invalidated && !has_unused_intent {
+            return Ok(());
+        }
+        steps.intended = 0;
+        let (step, size) = steps.canary.step().map_or((0, 0), |step| (step.number, step.size));
+        let uid = self.job.start.uid.clone();
+        let (settled, invalidation) = steps.checkpoint();
+        let intent = Intent { uid, step, size, settled, invalidation, at: now(), ..Intent::default() };
+        self.record(vec![Entry::Intent(intent)]).await
+    }
+
+    fn begin_step(&mut self, number: u32, size: u64) {
+        if let Some(steps) = self.phase.steps_mut() {
+            steps.canary.record_step_started(number, size, steps.clock.now());
+            steps.intended = 0;
+            steps.before_step = self.account.sent.clone();
+            by_partition::add(&mut steps.before_step, &self.account.uncertain);
+        }
+    }
+
+    pub fn publish_action(&self, action: &Action) {
+        let sent = count(&self.account.sent);
+        let selected = count(&self.account.selected);
+        let (reason, activity) = match action {
+            Action::BeginStep { .. } | Action::Send { .. } => {
+                (Reason::Sending, format!("sending{}", self.throttle_note()))
+            }
+            Action::Watch => (Reason::Settling, format!("{SETTLING}{}{}", self.throttle_note(), self.unsettled_note())),
+            Action::Pause => (Reason::Suspended, SUSPENDED_MESSAGE.into()),
+            Action::Hold => (Reason::DLQNotReady, self.hold_message()),
+            Action::Finish(_) => return,
+        };
+        let counts = self.step_counts();
+        let step = counts.step.as_ref().map_or(0, |step| step.number);
+        let warning = if counts.step.is_some_and(|step| step.group_was_empty) { GROUP_WAS_EMPTY } else { "" };
+        let returned = match self.account.returned() {
+            0 => String::new(),
+            returned => format!(", {returned} returned"),
+        };
+        self.publish(reason, format!("step {step}{returned}, {sent} of {selected} sent: {activity}{warning}"));
+    }
+
+    fn throttle_note(&self) -> String {
+        self.job.queue.throttle_reason().map(|reason| format!("; {reason}")).unwrap_or_default()
+    }
+
+    /// Explains what keeps the group from settling the step, if that is known.
+    fn unsettled_note(&self) -> String {
+        let Some(steps) = self.phase.steps() else { return String::new() };
+        if steps.consumer_wait.is_waiting() {
+            let group = &self.job.start.settling_group;
+            let seconds = steps.consumer_wait.seconds();
+            return format!(
+                ". Group {group} has no consumer: waiting up to {seconds} s for one (canary.consumerWaitSeconds)"
+            );
+        }
+        if let Some(note) = steps.marker_wait.note() {
+            return format!(". {note}");
+        }
+        match steps.watched.invalidation() {
+            Some(cause) => format!(", or for messages to return as dead letters ({cause})"),
+            None if matches!(steps.settlement.cause, Cause::GracePeriod | Cause::Retrying) => {
+                format!(" ({})", steps.settlement.cause)
+            }
+            None => String::new(),
+        }
+    }
+
+    fn hold_message(&self) -> String {
+        match self.phase.steps().and_then(|steps| steps.loss_detector.loss()) {
+            Some(loss) => format!("{}, {HOLD_SUFFIX}. {}", loss.description, loss.remedy),
+            None => format!("the queue is not Ready, {HOLD_SUFFIX}"),
+        }
+    }
+
+    pub fn finish(&mut self, verdict: &Verdict) {
+        let (reason, message) = outcome::explain(verdict, Criteria::of(&self.job), &self.account, &self.step_counts());
+        self.end_with(reason, message);
+    }
+
+    pub fn step_counts(&self) -> StepCounts {
+        self.phase.steps().map(ActiveSteps::counts).unwrap_or_default()
+    }
+}

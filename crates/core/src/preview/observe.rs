@@ -1,0 +1,356 @@
+//! Reads everything from Kafka that a preview is based on. It evaluates nothing, and changes and creates nothing.
+
+mod application;
+mod dormant;
+mod required_headers;
+#[cfg(test)]
+pub mod samples;
+
+pub use self::application::Application;
+pub use self::required_headers::RequiredHeaders;
+use crate::backlog::{Backlogs, OpenMessages};
+use crate::kafka::admin::{Admin, AdminError, BrokerError, Configs, Topic};
+use crate::kafka::config;
+use crate::kafka::offset_set::by_partition;
+use crate::kafka::share_groups::{GroupKind, Reader as GroupReader, ShareGroup};
+use crate::kafka::{Span, TopicPartition};
+use crate::ledger::{History, Ledger, Lineage};
+use crate::queue::Queue;
+use crate::queue::format::Format;
+use crate::queue::internal_topics::{RequiredTopic, UncreatableTopic, uncreatable_topics};
+use crate::queue::loss::{BrokerState, Loss, losses_with_broker_state, read_broker_state};
+use crate::scan::newer_records::{Search, Superseded};
+use crate::scan::past::Past;
+use crate::scan::received::Received;
+use crate::scan::result::ScanResult;
+use crate::scan::scanner::Scanner;
+use crate::scan::scope::{ScanError, Scope};
+use crate::scan::select::Matcher;
+use crate::scan::topics::{
+    LogRange, TopicInfo, dead_letter_log, find_dead_letter_topic, full_spans, has_original_timestamps, look_up,
+};
+use crate::time::Millis;
+use jiff::{SignedDuration, SpanRelativeTo};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a preview waits for the number of open messages, which is normally known already.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub struct Request<'a> {
+    pub scope: Scope<'a>,
+    pub matcher: Matcher,
+    /// The offsets of the dead-letter topic to scan, or `None` for all current ones.
+    pub bounds: Option<Vec<Span>>,
+    /// The settling group, if the spec names one.
+    pub settling_group: Option<&'a str>,
+    /// `spec.target.topic`. The token includes its ID even for a dismissal, whose scope has no target.
+    pub target: Option<&'a str>,
+}
+
+/// The state of Kafka that a preview is planned from.
+pub struct Observed {
+    pub cluster_id: String,
+    pub dead_letter_topic: Topic,
+    pub format: Format,
+    /// Whether the dead letters' timestamps are those of their original records.
+    pub has_original_timestamps: bool,
+    /// Set if an application writes the dead letters.
+    pub application: Option<Application>,
+    /// The requested bounds, even if retention has since deleted part of them.
+    pub bounds: Vec<Span>,
+    pub ledger: Option<Ledger>,
+    pub history: Arc<History>,
+    pub lineage: Arc<Lineage>,
+    pub scan: ScanResult,
+    /// `None` if the queue's open messages could not be counted in time.
+    pub others: Option<OtherMessages>,
+    pub received: Option<Received>,
+    /// The messages whose key has a newer record. They are selected unless the selection has `skipSuperseded`.
+    pub superseded: Superseded,
+    /// The topics that dead letters name, and the target.
+    pub topics: BTreeMap<String, TopicInfo>,
+    /// The source topics of embedded payloads whose records cannot be read without their headers.
+    pub required_headers: BTreeMap<String, RequiredHeaders>,
+    /// The groups that read the targets.
+    pub readers: Vec<GroupReader>,
+    /// The readers that seem abandoned: they have no members and are more than a day behind.
+    pub dormant: BTreeSet<String>,
+    /// The queue's own group and the candidates for settling.
+    pub groups: BTreeMap<String, GroupInfo>,
+    /// The dead-letter topics of those groups.
+    pub dead_letter_topics: BTreeMap<String, TopicInfo>,
+    /// Whether each broker rejects the writes of a fenced producer. `None` if it hides that config.
+    pub verification: BTreeMap<i32, Option<bool>>,
+    /// Topics that a replay needs and that the cluster would refuse to create.
+    pub uncreatable_topics: Vec<UncreatableTopic>,
+}
+
+impl Observed {
+    /// Whether selected messages came from the topic. One without coordinates may have come from any that the group reads.
+    pub fn is_source(&self, topic: &str) -> bool {
+        let is_read = self.application.as_ref().is_some_and(|application| application.sources.contains(topic));
+        let mut sources = self.scan.selected_by_source.keys();
+        sources.any(|source| if self.format.lacks_coordinates(&source.topic) { is_read } else { source.topic == topic })
+    }
+}
+
+/// The open messages that are not selected.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct OtherMessages {
+    pub open: u64,
+    pub unconfirmed: u64,
+    /// When the group's newest dead letter was written.
+    pub newest_failure: Option<Millis>,
+}
+
+/// A group that may settle messages.
+#[derive(Default)]
+pub struct GroupInfo {
+    /// `None` if the group does not exist yet.
+    pub kind: Option<GroupKind>,
+    pub configs: Configs,
+    /// The reasons why brokers would drop the group's dead letters.
+    pub losses: Vec<Loss>,
+    /// Set for a share group that exists.
+    pub share: Option<ShareGroup>,
+    /// The group's start or committed offset in each target partition. For the queue's own group this covers every
+    /// partition that it reads, because those are the only possible sources of its dead letters.
+    pub offsets: BTreeMap<TopicPartition, Option<i64>>,
+}
+
+impl GroupInfo {
+    /// Whether the group tracks progress with committed offsets, as a consumer group does.
+    pub fn commits_offsets(&self) -> bool {
+        matches!(self.kind, Some(GroupKind::Consumer | GroupKind::Classic | GroupKind::Streams))
+    }
+
+    /// Whether a share group would read a record of this age in a partition where it has no start offset yet.
+    pub fn offset_reset_covers(&self, age: SignedDuration) -> bool {
+        let reset = self.configs.value(config::OFFSET_RESET).unwrap_or_default().trim();
+        let span = reset.strip_prefix("by_duration:").and_then(|span| span.parse::<jiff::Span>().ok());
+        let lookback = span.and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
+        reset == "earliest" || lookback.is_some_and(|lookback| lookback > age)
+    }
+}
+
+pub async fn observe(request: Request<'_>, backlogs: &Backlogs, queue: &Queue) -> Result<Observed, ScanError> {
+    let Request { mut scope, matcher, bounds, target, settling_group } = request;
+    let admin = scope.admin;
+    let services = queue.services();
+    let cluster = admin.cluster().await?;
+    let dead_letter_topic = find_dead_letter_topic(&scope).await?;
+    let ledger = Ledger::find(admin, &services.ledger.topic).await?;
+    // The log comes first, so that the ledger explains every returned message in it.
+    let log = dead_letter_log(&scope, &dead_letter_topic).await?;
+    let past = Past::read(&scope, dead_letter_topic.id, ledger.as_ref(), &services.histories).await?;
+    keep_unsent_skips(&mut scope, &past.history);
+    let bounds = bounds.unwrap_or_else(|| full_spans(&log));
+    let spans = clip(&bounds, &log);
+    let scans_all = matcher.selects_all() && scope.target().is_none() && spans == clip(&full_spans(&log), &log);
+    let commits = scope.settlement.commits().is_some();
+    let committed = if commits { scope.group_offsets().await? } else { Default::default() };
+    let scope = Scope { committed: commits.then_some(&committed), ..scope };
+    let (scanner, skipped) = scan(&scope, matcher, &past, spans, target).await?;
+    let topics = scanner.classifier.topics;
+    let scan = scanner.result;
+    let received = scanner.deliveries.received(&scope, &past.lineage, &topics).await?;
+    let others = if scans_all && scan.unconfirmed_before + scan.in_doubt == 0 {
+        Some(OtherMessages { newest_failure: scan.newest_failure, ..OtherMessages::default() })
+    } else {
+        backlogs.count_within(queue, COUNT_TIMEOUT).await.map(|open| other_messages(&open, &scan))
+    };
+    let targets = targets(&scope, &scan);
+    let superseded = match skipped {
+        Some(skipped) => skipped,
+        None => scan.keys.superseded(scope.settings, &topics, &past.lineage, Search::Compacted(&targets)).await?,
+    };
+    let readers = if targets.is_empty() { Vec::new() } else { admin.readers(&targets).await? };
+    let partitions = partitions(&topics, &targets);
+    let groups = groups(&scope, settling_group, &readers, &partitions).await?;
+    let dead_letter_topic_names = groups.values().filter_map(dead_letter_topic_of).map(str::to_string).collect();
+    let mut uncreatable_topics = uncreatable_topics(admin, &services.ledger).await?;
+    uncreatable_topics.retain(|topic| !commits || topic.kind != RequiredTopic::ShareState);
+    Ok(Observed {
+        format: scope.format.clone(),
+        has_original_timestamps: has_original_timestamps(&scope).await?,
+        application: application::observe(queue, &committed, &readers, &targets).await?,
+        cluster_id: cluster.id,
+        required_headers: required_headers::find(scope.settings, &scan.embedded_by_topic, &topics).await?,
+        dormant: dormant::find(admin, &readers, &partitions).await?,
+        verification: verification(admin).await?,
+        dead_letter_topics: look_up(admin, &dead_letter_topic_names).await?,
+        uncreatable_topics,
+        groups,
+        dead_letter_topic,
+        bounds,
+        ledger,
+        history: past.history,
+        lineage: past.lineage,
+        scan,
+        others,
+        received,
+        superseded,
+        topics,
+        readers,
+    })
+}
+
+/// Returns the finished scanner, and the messages that `skipSuperseded` left out if it is set.
+async fn scan<'a>(
+    scope: &'a Scope<'a>,
+    matcher: Matcher,
+    past: &'a Past,
+    spans: Vec<Span>,
+    target: Option<&str>,
+) -> Result<(Scanner<'a>, Option<Superseded>), ScanError> {
+    let skipped = if matcher.skips_superseded() {
+        Some(Scanner::new(scope, matcher.clone(), past)?.find_superseded(&spans).await?)
+    } else {
+        None
+    };
+    let mut scanner = Scanner::new(scope, matcher, past)?;
+    if let Some(skipped) = &skipped {
+        scanner.exclude(&skipped.dead_letters).await?;
+    }
+    if let Some(target) = target {
+        scanner.classifier.topics.extend(look_up(scope.admin, &BTreeSet::from([target.to_string()])).await?);
+    }
+    scanner.scan(spans).await?;
+    Ok((scanner, skipped))
+}
+
+fn other_messages(open: &OpenMessages, scan: &ScanResult) -> OtherMessages {
+    let others = open.messages.count_without(&scan.seen);
+    let unconfirmed = open.unconfirmed.saturating_sub(scan.unconfirmed).min(others);
+    OtherMessages { open: others, unconfirmed, newest_failure: open.newest_failure }
+}
+
+/// Dead letters that were in doubt at the preview stay skipped only while an unfinished replay has yet to send them.
+/// Once it has sent them or ended, the ledger decides about them.
+fn keep_unsent_skips(scope: &mut Scope<'_>, history: &History) {
+    let in_doubt = &mut scope.skipped.in_doubt;
+    if in_doubt.is_empty() {
+        return;
+    }
+    let mut resolved = in_doubt.clone();
+    by_partition::subtract(&mut resolved, &history.unsent(scope.group));
+    by_partition::subtract(in_doubt, &resolved);
+}
+
+/// The dead-letter topic that a share group is configured with, if any.
+pub fn dead_letter_topic_of(group: &GroupInfo) -> Option<&str> {
+    group.configs.value(config::TOPIC_NAME).filter(|name| !name.is_empty())
+}
+
+/// Clips the bounds to the log, because retention may have deleted their beginning.
+fn clip(bounds: &[Span], log: &BTreeMap<i32, LogRange>) -> Vec<Span> {
+    let clipped = bounds.iter().filter_map(|span| {
+        let range = log.get(&span.partition)?;
+        Some(Span { from: span.from.max(range.start), until: span.until.min(range.end), ..*span })
+    });
+    clipped.filter(|span| span.from < span.until).collect()
+}
+
+fn require_configs(
+    configs: BTreeMap<String, Result<Configs, BrokerError>>,
+) -> Result<BTreeMap<String, Configs>, ScanError> {
+    let require = |(group, configs): (String, Result<Configs, BrokerError>)| match configs {
+        Ok(configs) => Ok((group, configs)),
+        Err(error) => Err(ScanError::ReadConfigs { group, error }),
+    };
+    configs.into_iter().map(require).collect()
+}
+
+fn targets(scope: &Scope<'_>, scan: &ScanResult) -> BTreeSet<String> {
+    match scope.target() {
+        Some(target) => BTreeSet::from([target.to_string()]),
+        None => {
+            let sources = scan.selected_by_source.keys().map(|partition| &partition.topic);
+            sources.filter(|topic| !scope.format.lacks_coordinates(topic)).cloned().collect()
+        }
+    }
+}
+
+fn partitions(topics: &BTreeMap<String, TopicInfo>, names: &BTreeSet<String>) -> BTreeSet<TopicPartition> {
+    let existing = names.iter().filter_map(|topic| topics.get(topic)?.found());
+    let partitions =
+        |topic: &Topic| topic.partitions.iter().map(|p| TopicPartition::new(&topic.name, p.id)).collect::<Vec<_>>();
+    existing.flat_map(partitions).collect()
+}
+
+/// Describes the queue's own group and the candidates for settling: the named group, or else the live readers of the
+/// target topic. The other readers may be many and belong to other teams, so they are not queried.
+async fn groups(
+    scope: &Scope<'_>,
+    settling_group: Option<&str>,
+    readers: &[GroupReader],
+    partitions: &BTreeSet<TopicPartition>,
+) -> Result<BTreeMap<String, GroupInfo>, ScanError> {
+    let admin = scope.admin;
+    let mut names = BTreeSet::from([scope.group.to_string()]);
+    if let Some(group) = settling_group {
+        names.insert(group.to_string());
+    } else if scope.target().is_some() {
+        names.extend(readers.iter().filter(|reader| reader.members > 0).map(|reader| reader.group.clone()));
+    }
+    let kinds: BTreeMap<String, GroupKind> =
+        admin.groups().await?.into_iter().map(|group| (group.id, group.kind)).collect();
+    // A group that does not exist yet is taken for one of the queue's own type. The cluster may not have share groups at all.
+    let default_kind = scope.settlement.commits().map(|_| GroupKind::Classic);
+    let kind = |name: &String| kinds.get(name).copied().or(default_kind);
+    let share_group_names: BTreeSet<String> =
+        names.iter().filter(|name| kind(name).is_none_or(|kind| kind == GroupKind::Share)).cloned().collect();
+    let (mut described, configs) =
+        tokio::try_join!(admin.share_groups(&share_group_names), admin.group_configs(&share_group_names))?;
+    let mut configs = require_configs(configs)?;
+    let brokers = if share_group_names.is_empty() { None } else { Some(read_broker_state(admin).await?) };
+    let mut groups = BTreeMap::new();
+    for name in names {
+        let mut group = GroupInfo { kind: kind(&name), ..GroupInfo::default() };
+        if let Some(brokers) = brokers.as_ref().filter(|_| share_group_names.contains(&name)) {
+            group.configs = configs.remove(&name).unwrap_or_default();
+            group.losses = losses(admin, brokers, &name).await?;
+            group.share = described.remove(&name).flatten();
+            let partition_filter = if name == scope.group { None } else { Some(partitions) };
+            let offsets = admin.share_group_offsets(&name, partition_filter).await?;
+            group.offsets = offsets.into_iter().map(|(partition, offset)| (partition, offset.start)).collect();
+        } else if group.commits_offsets() {
+            let offsets = admin.consumer_group_offsets(&name).await?;
+            group.offsets = offsets.into_iter().map(|(partition, offset)| (partition, Some(offset))).collect();
+        }
+        groups.insert(name, group);
+    }
+    Ok(groups)
+}
+
+async fn losses(admin: &Admin, brokers: &BrokerState, group: &str) -> Result<Vec<Loss>, AdminError> {
+    match losses_with_broker_state(admin, brokers, group).await {
+        // The plan detects the missing ACL from the topic's own metadata and reports it where it matters.
+        Err(error) if error.is_not_authorized() => Ok(Vec::new()),
+        result => result,
+    }
+}
+
+async fn verification(admin: &Admin) -> Result<BTreeMap<i32, Option<bool>>, AdminError> {
+    const VERIFICATION: &str = "transaction.partition.verification.enable";
+    let is_enabled = |configs: Configs| configs.value(VERIFICATION).map(|_| configs.is_true(VERIFICATION));
+    let brokers = admin.broker_configs(&[VERIFICATION]).await?;
+    Ok(brokers.into_iter().map(|(id, configs)| (id, configs.ok().and_then(is_enabled))).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bounds_are_clipped_to_the_log() {
+        let range = |start, end| LogRange { start, end, stable: end };
+        let log = BTreeMap::from([(0, range(5, 100)), (1, range(40, 40)), (2, range(0, 8))]);
+        let bounds = [(0, 0, 40), (1, 0, 40), (2, 0, 10), (3, 0, 10)];
+        let bounds = bounds.map(|(partition, from, until)| Span { partition, from, until });
+        let clipped: Vec<_> = clip(&bounds, &log).into_iter().map(|s| (s.partition, s.from, s.until)).collect();
+        assert_eq!(clipped, [(0, 5, 40), (2, 0, 8)]);
+    }
+}

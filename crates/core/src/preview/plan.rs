@@ -1,0 +1,244 @@
+//! Plans a preview: turns observed state into what a replay would do and what would go wrong. It does no I/O.
+
+mod describe;
+mod edit;
+mod input;
+pub mod problems;
+mod summary;
+mod targets;
+#[cfg(test)]
+mod tests;
+mod truncate;
+
+pub use input::{PreviewRequest, key_hash, target_topic};
+pub use problems::ledger_unwritable_message;
+
+use super::left_out;
+use super::observe::Observed;
+use super::token::{self, TokenInput};
+use crate::api::{self, Preview, Problem, Time};
+use crate::engine::canary::Policy;
+use crate::kafka::admin::Configs;
+use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::offset_set::by_partition::count;
+use crate::kafka::{Span, TopicId};
+use crate::scan::message::Message;
+use crate::scan::received::Received;
+use crate::scan::result::{EarlierReplay, ScanResult};
+use crate::scan::select;
+use crate::signed;
+use serde_json::json;
+use std::collections::BTreeMap;
+
+/// Kafka's default for `share.partition.max.record.locks`.
+const DEFAULT_RECORD_LOCKS: i64 = 2000;
+
+/// A preview, and the additional data needed to run it.
+pub struct PreviewPlan {
+    pub preview: Preview,
+    /// The group whose progress shows that a message has settled, if there is one.
+    pub settling_group: Option<String>,
+    pub policy: Policy,
+    /// Dead letters that the replay skips because their messages cannot be sent.
+    pub skipped: PartitionSets,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("failed to compute the preview token: {0}")]
+pub struct TokenError(#[from] serde_json::Error);
+
+pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<PreviewPlan, TokenError> {
+    let settling_group = targets::settling_group(request, observed);
+    let settling = settling_group.as_ref().and_then(|group| observed.groups.get(group));
+    let application = observed.application.as_ref().filter(|_| settling_group.as_deref() == Some(request.group));
+    let mut policy = policy(request.spec, settling.map(|group| &group.configs), application.is_some());
+    let targets = targets::targets(request, observed, settling_group.as_deref());
+    if (settling_group.is_none() || application.is_some()) && !targets::has_share_group(&targets) {
+        policy.max_per_partition = None;
+    }
+    let problems::Evaluation { problems, skipped, sendable } = problems::find(&problems::RuleInput {
+        request,
+        observed,
+        targets: &targets,
+        policy,
+        settling_group: settling_group.as_deref(),
+    });
+    let problems = truncate::problems(problems);
+    let remainder_of = request.spec.selection.as_ref().and_then(|selection| selection.remainder_of.as_ref());
+    let earlier = remainder_of.and_then(|replay| observed.history.find(request.group, replay));
+    let earlier_name = earlier.as_ref().map(|replay| replay.start().name.as_str());
+    let selection = describe::selection(request.spec, earlier_name, &observed.scan, &targets);
+    let includes_ledger = observed.ledger.is_some() && request.token_includes_ledger();
+    let mut preview = Preview {
+        token: token(request, observed)?,
+        taken_at: Time(request.now),
+        evaluation_time: Time(request.now),
+        quotes: None,
+        ledger_as_of: includes_ledger.then_some(Time(request.now)),
+        bounds: observed.bounds.iter().map(bounds).collect(),
+        left_out: None,
+        summary: String::new(),
+        selection: Some(selection),
+        selection_version: Some(api::SELECTION_VERSION),
+        format: observed.format.name(),
+        settlement: application.map(|application| application.rule.strength()),
+        without_coordinates: without_coordinates(observed),
+        destination: describe::destination(&targets),
+        messages: signed(observed.scan.messages),
+        entries: signed(observed.scan.dead_letters),
+        other_open: observed.others.map(|others| signed(others.open)),
+        other_unconfirmed: observed.others.map(|others| signed(others.unconfirmed)).filter(|count| *count > 0),
+        last_failure_time: last_failure_time(observed),
+        received: observed.received.as_ref().map(received),
+        filters: observed.scan.filters.clone().map(without_unchecked_paths),
+        edit: observed.scan.edit.as_ref().map(edit::preview),
+        breakdown: breakdown(&observed.scan),
+        already_replayed: already_replayed(&observed.scan),
+        payload: Some(payload(&observed.scan)),
+        sample: observed.scan.samples.iter().map(|sample| sample_message(request, sample)).collect(),
+        problems,
+        targets: truncate::targets(targets),
+    };
+    preview.summary = summary::summary(&observed.scan, &preview, &skipped, sendable, request.running_replay);
+    Ok(PreviewPlan { preview, settling_group, policy, skipped })
+}
+
+/// Returns the blocking problems whose type was not already blocking in an earlier preview.
+pub fn new_blocking<'a>(before: &[Problem], after: &'a [Problem]) -> Vec<&'a Problem> {
+    let was_blocking = |problem: &Problem| before.iter().any(|old| old.blocking && old.type_ == problem.type_);
+    after.iter().filter(|problem| problem.blocking && !was_blocking(problem)).collect()
+}
+
+/// Builds the canary policy from the spec and the settling group's configs. `is_application` says that the group writes its own
+/// dead letters.
+pub fn policy(spec: &api::DLQReplaySpec, configs: Option<&Configs>, is_application: bool) -> Policy {
+    let number = |name, default| configs.and_then(|configs| configs.number(name)).unwrap_or(default);
+    // The fallbacks are the defaults of Kafka 4.4, for a group whose configs cannot be read.
+    let redelivery = number("share.delivery.count.limit", 5) * number("share.record.lock.duration.ms", 30_000);
+    let size = |size: i32| u64::from(size.unsigned_abs());
+    Policy {
+        initial_step: size(spec.canary.initial_step_size),
+        max_step: size(spec.canary.max_step_size),
+        step_timeout: i64::from(spec.canary.step_timeout_seconds) * 1000,
+        redelivery_time: if is_application { 0 } else { redelivery },
+        needs_whole_step: is_application,
+        max_returned: spec.canary.max_returned,
+        all_at_once: spec.strategy == api::Strategy::AllAtOnce,
+        max_per_partition: Some(max_batch_per_partition(number(
+            "share.partition.max.record.locks",
+            DEFAULT_RECORD_LOCKS,
+        ))),
+    }
+}
+
+/// Limits the records that one transaction sends to a partition. In Kafka 4.4, aborted records hold the record locks of a
+/// `read_committed` share group until a later record is acknowledged, and the group stops fetching once they hold every lock.
+/// Two consecutive aborted transactions must therefore leave some locks free. Other groups are assumed to use the default.
+fn max_batch_per_partition(record_locks: i64) -> usize {
+    (record_locks.clamp(3, DEFAULT_RECORD_LOCKS) * 9 / 20) as usize
+}
+
+fn token(request: &PreviewRequest<'_>, observed: &Observed) -> Result<String, serde_json::Error> {
+    let id = |name: &String| {
+        if request.was_missing(name) {
+            return None;
+        }
+        Some(observed.topics.get(name)?.found()?.id)
+    };
+    let names =
+        observed.scan.selected_by_source.keys().map(|partition| &partition.topic).chain(target_topic(request.spec));
+    let source_topics: BTreeMap<String, Option<TopicId>> = names.map(|name| (name.clone(), id(name))).collect();
+    let includes_replayed = request.spec.selection.as_ref().is_some_and(api::Selection::may_resend);
+    let ledger = if request.token_includes_ledger() { observed.ledger.as_ref().map(|ledger| ledger.id) } else { None };
+    token::token(&TokenInput {
+        cluster_id: &observed.cluster_id,
+        group: request.group,
+        ledger,
+        dead_letter_topic: observed.dead_letter_topic.id,
+        source_topics: &source_topics,
+        selection: &json!(request.spec.selection),
+        target: &json!(request.spec.target),
+        bounds: &observed.bounds,
+        offsets: &observed.scan.selected,
+        replayed: includes_replayed.then_some(&observed.scan.replayed_by),
+        edit: request.spec.edit.as_ref(),
+    })
+}
+
+fn last_failure_time(observed: &Observed) -> Option<Time> {
+    if observed.has_original_timestamps {
+        return None;
+    }
+    observed.others.and_then(|others| others.newest_failure).or(observed.scan.newest_failure).map(time)
+}
+
+fn without_coordinates(observed: &Observed) -> Option<i64> {
+    let sources = observed.scan.selected_by_source.iter();
+    let unknown = sources.filter(|(source, _)| observed.format.lacks_coordinates(&source.topic));
+    Some(signed(unknown.map(|(_, dead_letters)| count(dead_letters)).sum())).filter(|count| *count > 0)
+}
+
+fn time(millis: i64) -> Time {
+    Time(crate::scan::select::misses::time(millis))
+}
+
+fn without_unchecked_paths(mut report: api::FilterReport) -> api::FilterReport {
+    report.missing_paths.retain(|missing| !missing.unchecked);
+    report
+}
+
+fn bounds(span: &Span) -> api::Bounds {
+    api::Bounds { partition: span.partition, from: span.from, until: span.until }
+}
+
+fn breakdown(scan: &ScanResult) -> Vec<api::BreakdownRow> {
+    let row = |(group, count): (crate::scan::result::BreakdownGroup, u64)| api::BreakdownRow {
+        source_topic: group.source_topic,
+        cause: select::cause(group.cause),
+        hour: time(group.hour),
+        count: signed(count),
+    };
+    scan.breakdown(api::KEPT_PREVIEW_ROWS).into_iter().map(row).collect()
+}
+
+fn already_replayed(scan: &ScanResult) -> Option<api::AlreadyReplayed> {
+    let last = scan.last_replay.as_ref()?;
+    Some(api::AlreadyReplayed {
+        messages: signed(scan.selected_again()),
+        last_time: Some(time(last.at)),
+        last_replay: Some(last.replay.name.clone()),
+    })
+}
+
+fn received(received: &Received) -> api::Received {
+    api::Received {
+        messages: signed(count(&received.dead_letters)),
+        replay: received.replay.clone(),
+        offsets: left_out::first_ranges(&received.dead_letters).0,
+    }
+}
+
+fn payload(scan: &ScanResult) -> api::Payload {
+    api::Payload {
+        original: signed(scan.original),
+        copy_only: signed(scan.embedded_only),
+        unavailable: signed(count(&scan.unavailable) + count(&scan.replaced)),
+    }
+}
+
+fn sample_message(request: &PreviewRequest<'_>, sample: &Message) -> api::SampleMessage {
+    let dead_letter = &sample.dead_letter;
+    api::SampleMessage {
+        partition: dead_letter.partition,
+        offset: dead_letter.offset,
+        source: Some(dead_letter.source.to_string()),
+        origin: sample.replayed.as_ref().map(|replayed| replayed.origin.at.to_string()),
+        target: target_topic(request.spec).unwrap_or(&dead_letter.source.topic).clone(),
+        cause: select::cause(dead_letter.cause),
+        message: api::clip(&dead_letter.message, api::MAX_QUOTED_CHARS),
+        deliveries: dead_letter.deliveries,
+        attempt: i32::try_from(sample.returns() + 1).unwrap_or(i32::MAX),
+        dead_lettered_at: time(dead_letter.timestamp),
+        replayed_at: EarlierReplay::of(sample).map(|earlier| time(earlier.at)),
+    }
+}

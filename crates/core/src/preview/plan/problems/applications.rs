@@ -1,0 +1,169 @@
+//! Problems that arise only where an application writes the dead letters and commits offsets.
+
+use super::messages::{dead_letters_from, for_dead_letters, for_target};
+use super::rule::{MessageProblem, RuleInput, problem};
+use crate::api::text::pluralize;
+use crate::api::{CommitOrder, DeadLetterFormat, PreviewTarget, Problem, ProblemType};
+use crate::kafka::offset_set::by_partition::count;
+use crate::preview::plan::input::target_topic;
+
+/// The endings of the topics that Kafka Streams creates for an application.
+const INTERNAL_SUFFIXES: [&str; 4] =
+    ["-repartition", "-changelog", "-subscription-registration-topic", "-subscription-response-topic"];
+
+pub(super) fn no_coordinates(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    if target_topic(input.request.spec).is_some() {
+        return Vec::new();
+    }
+    let dead_letters = dead_letters_from(input, |source| input.observed.format.lacks_coordinates(&source.topic));
+    let sources = input.observed.application.iter().flat_map(|application| &application.sources);
+    let example = sources.take(3).map(String::as_str).collect::<Vec<_>>().join(", ");
+    let example = if example.is_empty() { example } else { format!(" (the group reads {example})") };
+    let problems = for_dead_letters(ProblemType::TargetMissing, &dead_letters, |count, _| {
+        format!(
+            "{count} dead <letter does|letters do> not say which topic <its message|their messages> came from; create a DLQReplay with that topic in spec.target.topic{example}"
+        )
+    });
+    with_subtype("NoCoordinates", problems)
+}
+
+pub(super) fn not_committed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    if !is_own_group(input) {
+        return Vec::new();
+    }
+    let problems = for_dead_letters(
+        ProblemType::GroupNotInitialised,
+        &input.observed.scan.not_committed,
+        |count, exclude| {
+            format!(
+                "group {} has not committed past {count} message<|s>, so it may receive <it|them> again by itself, and a replay would duplicate <it|them>. Wait for its next commit, restart it if it has stopped, or leave <it|them> out with {exclude}",
+                input.request.group
+            )
+        },
+    );
+    with_subtype("NotCommitted", problems)
+}
+
+pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    if input.request.spec.allow_inexact_copies {
+        return Vec::new();
+    }
+    let problems = for_dead_letters(ProblemType::PayloadUnavailable, &input.observed.scan.inexact, |count, exclude| {
+        format!(
+            "{count} dead <letter names a source position that holds|letters name source positions that hold> no record, usually because of retention. Only the application's own <copy is|copies are> left, which can lack fields or differ from the original. Inspect <it|them>, then set spec.allowInexactCopies: true to send <it|them>, or leave <it|them> out with {exclude}"
+        )
+    });
+    with_subtype("InexactCopy", problems)
+}
+
+/// The warning for copies that would be sent. Unlike a broker's, they have their headers.
+pub(super) fn copies_sent(input: &RuleInput<'_>) -> Vec<Problem> {
+    let scan = &input.observed.scan;
+    let (subtype, count, message) = match count(&scan.inexact) {
+        _ if input.observed.application.is_none() => return Vec::new(),
+        0 => (
+            "ExactCopy",
+            scan.embedded_only,
+            "<message is|messages are> no longer in <its|their> source topic and would be sent from the dead letter's exact copy",
+        ),
+        inexact if input.request.spec.allow_inexact_copies => (
+            "InexactCopy",
+            inexact,
+            "<message|messages> would be sent from the application's own copy, which can lack fields or differ from the original",
+        ),
+        _ => return Vec::new(),
+    };
+    if count == 0 {
+        return Vec::new();
+    }
+    vec![named(subtype, problem(ProblemType::HeadersLost, count, pluralize(count, &format!("{count} {message}"))))]
+}
+
+pub(super) fn internal_topic(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    let is_internal = |target: &&PreviewTarget| INTERNAL_SUFFIXES.iter().any(|suffix| target.topic.ends_with(suffix));
+    let to_problem = |target: &PreviewTarget| {
+        let message = format!(
+            "{} is an internal topic of Kafka Streams. Its records are intermediate results, and their input is unknown. Produce the input again yourself, then dismiss the messages",
+            target.topic
+        );
+        for_target(input, ProblemType::TargetMissing, target, message)
+    };
+    if !is_streams(input) {
+        return Vec::new();
+    }
+    with_subtype("InternalTopic", input.targets.iter().filter(is_internal).map(to_problem).collect())
+}
+
+pub(super) fn repeats_effects(input: &RuleInput<'_>) -> Vec<Problem> {
+    if !is_streams(input) || !is_own_group(input) {
+        return Vec::new();
+    }
+    let message = "a replay runs the whole topology again, and repeats any output or aggregation that the first attempt had already made. Behind a cached aggregation, a dead letter may even hold a record that was processed".into();
+    vec![named("RepeatsEffects", problem(ProblemType::ConsumerMayStall, input.observed.scan.messages, message))]
+}
+
+pub(super) fn below_commit_interval(input: &RuleInput<'_>) -> Vec<Problem> {
+    let Some(application) = input.observed.application.as_ref().filter(|_| is_own_group(input)) else {
+        return Vec::new();
+    };
+    let timeout = input.request.spec.canary.step_timeout_seconds;
+    let interval = application.rule.interval_seconds;
+    // A step that just misses one commit needs the next.
+    if timeout > interval + interval / 4 {
+        return Vec::new();
+    }
+    let blocking = timeout < interval;
+    let message = format!(
+        "the application commits every {interval} s, so a step {} time out after {timeout} s; create a DLQReplay with canary.stepTimeoutSeconds: {}",
+        if blocking { "would" } else { "may" },
+        application.rule.step_timeout_seconds
+    );
+    let problem = Problem { blocking, ..problem(ProblemType::StepTimeoutShort, input.observed.scan.messages, message) };
+    vec![named("BelowCommitInterval", problem)]
+}
+
+/// Without its retry topics, a message that is failing would count as settled.
+pub(super) fn retry_topics(input: &RuleInput<'_>) -> Vec<Problem> {
+    let Some(application) = input.observed.application.as_ref().filter(|_| is_own_group(input)) else {
+        return Vec::new();
+    };
+    if application.rule.order != CommitOrder::Chained || input.targets.is_empty() {
+        return Vec::new();
+    }
+    let messages = input.observed.scan.messages;
+    let unusable = application.retry_topics.iter().find(|(_, topic)| !topic.is_readable());
+    let message = match unusable {
+        Some((name, topic)) if topic.is_read_denied() => {
+            let message = format!(
+                "not authorized to follow messages through the retry topic {name}; grant Describe and Read on it to the queue's Kafka user"
+            );
+            return vec![problem(ProblemType::NotAuthorized, messages, message)];
+        }
+        Some((name, _)) => {
+            format!("retry topic {name} does not exist; correct spec.retryTopics of the ConsumerGroupDLQ")
+        }
+        None if application.retry_topics.is_empty() => format!(
+            "no retry topic was found, because Kafka lists no group named {}-retry* with a matching topic. Start the application, or list its retry topics in spec.retryTopics of the ConsumerGroupDLQ",
+            input.request.group
+        ),
+        None => return Vec::new(),
+    };
+    vec![named("RetryTopicsUnknown", problem(ProblemType::NoSettlingGroup, messages, message))]
+}
+
+fn is_own_group(input: &RuleInput<'_>) -> bool {
+    input.settling_group == Some(input.request.group)
+}
+
+fn is_streams(input: &RuleInput<'_>) -> bool {
+    input.observed.format.name() == Some(DeadLetterFormat::Streams)
+}
+
+/// Older plugins know no further problem types, so these problems are subtypes of the nearest one.
+fn named(subtype: &str, problem: Problem) -> Problem {
+    Problem { subtype: Some(subtype.into()), ..problem }
+}
+
+fn with_subtype(subtype: &str, problems: Vec<MessageProblem>) -> Vec<MessageProblem> {
+    problems.into_iter().map(|entry| MessageProblem { problem: named(subtype, entry.problem), ..entry }).collect()
+}

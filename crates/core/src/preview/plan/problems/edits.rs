@@ -1,0 +1,160 @@
+//! Problems with an edit, or with the lack of one. Released clients know no further problem types, so each has a subtype.
+
+use super::messages::for_dead_letters;
+use super::rule::{MessageProblem, RuleInput, problem};
+use crate::api::text::pluralize;
+use crate::api::{Action, Problem, ProblemType};
+use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::offset_set::by_partition::{self, count};
+use crate::ledger::{Start, StartedReplay};
+use crate::preview::plan::input::target_topic;
+
+fn unsendable(
+    subtype: &str,
+    dead_letters: &PartitionSets,
+    message: impl FnOnce(u64, &str) -> String,
+) -> Vec<MessageProblem> {
+    let mut problems = for_dead_letters(ProblemType::PayloadUnavailable, dead_letters, message);
+    problems.iter_mut().for_each(|entry| entry.problem.subtype = Some(subtype.into()));
+    problems
+}
+
+pub(super) fn edit_failed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    let Some(edit) = &input.observed.scan.edit else { return Vec::new() };
+    let mut problems = unsendable("EditFailed", &edit.failed, |count, exclude| {
+        format!(
+            "{count} message<|s> cannot be edited, and <is|are> never sent unedited; correct the edit, replace <its|each> whole value, or exclude <it|them> with {exclude}"
+        )
+    });
+    // The cause is added last, because it may contain the markup of plurals.
+    if let (Some(entry), Some((cause, _))) = (problems.first_mut(), edit.causes_by_count().first()) {
+        let label = if edit.causes.len() > 1 { "One cause" } else { "The cause" };
+        entry.problem.message += &format!(". {label}: {}", cause.replace("; ", ", "));
+    }
+    problems
+}
+
+/// An edit that changes nothing usually has a mistyped path or header name.
+pub(super) fn edit_unused(input: &RuleInput<'_>) -> Vec<Problem> {
+    let Some(edit) = &input.observed.scan.edit else { return Vec::new() };
+    let unchanged = count(&edit.unchanged);
+    if unchanged == 0 || count(&edit.changed) + count(&edit.already_edited) > 0 {
+        return Vec::new();
+    }
+    let message = "the edit changes none of the messages; check its paths and header names".into();
+    vec![Problem { subtype: Some("EditUnused".into()), ..problem(ProblemType::ExclusionUnused, unchanged, message) }]
+}
+
+/// A rule such as one that adds a prefix corrupts a message that already has it.
+pub(super) fn edited_before(input: &RuleInput<'_>) -> Vec<Problem> {
+    let count = input.observed.scan.edit.as_ref().map_or(0, |edit| count(&edit.changed_again));
+    let message = format!(
+        "{count} <message|messages> returned from a replay with another edit, and this edit changes the edited <version|versions>; check the differences"
+    );
+    already_replayed("EditedBefore", count, &message)
+}
+
+/// Warns a user who replays, without any edit, what an edited replay left unsent.
+pub(super) fn edit_unfinished(input: &RuleInput<'_>) -> Vec<Problem> {
+    let spec = input.request.spec;
+    let is_remainder = spec.selection.as_ref().is_some_and(|selection| selection.remainder_of.is_some());
+    if spec.edit.is_some() || is_remainder || spec.action == Action::Dismiss {
+        return Vec::new();
+    }
+    let candidates = input.observed.history.candidates_for(&input.observed.scan.selected);
+    for replay in candidates.filter(|replay| replay.is_for_group(input.request.group) && replay.start().edit.is_some())
+    {
+        let start = replay.start();
+        let mut unsent = intersection(&input.observed.scan.selected, &start.selected);
+        by_partition::subtract(&mut unsent, &start.skipped);
+        by_partition::subtract(&mut unsent, &replay.sent_or_uncertain_to(start.destination.topic.as_deref()));
+        if let count @ 1.. = count(&unsent) {
+            let message = format!(
+                "{} was to send {count} of these messages with an edit, and this replay sends <it|them> unedited; to keep the edit, continue that replay instead",
+                start.name
+            );
+            return already_replayed("EditUnfinished", count, &message);
+        }
+    }
+    Vec::new()
+}
+
+fn already_replayed(subtype: &str, count: u64, message: &str) -> Vec<Problem> {
+    if count == 0 {
+        return Vec::new();
+    }
+    let problem = problem(ProblemType::AlreadyReplayed, count, pluralize(count, message));
+    vec![Problem { subtype: Some(subtype.into()), ..problem }]
+}
+
+/// A remainder inherits no edit, so it would otherwise send the rest of an edited replay differently from its beginning.
+pub(super) fn remainder_has_other_edit(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    let name = input.request.spec.selection.as_ref().and_then(|selection| selection.remainder_of.as_ref());
+    let earlier = name.and_then(|name| input.observed.history.find(input.request.group, name));
+    let start = earlier.as_ref().map(StartedReplay::start);
+    let Some(start) = start.filter(|start| start.edit.is_some() && !has_same_edit(input, start)) else {
+        return Vec::new();
+    };
+    let unsent = intersection(&input.observed.scan.selected, &start.selected);
+    unsendable("EditMismatch", &unsent, |count, _| {
+        format!(
+            "{} was to send {count} of these messages with an edit, which a remainder does not inherit; state the same edit, or select <it|them> from the whole queue instead of as a remainder",
+            start.name
+        )
+    })
+}
+
+/// Keeps an original and its edit from both being sent when a selection takes messages that were sent before.
+pub(super) fn other_version_sent(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    if !input.request.spec.selection.as_ref().is_some_and(|selection| selection.may_resend()) {
+        return Vec::new();
+    }
+    let mut dead_letters = PartitionSets::new();
+    for replay in input.observed.history.replays().filter(|replay| replay.is_for_group(input.request.group)) {
+        if !has_same_edit(input, replay.start()) {
+            by_partition::add(&mut dead_letters, &sent_differently(input, &replay));
+        }
+    }
+    unsendable("OtherVersionSent", &dead_letters, |count, exclude| {
+        format!(
+            "{count} <message was|messages were> sent before with a different edit or none, and an original and its edit are never both sent; state the same edit as then, or exclude <it|them> with {exclude}"
+        )
+    })
+}
+
+/// The selected dead letters that conflict with what a replay with another edit, or with none, has sent for them.
+fn sent_differently(input: &RuleInput<'_>, replay: &StartedReplay) -> PartitionSets {
+    let start = replay.start();
+    let scan = &input.observed.scan;
+    let target = target_topic(input.request.spec).map(String::as_str);
+    let mut sent = intersection(&scan.selected, &replay.sent_or_uncertain_to(target));
+    if start.edit.is_some() && start.destination.topic.as_deref() == target {
+        // Other dead letters of those messages hold the original too, unless they are newer than the replay.
+        for (partition, offsets) in scan.replayed_by.get(&start.uid).into_iter().flatten() {
+            let end = start.dead_letter_ends.get(partition).copied().unwrap_or(0);
+            sent.entry(*partition).or_default().union_with(&offsets.within(0, end));
+        }
+    }
+    let changed = scan.edit.as_ref().map(|edit| intersection(&sent, &edit.changed)).unwrap_or_default();
+    let mut unconfirmed = replay.uncertain_offsets();
+    for offsets in replay.unconfirmed.iter().flat_map(|entry| [&entry.expired, &entry.skipped]) {
+        by_partition::add(&mut unconfirmed, offsets);
+    }
+    // A user who resends an unconfirmed message has found that it was not processed, and may edit it again.
+    let edited_again = intersection(&changed, &unconfirmed);
+    let mut conflicts = if start.edit.is_some() { sent } else { changed };
+    by_partition::subtract(&mut conflicts, &edited_again);
+    conflicts
+}
+
+fn has_same_edit(input: &RuleInput<'_>, start: &Start) -> bool {
+    start.edit.as_ref().map(|edit| &edit.digest) == input.observed.scan.edit.as_ref().map(|edit| &edit.digest)
+}
+
+fn intersection(first: &PartitionSets, second: &PartitionSets) -> PartitionSets {
+    let mut only_first = first.clone();
+    by_partition::subtract(&mut only_first, second);
+    let mut both = first.clone();
+    by_partition::subtract(&mut both, &only_first);
+    both
+}

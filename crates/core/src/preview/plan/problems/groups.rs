@@ -1,0 +1,213 @@
+//! Problems with the group whose progress the replay follows.
+
+use super::rule::{RuleInput, problem};
+use crate::api::text::counted;
+use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType, Strategy, Target, clip};
+use crate::kafka::TopicPartition;
+use crate::kafka::share_groups::GroupKind;
+use crate::preview::observe::dead_letter_topic_of;
+use crate::preview::plan::input::target_topic;
+use crate::queue::loss::LossCause;
+use jiff::SignedDuration;
+use std::collections::BTreeSet;
+
+/// A message that fails again must produce a visible dead letter, or a canary would look healthy while losing messages. Consumer
+/// groups have no dead letters. With another share group, AllAtOnce does not require dead letters, but reads any that appear.
+pub(super) fn dead_letters_would_be_lost(input: &RuleInput<'_>) -> Vec<Problem> {
+    let Some(group) = input.settling_group else { return Vec::new() };
+    let is_own_group = group == input.request.group;
+    let commits_offsets = input.observed.groups.get(group).is_some_and(|info| info.commits_offsets());
+    let needs_dead_letters = is_own_group || input.request.spec.strategy == Strategy::Canary;
+    if let Some(problem) = missing_dead_letter_acls(input, group, needs_dead_letters) {
+        return vec![problem];
+    }
+    if commits_offsets || !needs_dead_letters {
+        return Vec::new();
+    }
+    let Some((cause, remedy, blocking)) = loss_cause(input, group, is_own_group) else { return Vec::new() };
+    let message = format!("{cause}, so messages that fail again would be lost. {remedy}");
+    vec![Problem { blocking, ..problem(ProblemType::DeadLettersWouldBeLost, input.observed.scan.messages, message) }]
+}
+
+/// Checks the ACLs on the group's dead-letter topic, without which a replay would stall partway through.
+fn missing_dead_letter_acls(input: &RuleInput<'_>, group: &str, needs_configs: bool) -> Option<Problem> {
+    let topic = input.observed.groups.get(group).and_then(dead_letter_topic_of)?;
+    // If the queue's own group uses the wrong dead-letter topic, `loss_cause` reports that instead.
+    if group == input.request.group && topic != input.observed.dead_letter_topic.name {
+        return None;
+    }
+    let info = input.observed.dead_letter_topics.get(topic)?;
+    let acls = if info.is_describe_denied() {
+        "Describe, DescribeConfigs and Read"
+    } else if info.is_read_denied() {
+        "Read"
+    } else if needs_configs && info.found().is_some() && info.configs.is_none() {
+        "DescribeConfigs"
+    } else {
+        return None;
+    };
+    let message = format!(
+        "not authorized to watch {topic}, the dead-letter topic of group {group}, for returned messages; grant {acls} on topic {topic} to the queue's Kafka user"
+    );
+    Some(problem(ProblemType::NotAuthorized, input.observed.scan.messages, message))
+}
+
+/// Returns why dead letters would be lost, the remedy, and whether it blocks. A replay waits out unavailable brokers instead.
+fn loss_cause<'c>(input: &RuleInput<'c>, group: &str, is_own_group: bool) -> Option<(String, &'c str, bool)> {
+    const CHECK_QUEUE: &str = "Check the conditions of the ShareGroupDLQ";
+    let info = input.observed.groups.get(group)?;
+    let expected = &input.observed.dead_letter_topic.name;
+    match dead_letter_topic_of(info) {
+        // This includes groups that are not share groups, for which no losses are computed.
+        None => {
+            let remedy = if is_own_group { CHECK_QUEUE } else { "Create a ShareGroupDLQ for that group" };
+            Some((format!("group {group} has no dead-letter topic"), remedy, true))
+        }
+        Some(configured) if is_own_group && configured != expected => Some((
+            format!("group {group} sends its dead letters to {configured} instead of {expected}"),
+            CHECK_QUEUE,
+            true,
+        )),
+        Some(_) => info.losses.first().map(|loss| {
+            (
+                loss.description.clone(),
+                loss.remedy.as_str(),
+                !matches!(loss.cause, LossCause::BelowMinInSync | LossCause::NoLeader),
+            )
+        }),
+    }
+}
+
+/// Some clients mishandle a transaction marker that they fetch on its own, which is usual under `read_uncommitted`. They can
+/// only be recognized by their default client IDs.
+pub(super) fn consumer_may_stall(input: &RuleInput<'_>) -> Vec<Problem> {
+    let Some(info) = input.settling_group.and_then(|group| input.observed.groups.get(group)) else {
+        return Vec::new();
+    };
+    if info.configs.value(crate::kafka::config::ISOLATION_LEVEL) == Some("read_committed") {
+        return Vec::new();
+    }
+    let has_client = |prefix: &str| {
+        info.share.iter().flat_map(|share| &share.members).any(|member| member.client_id.starts_with(prefix))
+    };
+    let cause = if has_client("console-share-consumer") {
+        "Kafka's console share consumer is in the group, and would stall after the first step".to_owned()
+    } else if has_client("rdkafka") {
+        format!(
+            "a librdkafka consumer is in the group, and does not acknowledge a replay's transaction markers. Each marker can delay the replay, and stall a busy partition, for {} s (delivery limit x lock duration)",
+            input.policy.redelivery_time / 1000
+        )
+    } else {
+        return Vec::new();
+    };
+    let message =
+        format!("{cause}; first set share.isolation.level: read_committed in spec.groupConfig of the ShareGroupDLQ");
+    vec![problem(ProblemType::ConsumerMayStall, input.observed.scan.messages, message)]
+}
+
+/// A group that starts at the latest offset skips messages sent before its first fetch.
+pub(super) fn group_not_initialized(input: &RuleInput<'_>) -> Vec<Problem> {
+    let Some(group) = input.settling_group else { return Vec::new() };
+    let Some(info) = input.observed.groups.get(group) else { return Vec::new() };
+    let has_offset = |partition: &TopicPartition| info.offsets.get(partition).is_some_and(Option::is_some);
+    let missing: Vec<_> = target_partitions(input).into_iter().filter(|partition| !has_offset(partition)).collect();
+    if missing.is_empty() || info.offset_reset_covers(age_when_sent(input)) {
+        return Vec::new();
+    }
+    let partitions = clip(&missing.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "), 300);
+    // A running consumer has a position, even though many clients commit nothing before their first record.
+    let is_consuming = info.commits_offsets() && input.targets.iter().all(|target| target.live_consumers > 0);
+    let message = if is_consuming {
+        format!(
+            "group {group} has no committed offset on {partitions}. Its running consumers will receive the messages, but one that restarts during the replay may skip them unless its auto.offset.reset is earliest"
+        )
+    } else if info.commits_offsets() {
+        format!(
+            "group {group} has no committed offset on {partitions} and no members, so it may skip the replayed messages; start its consumers first"
+        )
+    } else {
+        format!(
+            "group {group} has no start offset on {partitions} and would skip the replayed messages; in spec.groupConfig of its ShareGroupDLQ, set share.auto.offset.reset to {}",
+            safe_offset_reset(input, &missing)
+        )
+    };
+    vec![Problem {
+        blocking: !is_consuming,
+        ..problem(ProblemType::GroupNotInitialised, input.observed.scan.messages, message)
+    }]
+}
+
+/// Returns the age of the oldest record that would be sent, which is zero unless the replay keeps original timestamps.
+pub(super) fn age_when_sent(input: &RuleInput<'_>) -> SignedDuration {
+    if !input.request.spec.target.as_ref().is_some_and(Target::keeps_time) {
+        return SignedDuration::ZERO;
+    }
+    let oldest = input.observed.scan.oldest_timestamp;
+    SignedDuration::from_millis(oldest.map_or(0, |time| (input.request.now.as_millisecond() - time).max(0)))
+}
+
+/// Suggests `earliest` only for empty partitions, because it makes the group consume everything they already hold.
+fn safe_offset_reset(input: &RuleInput<'_>, partitions: &[TopicPartition]) -> String {
+    let log_range =
+        |partition: &TopicPartition| input.observed.topics.get(&partition.topic)?.log_ranges.get(&partition.partition);
+    match partitions.iter().filter_map(log_range).map(|log_range| log_range.end - log_range.start).sum::<i64>() {
+        0 => "earliest".into(),
+        older => {
+            let minutes = age_when_sent(input).as_mins() + 10;
+            format!(
+                "by_duration:PT{minutes}M. The group then also reads the last {minutes} minutes of records, whereas earliest would read all {older} older records"
+            )
+        }
+    }
+}
+
+/// Returns the partitions that messages can be sent to: their source partitions, or every partition if they may go by key.
+fn target_partitions(input: &RuleInput<'_>) -> BTreeSet<TopicPartition> {
+    let partitions = |topic: &str| {
+        let Some(topic) = input.observed.topics.get(topic).and_then(|info| info.found()) else { return Vec::new() };
+        topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id)).collect()
+    };
+    let by_key = input.request.spec.target.as_ref().is_some_and(|target| target.partitioning == Partitioning::Key);
+    let sources = input.observed.scan.selected_by_source.keys();
+    let sources = sources.filter(|source| !input.observed.format.lacks_coordinates(&source.topic));
+    match target_topic(input.request.spec) {
+        Some(topic) => partitions(topic).into_iter().collect(),
+        None if by_key => sources.flat_map(|source| partitions(&source.topic)).collect(),
+        None => sources.filter(|source| partitions(&source.topic).contains(source)).cloned().collect(),
+    }
+}
+
+/// Only a canary needs a settling group. Without one, AllAtOnce finishes after its last send.
+pub(super) fn no_settling_group(input: &RuleInput<'_>) -> Vec<Problem> {
+    if input.request.spec.strategy != Strategy::Canary || input.settling_group.is_some() {
+        return Vec::new();
+    }
+    let Some(topic) = target_topic(input.request.spec) else { return Vec::new() };
+    let active = input.observed.readers.iter().filter(|reader| reader.members > 0);
+    let cause = match active.count() {
+        0 => format!(
+            "no active group reads {topic}, so Redrive cannot check that messages are processed; start a consumer"
+        ),
+        count => format!("{count} active groups read {topic}; choose the one to wait for with spec.target.groupId"),
+    };
+    let message = format!("{cause}, or send without that check by setting strategy: AllAtOnce");
+    vec![problem(ProblemType::NoSettlingGroup, input.observed.scan.messages, message)]
+}
+
+pub(super) fn no_live_consumers(input: &RuleInput<'_>) -> Vec<Problem> {
+    let Some(group) = input.settling_group else { return Vec::new() };
+    // Redrive cannot count the members of a streams group.
+    if input.observed.groups.get(group).is_some_and(|info| info.kind == Some(GroupKind::Streams)) {
+        return Vec::new();
+    }
+    let idle = input.targets.iter().filter(|target| target.exists && target.live_consumers == 0);
+    let to_problem = |target: &PreviewTarget| {
+        let message = format!(
+            "no member of group {group} is reading {} ({}); start its consumers, because the first step waits only a limited time for them (canary.consumerWaitSeconds)",
+            target.topic,
+            counted(target.messages.unsigned_abs(), "message")
+        );
+        problem(ProblemType::NoLiveConsumers, target.messages.unsigned_abs(), message)
+    };
+    idle.map(to_problem).collect()
+}

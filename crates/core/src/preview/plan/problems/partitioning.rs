@@ -1,0 +1,225 @@
+//! Warnings about messages that would be separated from, or reordered with, other records of their key.
+
+use super::rule::{RuleInput, if_any, problem};
+use crate::api::text::pluralize;
+use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType};
+use crate::kafka::offset_set::by_partition::count;
+use crate::kafka::partitioner::KeyHash;
+use crate::preview::plan::input::{key_hash, target_topic};
+
+const CLIENT_HASHES: &str = "Murmur2 for Java, Crc32 for librdkafka, Fnv1a for Sarama";
+
+pub(super) fn keys_change_partition(input: &RuleInput<'_>) -> Vec<Problem> {
+    Placement::new(input).problems()
+}
+
+/// A tolerated message is sent again after the later messages of its key, and compaction keeps whichever comes last.
+pub(super) fn tolerance_reorders_keys(input: &RuleInput<'_>) -> Vec<Problem> {
+    if input.request.spec.canary.max_returned.is_zero() || input.settling_group.is_none() {
+        return Vec::new();
+    }
+    let is_compacted =
+        |target: &&PreviewTarget| input.observed.topics.get(&target.topic).is_some_and(|info| info.is_compacted());
+    let to_problem = |target: &PreviewTarget| {
+        let message = format!(
+            "{} is compacted, and canary.maxReturned lets the replay continue past a returned message. Replaying that message later would overwrite any newer value of its key; to stop at the first return, create a DLQReplay without canary.maxReturned",
+            target.topic
+        );
+        problem(ProblemType::NewerRecordSameKey, target.messages.unsigned_abs(), message)
+    };
+    input.targets.iter().filter(is_compacted).map(to_problem).collect()
+}
+
+/// The selected messages of one source partition, and the topic that they are sent to.
+struct Flow<'a> {
+    messages: u64,
+    has_keys: bool,
+    source_partition: usize,
+    /// The source topic's partition count when the messages were written, unless the topic is gone.
+    source_partitions: Option<usize>,
+    target: &'a str,
+    target_partitions: usize,
+}
+
+impl Flow<'_> {
+    fn target_has_partition(&self) -> bool {
+        self.source_partition < self.target_partitions
+    }
+
+    /// Whether keeping the partition number can put a key where its hash would not. If the target's count divides the
+    /// source's, a key from a partition that the target has hashes to that same partition.
+    fn misplaces_keys(&self) -> bool {
+        let is_incompatible = self.source_partitions.is_some_and(|count| !count.is_multiple_of(self.target_partitions));
+        self.has_keys && self.target_has_partition() && is_incompatible
+    }
+}
+
+/// How a replay chooses partitions, and what the scan shows about how the original producers did.
+struct Placement<'a> {
+    flows: Vec<Flow<'a>>,
+    by_key: bool,
+    chosen_hash: KeyHash,
+    /// For each key hash, the number of keys that it does not map to their source partition.
+    hash_mismatches: [u64; 3],
+}
+
+impl<'a> Placement<'a> {
+    fn new(input: &RuleInput<'a>) -> Self {
+        let spec = input.request.spec;
+        let scan = &input.observed.scan;
+        let partitions = |topic: &str| Some(input.observed.topics.get(topic)?.found()?.partitions.len());
+        let earlier_layouts = scan.added_partitions.earlier_layouts();
+        let mut hash_mismatches = scan.hash_mismatches;
+        // These keys did match the hash when they were written.
+        for layout in earlier_layouts.values() {
+            hash_mismatches[layout.hash as usize] -= layout.moved;
+        }
+        let mut flows = Vec::new();
+        for (source, dead_letters) in &scan.selected_by_source {
+            if input.observed.format.lacks_coordinates(&source.topic) {
+                continue;
+            }
+            let target = target_topic(spec).unwrap_or(&source.topic);
+            let Some(target_partitions) = partitions(target) else { continue };
+            let earlier_count = earlier_layouts.get(source.topic.as_str()).map(|layout| layout.partitions as usize);
+            let earlier_count = earlier_count.filter(|count| (source.partition as usize) < *count);
+            let flow = Flow {
+                messages: count(dead_letters),
+                has_keys: scan.keys.may_have_any(source),
+                source_partition: source.partition as usize,
+                source_partitions: earlier_count.or(partitions(&source.topic)),
+                target,
+                target_partitions,
+            };
+            // A dead letter that names a partition that its own topic lacks is reported as unsendable instead.
+            if target_topic(spec).is_some() || flow.target_has_partition() {
+                flows.push(flow);
+            }
+        }
+        Self {
+            flows,
+            by_key: spec.target.as_ref().is_some_and(|target| target.partitioning == Partitioning::Key),
+            chosen_hash: key_hash(spec).unwrap_or_default(),
+            hash_mismatches,
+        }
+    }
+
+    fn problems(&self) -> Vec<Problem> {
+        if self.by_key {
+            return self.key_hash_differs();
+        }
+        let mut problems = self.partitions_missing();
+        match self.keys_misplaced() {
+            // Its remedy names the hash too.
+            Some(misplaced) => problems.push(misplaced),
+            None if !problems.is_empty() => problems.extend(self.key_hash_differs()),
+            None => {}
+        }
+        problems
+    }
+
+    /// Messages keep their partition number if the target has it. The others are partitioned by key, which can reorder them.
+    fn partitions_missing(&self) -> Vec<Problem> {
+        let unmapped: Vec<_> = self.flows.iter().filter(|flow| !flow.target_has_partition()).collect();
+        let Some(Flow { target, target_partitions, .. }) = unmapped.first() else { return Vec::new() };
+        let messages = unmapped.iter().map(|flow| flow.messages).sum();
+        let message = format!(
+            "{messages} <message is from a partition|messages are from partitions> that {target} does not have (it has {target_partitions}) and will be partitioned by key, so <its|their> order may change"
+        );
+        vec![problem(ProblemType::PartitionsDiffer, messages, pluralize(messages, &message))]
+    }
+
+    fn keys_misplaced(&self) -> Option<Problem> {
+        let misplaced: Vec<_> = self.flows.iter().filter(|flow| flow.misplaces_keys()).collect();
+        let Flow { target, target_partitions, source_partitions, .. } = misplaced.first()?;
+        let messages = misplaced.iter().map(|flow| flow.messages).sum();
+        let hash = match self.matching_hashes()[..] {
+            [hash] => format!("target.keyHash: {hash:?}"),
+            _ => format!("the target.keyHash of its producers ({CLIENT_HASHES})"),
+        };
+        let message = format!(
+            "{messages} <message keeps its|messages keep their> partition number, but {target} has {target_partitions} partitions and the source had {} when <it was|they were> written, so a producer may now put the same key on a different partition; to keep records with the same key together, create a DLQReplay with target.partitioning: Key and {hash}",
+            (*source_partitions)?
+        );
+        Some(problem(ProblemType::PartitionsDiffer, messages, pluralize(messages, &message)))
+    }
+
+    fn key_hash_differs(&self) -> Vec<Problem> {
+        let chosen = self.chosen_hash;
+        if_any(self.hash_mismatches[chosen as usize], |count| {
+            let message = match self.matching_hashes().first() {
+                Some(hash) => format!(
+                    "the source topic is partitioned with the hash {hash:?}, but this replay uses {chosen:?}; to keep records with the same key together, create a DLQReplay with target.keyHash: {hash:?}"
+                ),
+                None => format!(
+                    "the source topic's partitioning matches no known hash, or partitions were added, so {chosen:?} may send a message to a different partition than other records with its key"
+                ),
+            };
+            problem(ProblemType::KeyHashDiffers, count, message)
+        })
+    }
+
+    /// The hashes that map every selected key to its source partition.
+    fn matching_hashes(&self) -> Vec<KeyHash> {
+        KeyHash::ALL.into_iter().filter(|hash| self.hash_mismatches[*hash as usize] == 0).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Five messages with keys from each source partition, written by librdkafka.
+    fn placement(source_partitions: usize, target_partitions: usize) -> Placement<'static> {
+        let flow = |source_partition| Flow {
+            messages: 5,
+            has_keys: true,
+            source_partition,
+            source_partitions: Some(source_partitions),
+            target: "scratch",
+            target_partitions,
+        };
+        Placement {
+            flows: (0..source_partitions).map(flow).collect(),
+            by_key: false,
+            chosen_hash: KeyHash::Murmur2,
+            hash_mismatches: [25, 0, 24],
+        }
+    }
+
+    fn found(placement: &Placement<'_>) -> Vec<(ProblemType, i64)> {
+        placement.problems().iter().map(|problem| (problem.type_, problem.messages)).collect()
+    }
+
+    #[test]
+    fn warnings_depend_on_the_partition_counts() {
+        use ProblemType::{KeyHashDiffers, PartitionsDiffer};
+        assert_eq!(found(&placement(6, 6)), []);
+        assert_eq!(found(&placement(6, 12)), [(PartitionsDiffer, 30)]);
+        assert_eq!(found(&placement(6, 4)), [(PartitionsDiffer, 10), (PartitionsDiffer, 20)]);
+        assert_eq!(found(&placement(6, 3)), [(PartitionsDiffer, 15), (KeyHashDiffers, 25)]);
+    }
+
+    #[test]
+    fn remedy_names_the_hash_only_if_it_is_certain() {
+        for (hash_mismatches, is_named) in [([25, 0, 24], true), ([0, 0, 0], false), ([9, 9, 9], false)] {
+            let message = &Placement { hash_mismatches, ..placement(6, 12) }.problems()[0].message;
+            assert!(message.contains("target.partitioning: Key"), "{message}");
+            assert_eq!(message.contains("target.keyHash: Crc32"), is_named, "{message}");
+        }
+    }
+
+    #[test]
+    fn remedy_clears_the_warnings() {
+        let by_key = Placement { by_key: true, ..placement(6, 12) };
+        assert_eq!(found(&by_key), [(ProblemType::KeyHashDiffers, 25)]);
+        assert_eq!(found(&Placement { chosen_hash: KeyHash::Crc32, ..by_key }), []);
+    }
+
+    #[test]
+    fn messages_without_keys_cannot_be_misplaced() {
+        let mut keyless = placement(6, 12);
+        keyless.flows.iter_mut().for_each(|flow| flow.has_keys = false);
+        assert_eq!(found(&keyless), []);
+    }
+}

@@ -1,0 +1,114 @@
+//! Finds other groups that would also receive the replayed messages.
+
+use super::rule::{RuleInput, problem};
+use crate::api::text::counted;
+use crate::api::{PreviewTarget, Problem, ProblemType, TargetGroup};
+use crate::preview::plan::input::target_topic;
+use std::collections::BTreeMap;
+
+/// Listing more `allowOtherReaders` entries would leave no room for the remedy in the message.
+const MAX_LISTED: usize = 8;
+
+pub(super) fn other_readers(input: &RuleInput<'_>) -> Vec<Problem> {
+    let is_other = |group: &&TargetGroup| group.will_receive && !is_allowed(input, &group.group_id);
+    let is_read = |target: &&PreviewTarget| target.groups.iter().any(|group| is_other(&group));
+    let mut groups_by_entry: BTreeMap<String, BTreeMap<&str, &TargetGroup>> = BTreeMap::new();
+    for group in input.targets.iter().flat_map(|target| &target.groups).filter(is_other) {
+        groups_by_entry.entry(entry_for(&group.group_id)).or_default().insert(&group.group_id, group);
+    }
+    if groups_by_entry.is_empty() {
+        return Vec::new();
+    }
+    let mut listed = Vec::new();
+    for (entry, groups) in groups_by_entry.iter().take(MAX_LISTED) {
+        listed.push(describe_groups(input, entry, &groups.values().copied().collect::<Vec<_>>()));
+    }
+    if groups_by_entry.len() > MAX_LISTED {
+        listed.push(format!("and {} more", groups_by_entry.len() - MAX_LISTED));
+    }
+    // The suggested list replaces the current one, so it must repeat the current entries.
+    let entries = input.request.spec.allow_other_readers.iter().chain(groups_by_entry.keys());
+    let message = format!(
+        "other groups would also receive the messages: {}; they would process them again even if they had not failed there; to allow that, set spec.allowOtherReaders: [{}]. Consumers without a group cannot be detected",
+        listed.join(", "),
+        entries.map(|entry| yaml_scalar(entry)).collect::<Vec<_>>().join(", ")
+    );
+    let messages = input.targets.iter().filter(is_read).map(|target| target.messages.unsigned_abs()).sum();
+    vec![problem(ProblemType::OtherReaders, messages, message)]
+}
+
+fn is_allowed(input: &RuleInput<'_>, group: &str) -> bool {
+    // If another group settles the messages, the queue's own group counts as another reader.
+    let is_own = group == input.request.group && target_topic(input.request.spec).is_none();
+    input.settling_group.map_or(is_own, |settling| settling == group)
+        || input.request.spec.allow_other_readers.iter().any(|entry| covers(entry, group))
+}
+
+/// Whether an `allowOtherReaders` entry matches the group. A trailing `*` is a wildcard, and `\*` is a literal asterisk.
+fn covers(entry: &str, group: &str) -> bool {
+    if entry == group {
+        return true;
+    }
+    match entry.strip_suffix(r"\*") {
+        Some(name) => group.strip_suffix('*') == Some(name),
+        None => entry.strip_suffix('*').is_some_and(|prefix| group.starts_with(prefix)),
+    }
+}
+
+/// Suggests an `allowOtherReaders` entry. A group ID that looks generated gets a wildcard, such as `cache-*` for
+/// `cache-<uuid>`, so that the entry still matches after the consumer restarts.
+fn entry_for(group: &str) -> String {
+    const SEPARATORS: [char; 4] = ['-', '_', '.', ':'];
+    let is_random = |word: &str| {
+        let digits = word.bytes().filter(u8::is_ascii_digit).count();
+        digits >= 5 || (word.len() >= 8 && word.bytes().all(|byte| byte.is_ascii_hexdigit()))
+    };
+    let stable_words =
+        group.split_inclusive(SEPARATORS).take_while(|word| !is_random(word.trim_end_matches(SEPARATORS)));
+    match stable_words.collect::<String>() {
+        prefix if !prefix.is_empty() && prefix != group => prefix + "*",
+        _ => group.strip_suffix('*').map_or(group.into(), |name| format!(r"{name}\*")),
+    }
+}
+
+/// The dashboard finds single groups in the message by the pattern ` <group> (`.
+fn describe_groups(input: &RuleInput<'_>, entry: &str, groups: &[&TargetGroup]) -> String {
+    let dormant = groups.iter().filter(|group| input.observed.dormant.contains(&group.group_id)).count();
+    if let [group] = groups {
+        let idle = if dormant > 0 { ", over a day behind" } else { "" };
+        let members = counted(group.members, "member");
+        return format!("{} ({:?}, {members}{idle})", group.group_id, group.type_);
+    }
+    let live = groups.iter().filter(|group| group.members > 0).count();
+    let kinds =
+        [(live, "with members"), (groups.len() - live - dormant, "empty"), (dormant, "empty and over a day behind")];
+    let kinds: Vec<_> =
+        kinds.iter().filter(|(count, _)| *count > 0).map(|(count, kind)| format!("{count} {kind}")).collect();
+    format!("{entry} ({} groups: {})", groups.len(), kinds.join(", "))
+}
+
+fn yaml_scalar(entry: &str) -> String {
+    let is_plain =
+        entry.starts_with(char::is_alphabetic) && entry.chars().all(|c| c.is_alphanumeric() || "-_.*".contains(c));
+    if is_plain { entry.into() } else { serde_json::json!(entry).to_string() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn suggested_entry_covers_group_and_no_other() {
+        let rows = [
+            ("cache-0004d277-9a1b-4c6e-8f00-3b1d2e4f5a6b", "cache-*"),
+            ("console-consumer-48213", "console-consumer-*"),
+            ("billing-v2", "billing-v2"),
+            ("0004d277-9a1b", "0004d277-9a1b"),
+            ("a*", r"a\*"),
+        ];
+        for (group, entry) in rows {
+            assert_eq!(entry_for(group), entry);
+            assert!(covers(entry, group) && !covers(entry, "analytics"), "{entry}");
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! Problems with the cluster, the ledger or the target that make any replay unsafe.
+
+use super::rule::{RuleInput, problem};
+use crate::api::{Problem, ProblemType};
+use crate::ledger::Ledger;
+use crate::preview::plan::input::target_topic;
+use crate::queue::internal_topics::UncreatableTopic;
+
+/// Consumers of a dead-letter topic would mistake replayed records for dead letters written by the broker.
+pub(super) fn target_is_dead_letter_topic(input: &RuleInput<'_>) -> Vec<Problem> {
+    let Some(topic) = target_topic(input.request.spec) else { return Vec::new() };
+    let is_dlq_enabled = input.observed.topics.get(topic).is_some_and(|info| info.is_dlq_enabled());
+    if !is_dlq_enabled && *topic != input.observed.dead_letter_topic.name {
+        return Vec::new();
+    }
+    let message = format!(
+        "{topic} is a dead-letter topic, so messages sent there would count as replayed without reaching their consumers; remove spec.target.topic, or choose another topic"
+    );
+    vec![problem(ProblemType::TargetIsDeadLetterTopic, input.observed.scan.messages, message)]
+}
+
+/// Redrive sends nothing that it cannot record in the ledger.
+pub(super) fn ledger_unwritable(input: &RuleInput<'_>) -> Vec<Problem> {
+    match &input.observed.ledger {
+        Some(ledger) if !ledger.is_writable() => {
+            vec![problem(ProblemType::NotAuthorized, input.observed.scan.messages, ledger_unwritable_message(ledger))]
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Returns the message for a missing Write ACL on the ledger.
+pub fn ledger_unwritable_message(ledger: &Ledger) -> String {
+    format!(
+        "not authorized to write to the ledger topic {}, which must record every message that is sent or dismissed; grant Write on it to the queue's Kafka user",
+        ledger.topic
+    )
+}
+
+pub(super) fn cluster_not_ready(input: &RuleInput<'_>) -> Vec<Problem> {
+    let to_problem = |topic: &UncreatableTopic| Problem {
+        blocking: topic.is_certain,
+        ..problem(ProblemType::ClusterNotReady, input.observed.scan.messages, topic.message.clone())
+    };
+    input.observed.uncreatable_topics.iter().map(to_problem).collect()
+}
+
+pub(super) fn not_fenceable(input: &RuleInput<'_>) -> Vec<Problem> {
+    let brokers = |state| {
+        let matching = input.observed.verification.iter().filter(|(_, is_enabled)| **is_enabled == state);
+        let ids: Vec<_> = matching.map(|(id, _)| id.to_string()).collect();
+        (!ids.is_empty()).then(|| ids.join(", "))
+    };
+    let to_problem = |message| problem(ProblemType::NotFenceable, input.observed.scan.messages, message);
+    if let Some(disabled) = brokers(Some(false)) {
+        return vec![to_problem(format!(
+            "transaction.partition.verification.enable is off on broker {disabled}, so a delayed write from a stopped operator could duplicate messages; set it to true"
+        ))];
+    }
+    let Some(hidden) = brokers(None) else { return Vec::new() };
+    let warning = to_problem(format!(
+        "broker {hidden} does not reveal transaction.partition.verification.enable, which is on by default; if it was turned off, a delayed write from a stopped operator could duplicate messages"
+    ));
+    vec![Problem { blocking: false, ..warning }]
+}

@@ -1,0 +1,258 @@
+//! Warnings, which do not block a replay. Only `original_timestamps` and `newer_record_same_key` can also block.
+
+use super::groups::age_when_sent;
+use super::rule::{RuleInput, if_any, problem};
+use crate::api::text::pluralize;
+use crate::api::{Canary, Problem, ProblemType, Target};
+use crate::engine::canary::Policy;
+use crate::kafka::offset_set::by_partition::count;
+use crate::kafka::offset_set::parse_ranges;
+use crate::preview::observe::RequiredHeaders;
+use crate::scan::newer_records::MAX_MESSAGES;
+use crate::scan::select::Filter;
+use crate::scan::topics::{TIMESTAMP_TYPE, TopicInfo};
+
+pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
+    let scan = &input.observed.scan;
+    if_any(scan.selected_again(), |count| {
+        let categories = [
+            (
+                scan.repeated,
+                "already replayed: consumers would receive <it|them> A SECOND TIME. If a message returned, select its newer dead letter instead, which is still open",
+            ),
+            (scan.unconfirmed, "sent without confirmation: a consumer that did process <it|them> gets a duplicate"),
+            (scan.previously_dismissed, "already dismissed"),
+            (scan.returned, "already replayed and dead-lettered again; check that the cause is fixed"),
+        ];
+        let parts = categories.iter().filter(|(count, _)| *count > 0).map(|(count, description)| {
+            pluralize(*count, &format!("{count} <message was|messages were> {description}"))
+        });
+        problem(ProblemType::AlreadyReplayed, count, parts.collect::<Vec<_>>().join("; "))
+    })
+}
+
+pub(super) fn received_since(input: &RuleInput<'_>) -> Vec<Problem> {
+    let Some(received) = &input.observed.received else { return Vec::new() };
+    if_any(count(&received.dead_letters), |count| {
+        let message = format!(
+            "group {} has received {count} of the messages since, through the replay {}, and <it|they> did not fail again. Replaying would deliver <it|them> A SECOND TIME; dismiss <it|them> instead",
+            input.request.group, received.replay
+        );
+        problem(ProblemType::AlreadyReplayed, count, pluralize(count, &message))
+    })
+}
+
+/// A mistyped offset would send the very message that the user meant to exclude. An open-ended range is not reported, because
+/// it is meant to exclude future dead letters.
+pub(super) fn exclusion_unused(input: &RuleInput<'_>) -> Vec<Problem> {
+    let is_beyond_end =
+        |partition, first| !input.observed.bounds.iter().any(|span| span.partition == partition && first < span.until);
+    for excluded in input.request.spec.selection.iter().flat_map(|selection| &selection.exclude_offsets) {
+        let partition = excluded.partition;
+        // The matcher has already validated these ranges.
+        for range in parse_ranges(&excluded.ranges).into_iter().flatten() {
+            let is_open_ended = *range.end() >= i64::MAX - 1;
+            if !is_open_ended && is_beyond_end(partition, *range.start()) {
+                let message = format!(
+                    "the dead-letter topic has no {partition}@{}, so excluding it has no effect; check the partition and offset",
+                    range.start()
+                );
+                return vec![problem(ProblemType::ExclusionUnused, 0, message)];
+            }
+        }
+    }
+    Vec::new()
+}
+
+/// Reports a mistyped source address. It shares the problem type of exclusions, because older plugins know no further types.
+pub(super) fn source_address_unmatched(input: &RuleInput<'_>) -> Vec<Problem> {
+    let describe = |(filter, address): &(Filter, _)| {
+        let verb = if *filter == Filter::ExcludeSourceOffsets { "excluding" } else { "selecting" };
+        format!("no dead letter is for {address}, so {verb} it has no effect; check the topic, partition and offset")
+    };
+    let unmatched = input.observed.scan.unmatched_addresses.iter();
+    unmatched.map(|unmatched| problem(ProblemType::ExclusionUnused, 0, describe(unmatched))).collect()
+}
+
+pub(super) fn headers_lost(input: &RuleInput<'_>) -> Vec<Problem> {
+    let scan = &input.observed.scan;
+    if input.observed.application.is_some() {
+        return Vec::new();
+    }
+    if_any(scan.embedded_only, |embedded| {
+        let replaced = match count(&scan.replaced_with_embedded) {
+            0 => String::new(),
+            replaced => format!("; for {replaced} of them, the topic was recreated"),
+        };
+        let message = format!(
+            "{embedded} <message is|messages are> no longer in <its|their> source topic and would be sent from the payload embedded in the dead letter, without <its|their> headers{replaced}"
+        );
+        problem(ProblemType::HeadersLost, embedded, pluralize(embedded, &message) + &unreadable_without_headers(input))
+    })
+}
+
+fn unreadable_without_headers(input: &RuleInput<'_>) -> String {
+    let observed = input.observed;
+    let sentence = |(topic, required): (&String, &RequiredHeaders)| {
+        let count = observed.scan.embedded_by_topic.get(topic).copied().unwrap_or_default();
+        let content = match required {
+            RequiredHeaders::SchemaId => "schema ID",
+            RequiredHeaders::CloudEvents => "CloudEvents attributes",
+        };
+        let message = format!(
+            ". The records of {topic} keep their {content} in headers, so its consumers will not be able to read <this message|these {count} messages>: exclude <it|them>, or have the producer send <it|them> again"
+        );
+        pluralize(count, &message)
+    };
+    observed.required_headers.iter().map(sentence).collect()
+}
+
+pub(super) fn payload_expires_soon(input: &RuleInput<'_>) -> Vec<Problem> {
+    if_any(input.observed.scan.expires_soon, |count| {
+        let message = format!(
+            "{count} <message is|messages are> in the last tenth of <its|their> source topic's retention; replay <it|them> soon, or increase the topic's retention.ms"
+        );
+        problem(ProblemType::PayloadExpiresSoon, count, pluralize(count, &message))
+    })
+}
+
+pub(super) fn duplicate_entries(input: &RuleInput<'_>) -> Vec<Problem> {
+    let scan = &input.observed.scan;
+    if_any(scan.dead_letters - scan.messages, |count| {
+        let message =
+            format!("{count} dead <letter is a duplicate|letters are duplicates>; each message is sent only once");
+        problem(ProblemType::DuplicateEntries, count, pluralize(count, &message))
+    })
+}
+
+/// Warns only if the user has shortened the timeout and some messages hit the delivery limit, which suggests that consumers
+/// crashed or hung.
+pub(super) fn step_timeout_short(input: &RuleInput<'_>) -> Vec<Problem> {
+    let Policy { step_timeout, redelivery_time, .. } = input.policy;
+    let commits_offsets = input
+        .settling_group
+        .and_then(|group| input.observed.groups.get(group))
+        .is_some_and(|group| group.commits_offsets());
+    let is_shortened = input.request.spec.canary.step_timeout_seconds < Canary::default().step_timeout_seconds;
+    let hit_delivery_limit = input.observed.scan.at_delivery_limit > 0;
+    let is_too_short = is_shortened && step_timeout < redelivery_time;
+    if !is_too_short || !hit_delivery_limit || commits_offsets || input.settling_group.is_none() {
+        return Vec::new();
+    }
+    let message = format!(
+        "if a consumer crashes, its message takes {} s (delivery limit x lock duration) to be dead-lettered again, which is longer than canary.stepTimeoutSeconds: {}",
+        redelivery_time / 1000,
+        step_timeout / 1000
+    );
+    vec![problem(ProblemType::StepTimeoutShort, input.observed.scan.messages, message)]
+}
+
+/// Blocks if the target would reject the records, or could delete them before they are read.
+pub(super) fn original_timestamps(input: &RuleInput<'_>) -> Vec<Problem> {
+    if !input.request.spec.target.as_ref().is_some_and(Target::keeps_time) {
+        return Vec::new();
+    }
+    let age_millis = age_when_sent(input).as_millis() as i64;
+    let mut problems = Vec::new();
+    for target in input.targets {
+        if let Some(info) = input.observed.topics.get(&target.topic)
+            && let Some((blocking, message)) = old_records_problem(&target.topic, info, age_millis)
+        {
+            problems
+                .push(Problem { blocking, ..Problem::new(ProblemType::OriginalTimestamps, target.messages, message) });
+        }
+    }
+    problems.extend(if_any(input.observed.scan.embedded_only, |count| {
+        let message = format!(
+            "{count} <message gets|messages get> the current time, because an embedded payload lacks the original timestamp"
+        );
+        problem(ProblemType::OriginalTimestamps, count, pluralize(count, &message))
+    }));
+    problems
+}
+
+/// Describes what the topic does with records of the given age, and returns whether that blocks the replay.
+fn old_records_problem(topic: &str, info: &TopicInfo, age_millis: i64) -> Option<(bool, String)> {
+    const MAX_AGE_CONFIG: &str = "message.timestamp.before.max.ms";
+    const REMEDY: &str = "increase that config, or create a DLQReplay without target.timestamp";
+    const CENTURY_MILLIS: i64 = 100 * 365 * 86_400_000;
+    if info.value(TIMESTAMP_TYPE) == Some("LogAppendTime") {
+        let message = format!("{topic} gives every record the current time (message.timestamp.type: LogAppendTime)");
+        return Some((false, message));
+    }
+    if info.number(MAX_AGE_CONFIG).is_some_and(|max_age| age_millis > max_age) {
+        return Some((true, format!("{topic} rejects records as old as these ({MAX_AGE_CONFIG}); {REMEDY}")));
+    }
+    let retention = info.retention().filter(|millis| *millis < CENTURY_MILLIS)?;
+    let time_left = jiff::SignedDuration::from_mins((retention - age_millis) / 60_000);
+    if time_left.is_positive() {
+        let message = format!(
+            "retention is based on the original timestamps, so {topic} may delete the oldest record in {time_left:#}"
+        );
+        return Some((false, message));
+    }
+    let message = format!(
+        "{topic} could delete records before they are read, because they are older than its retention.ms; {REMEDY}"
+    );
+    Some((true, message))
+}
+
+pub(super) fn superseded(input: &RuleInput<'_>) -> Vec<Problem> {
+    if_any(count(&input.observed.scan.compacted_away), |count| {
+        let message = format!(
+            "{count} <message is|messages are> superseded: compaction removed <it|them> because <a newer record has the same key|newer records have the same keys>. <It is|They are> skipped, and stay<s|> open until you dismiss <it|them>"
+        );
+        problem(ProblemType::Superseded, count, pluralize(count, &message))
+    })
+}
+
+pub(super) fn timestamps_implausible(input: &RuleInput<'_>) -> Vec<Problem> {
+    if_any(input.observed.scan.implausible, |count| {
+        let message = format!(
+            "{count} <message or its dead letter has|messages or their dead letters have> implausible timestamps (in the future, or decades ago), so a recreated source topic could go undetected; ignore this if the topic was not recreated"
+        );
+        problem(ProblemType::TimestampsImplausible, count, pluralize(count, &message))
+    })
+}
+
+/// Blocks if the user asked to skip superseded messages and not all could be checked.
+pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<Problem> {
+    let superseded = &input.observed.superseded;
+    let skips = input.request.spec.selection.as_ref().is_some_and(|selection| selection.skip_superseded);
+    if skips && superseded.is_incomplete {
+        let message = format!(
+            "selection.skipSuperseded cannot check every message: it needs Read on the source topics, and at most {MAX_MESSAGES} matching messages. Grant that, or narrow the selection with sourcePartitions or deadLettered"
+        );
+        return vec![Problem { blocking: true, ..problem(ProblemType::NewerRecordSameKey, 0, message) }];
+    }
+    if_any(count(&superseded.dead_letters), |count| {
+        let mut names: Vec<_> = superseded.examples.iter().map(ToString::to_string).collect();
+        if count > names.len() as u64 {
+            names.push("...".into());
+        }
+        let found =
+            format!("{count} <message has|messages have> a newer record with the same key ({})", names.join(", "));
+        let (type_, message) = if skips {
+            (
+                ProblemType::Superseded,
+                format!("{found}. <It is|They are> left out, and stay<s|> open until you dismiss <it|them>"),
+            )
+        } else {
+            let consequence = "The source topic is compacted, so a replayed record would overwrite the newer value";
+            (
+                ProblemType::NewerRecordSameKey,
+                format!("{found}. {consequence}; leave <it|them> out with selection.skipSuperseded"),
+            )
+        };
+        problem(type_, count, pluralize(count, &message))
+    })
+}
+
+pub(super) fn aborted_original(input: &RuleInput<'_>) -> Vec<Problem> {
+    if_any(input.observed.scan.aborted, |count| {
+        let message = format!(
+            "{count} <message is from an aborted transaction|messages are from aborted transactions>, so consumers with read_committed were never meant to see <it|them>; exclude <it|them> unless you are sure"
+        );
+        problem(ProblemType::AbortedOriginal, count, pluralize(count, &message))
+    })
+}

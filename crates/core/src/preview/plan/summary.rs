@@ -1,0 +1,104 @@
+//! The one-line summary of a preview, which starts with its problems.
+
+use crate::api::text::{counted, pluralize};
+use crate::api::{FilterReport, Preview, clip};
+use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::offset_set::by_partition::count;
+use crate::scan::result::ScanResult;
+
+/// The schema's limit for `status.preview.summary`.
+const MAX_SUMMARY_CHARS: usize = 4096;
+
+/// Builds the summary. `sendable` is the number of messages that `onUnsendable: Skip` would send, and `running_replay` is the
+/// replay that is currently sending from the same topic.
+pub fn summary(
+    scan: &ScanResult,
+    preview: &Preview,
+    skipped: &PartitionSets,
+    sendable: Option<u64>,
+    running_replay: Option<&str>,
+) -> String {
+    let problems = &preview.problems;
+    let selection = preview.selection.as_deref().unwrap_or_default();
+    let other_open = preview.other_open.unwrap_or(0).unsigned_abs();
+    let mut parts = Vec::new();
+    let problem_text = problems.iter().map(|problem| problem.message.as_str()).collect::<Vec<_>>().join("; ");
+    if !problem_text.is_empty() {
+        // Leave room for the selection, however many problems there are.
+        parts.push(clip(&problem_text, MAX_SUMMARY_CHARS * 2 / 3));
+    }
+    let total = counted(scan.messages, "message");
+    parts.push(match (scan.messages, count(skipped)) {
+        (0, _) if problems.is_empty() && scan.unconfirmed_before + other_open == 0 => {
+            "no dead letter matches: nothing to do".into()
+        }
+        (0, _) if problems.is_empty() && scan.unconfirmed_before == 0 => "no dead letter matches".into(),
+        (0, _) => "no other dead letter matches".into(),
+        (_, 0) => format!("{total}: {selection}"),
+        (messages, skipped) => {
+            let are = pluralize(skipped, "<is|are>");
+            format!("{} of {total}: {selection}; the other {skipped} {are} skipped", messages - skipped)
+        }
+    });
+    if scan.messages == 0 && (scan.already_handled() == 0 || other_open > 0) {
+        parts.extend(scan.misses.explain());
+    }
+    if scan.messages > 0 {
+        parts.extend(preview.edit.as_ref().map(super::edit::summary));
+        parts.extend(preview.settlement.map(|strength| strength.explanation().to_owned()));
+    }
+    parts.extend(preview.filters.iter().flat_map(FilterReport::notes));
+    if let Some(count) = sendable {
+        parts.push(format!("set spec.onUnsendable: Skip to replay the {count} that can be sent"));
+    }
+    parts.extend(exclusions(scan, running_replay));
+    if other_open > 0 {
+        parts.push(pluralize(other_open, &format!("{other_open} other <message is|messages are> still open")));
+    }
+    clip(&parts.join("; "), MAX_SUMMARY_CHARS)
+}
+
+/// Describes the records that were scanned but not selected, for reasons other than the user's filters.
+fn exclusions(scan: &ScanResult, running_replay: Option<&str>) -> Vec<String> {
+    let in_doubt = match running_replay {
+        Some(replay) => format!("dead letter<|s> that the running replay {replay} is about to send"),
+        None => "dead letter<|s> that an operator process was sending when it stopped, with an unknown outcome: the next DLQReplay with action Replay or Dismiss resolves <it|them> first".into(),
+    };
+    let exclusions = [
+        (scan.replayed_before, "dead letter<|s> whose <message was|messages were> already replayed"),
+        (
+            scan.unconfirmed_before,
+            "unconfirmed dead letter<|s> whose <message|messages> may or may not have been processed. To send or dismiss <it|them>, set selection.unconfirmed",
+        ),
+        (scan.dismissed_before, "dead letter<|s> that <was|were> dismissed"),
+        (scan.in_doubt, in_doubt.as_str()),
+        (scan.unsearchable, "dead letter<|s> whose original <record is|records are> gone and cannot be searched"),
+        (scan.phantoms, "dead letter<|s> for <an offset that holds|offsets that hold> no record"),
+        (scan.from_other_groups, "dead letter<|s> of <another group|other groups>"),
+        (scan.unreadable, "record<|s> that <is not a dead letter|are not dead letters>"),
+    ];
+    exclusions
+        .into_iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, description)| format!("skipped {count} {}", pluralize(count, description)))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn in_doubt_messages_are_attributed_to_running_replay() {
+        let mut scan = ScanResult::default();
+        scan.in_doubt = 7;
+        let time = "2026-01-01T00:00:00Z";
+        let preview = serde_json::json!({"token": "", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 0, "entries": 0});
+        let preview = serde_json::from_value(preview).expect("a preview");
+        let text = |running_replay| summary(&scan, &preview, &PartitionSets::new(), None, running_replay);
+        assert!(
+            text(Some("shop/a")).ends_with("skipped 7 dead letters that the running replay shop/a is about to send")
+        );
+        assert!(text(None).contains("skipped 7 dead letters that an operator process was sending when it stopped"));
+    }
+}

@@ -1,0 +1,151 @@
+use super::*;
+use crate::api::ProblemType;
+use crate::kafka::admin::TopicLookup;
+use crate::kafka::config;
+use crate::kafka::share_groups::{GroupKind, Reader};
+use crate::preview::observe::{GroupInfo, samples};
+use crate::scan::topics::TopicInfo;
+use jiff::Timestamp;
+use serde_json::Value;
+
+/// Plans a preview for a minimal spec with the given fields added.
+fn planned(overrides: &Value, observed: &Observed) -> PreviewPlan {
+    let mut spec = json!({"dlqRef": {"name": "orders"}});
+    overrides.as_object().into_iter().flatten().for_each(|(name, value)| spec[name] = value.clone());
+    let spec: api::DLQReplaySpec = serde_json::from_value(spec).expect("a spec");
+    let group = "orders";
+    let now = Timestamp::UNIX_EPOCH;
+    let request =
+        PreviewRequest { spec: &spec, group, now, earlier: None, replaces_earlier: false, running_replay: None };
+    plan(&request, observed).expect("a plan")
+}
+
+fn problem(planned: &PreviewPlan, type_: ProblemType) -> Option<&Problem> {
+    planned.preview.problems.iter().find(|problem| problem.type_ == type_)
+}
+
+fn sets(offsets: std::ops::Range<i64>) -> PartitionSets {
+    PartitionSets::from([(0, offsets.collect())])
+}
+
+#[test]
+fn unreadable_keys_block_even_without_matches() {
+    let rows = [(0, "Fail", true), (0, "Skip", true), (3, "Fail", true), (3, "Skip", false)];
+    for (others, unsendable, blocks) in rows {
+        let mut observed = samples::observed(&[("orders", 0..others)]);
+        observed.topics.insert("closed".into(), samples::deny_read(samples::topic_info("closed", 0..100, &[])));
+        observed.scan.read_denied.insert("closed".into(), 4);
+        let planned = planned(&json!({"onUnsendable": unsendable}), &observed);
+        let reported = problem(&planned, ProblemType::NotAuthorized).expect("a missing ACL");
+        assert_eq!((reported.blocking, reported.messages), (blocks, 4), "{others} others, {unsendable}");
+        assert!(reported.message.contains("grant Read on topic closed"), "{}", reported.message);
+        assert!(planned.skipped.is_empty() && !planned.preview.summary.contains("nothing to do"));
+    }
+}
+
+#[test]
+fn unsendable_messages_are_skipped_by_replay_but_not_dismissal() {
+    let mut observed = samples::observed(&[("orders", 0..5)]);
+    // The same messages are unsendable for two reasons, and must be counted once.
+    observed.scan.too_large = sets(0..3);
+    observed.scan.keyless = sets(0..3);
+    let rows = [
+        ("Replay", "Skip", sets(0..3), false),
+        ("Dismiss", "Skip", PartitionSets::new(), false),
+        ("Preview", "Fail", PartitionSets::new(), true),
+    ];
+    for (action, unsendable, skipped, is_offered) in rows {
+        let planned = planned(&json!({"action": action, "onUnsendable": unsendable}), &observed);
+        assert_eq!(planned.skipped, skipped, "{action}");
+        let offer = "set spec.onUnsendable: Skip to replay the 2 that can be sent";
+        assert_eq!(planned.preview.summary.contains(offer), is_offered, "{}", planned.preview.summary);
+    }
+    observed.scan.too_large = sets(0..5);
+    assert!(!planned(&json!({}), &observed).preview.summary.contains("Skip"), "nothing would be left");
+    observed.scan.too_large = sets(0..3);
+    observed.verification = [(1, Some(false))].into();
+    assert!(!planned(&json!({}), &observed).preview.summary.contains("Skip"), "it would not be enough");
+}
+
+#[test]
+fn hidden_verification_warns_and_disabled_blocks() {
+    let mut observed = samples::observed(&[("orders", 0..5)]);
+    for (second_broker, is_blocking) in [(Some(true), false), (Some(false), true)] {
+        observed.verification = [(1, None), (2, second_broker)].into();
+        let problems = planned(&json!({}), &observed).preview.problems;
+        let found = problems.iter().find(|problem| problem.type_ == ProblemType::NotFenceable);
+        assert_eq!(found.map(|problem| problem.blocking), Some(is_blocking));
+    }
+}
+
+#[test]
+fn other_readers_counts_only_topics_they_read() {
+    let mut observed = samples::observed(&[("orders", 0..5), ("payments", 5..7)]);
+    let group = "analytics".into();
+    let kind = GroupKind::Consumer;
+    let topics = ["payments".to_owned()].into();
+    observed.readers.push(Reader { group, kind, members: 1, topics });
+    let planned = planned(&json!({}), &observed);
+    assert_eq!(problem(&planned, ProblemType::OtherReaders).map(|problem| problem.messages), Some(2));
+}
+
+#[test]
+fn unknown_source_is_allowed_with_explicit_source_and_target() {
+    let mut observed = samples::observed(&[("orders", 0..5)]);
+    observed.groups.values_mut().for_each(|group| group.offsets.clear());
+    observed.topics.insert("scratch".into(), samples::topic_info("scratch", 0..100, &[]));
+    let target = json!({"topic": "scratch"});
+    let selection = json!({"sourceTopics": ["orders"]});
+    let rows = [
+        (json!({"target": target}), true),
+        (json!({"selection": selection}), true),
+        (json!({"target": target, "selection": selection}), false),
+    ];
+    for (spec, is_unknown) in rows {
+        let planned = planned(&spec, &observed);
+        assert_eq!(problem(&planned, ProblemType::UnknownSource).is_some(), is_unknown, "{spec}");
+    }
+}
+
+#[test]
+fn missing_acl_on_other_dead_letter_topic_is_not_authorized() {
+    let topic_info = || samples::topic_info("dlq.testers", 0..100, &[(config::DLQ_ENABLED, "true")]);
+    let hidden = TopicInfo { lookup: TopicLookup::NotAuthorized, configs: None, log_ranges: BTreeMap::new() };
+    let rows = [
+        (topic_info(), "Canary", None),
+        (hidden, "Canary", Some("grant Describe, DescribeConfigs and Read on topic dlq.testers")),
+        (samples::deny_read(topic_info()), "AllAtOnce", Some("grant Read on topic dlq.testers")),
+        (TopicInfo { configs: None, ..topic_info() }, "Canary", Some("grant DescribeConfigs on topic dlq.testers")),
+        (TopicInfo { configs: None, ..topic_info() }, "AllAtOnce", None),
+    ];
+    for (topic, strategy, expected) in rows {
+        let mut observed = samples::observed(&[("orders", 0..5)]);
+        observed.topics.insert("scratch".into(), samples::topic_info("scratch", 0..100, &[]));
+        let configs = samples::configs(&[(config::TOPIC_NAME, "dlq.testers"), (config::OFFSET_RESET, "earliest")]);
+        let testers = GroupInfo { kind: Some(GroupKind::Share), configs, ..GroupInfo::default() };
+        observed.groups.insert("testers".into(), testers);
+        observed.dead_letter_topics.insert("dlq.testers".into(), topic);
+        let target = json!({"topic": "scratch", "groupId": "testers"});
+        let planned = planned(&json!({"strategy": strategy, "target": target}), &observed);
+        let reported = problem(&planned, ProblemType::NotAuthorized).map(|problem| problem.message.as_str());
+        assert_eq!(reported.is_some(), expected.is_some(), "{strategy}: {reported:?}");
+        assert!(reported.unwrap_or_default().contains(expected.unwrap_or_default()), "{strategy}: {reported:?}");
+        assert!(problem(&planned, ProblemType::DeadLettersWouldBeLost).is_none(), "{strategy}");
+    }
+}
+
+#[test]
+fn batch_limit_applies_if_any_share_group_reads_target() {
+    let batch_limit = |spec: &Value, observed: &Observed| planned(spec, observed).policy.max_per_partition;
+    let mut observed = samples::observed(&[("orders", 0..3)]);
+    let other_target = json!({"target": {"topic": "scratch"}});
+    assert_eq!((batch_limit(&json!({}), &observed), batch_limit(&other_target, &observed)), (Some(900), None));
+    observed.readers.push(Reader {
+        group: "idle".into(),
+        kind: GroupKind::Share,
+        members: 0,
+        topics: ["scratch".into()].into(),
+    });
+    assert_eq!(batch_limit(&other_target, &observed), Some(900));
+    assert_eq!([100, 4000].map(max_batch_per_partition), [45, 900]);
+}

@@ -1,0 +1,72 @@
+//! Answers queries. It only reads from Kafka, and a page needs no state but its cursor.
+//!
+//! - `messages`, `message`, `export`, `groups`, `why`, `activity` and `sent` each answer one type of query.
+//! - `discover` describes the cluster's groups, and needs only the queue's connection.
+//! - Every other query starts from a `snapshot` of the queue and returns a `page`.
+//! - `ordered_scan` yields the selected dead letters in time order, starting at a `cursor`.
+//! - `rows` reads and decodes the records of a page, and `view` turns each into a row. `edit` adds diffs and drafts.
+
+mod activity;
+mod cursor;
+pub mod discover;
+mod edit;
+mod error;
+mod export;
+mod groups;
+mod message;
+mod messages;
+mod ordered_scan;
+mod page;
+mod returned;
+mod rows;
+mod sent;
+mod snapshot;
+mod superseded;
+mod view;
+mod why;
+
+pub use self::error::QueryError;
+pub use self::page::Page;
+pub use self::superseded::SupersededCache;
+
+use self::snapshot::Snapshot;
+use crate::api::Time;
+use crate::api::dlq_query::{DLQQuerySpec, Recipient};
+use crate::backlog::Backlogs;
+use crate::queue::Queue;
+use crate::scan::edit::EditKey;
+use jiff::Timestamp;
+
+/// Returns one page of any query but `discover`. Payloads are encrypted for the `recipient`, and never returned without one.
+pub async fn answer(
+    spec: &DLQQuerySpec,
+    recipient: Option<&Recipient>,
+    queue: &Queue,
+    backlogs: &Backlogs,
+    superseded: &SupersededCache,
+    edit_key: &EditKey,
+) -> Result<Page, QueryError> {
+    let snapshot = &Snapshot::read(queue, backlogs, superseded, edit_key).await?;
+    match (spec, recipient) {
+        (DLQQuerySpec { messages: Some(request), .. }, Some(recipient)) => {
+            messages::answer(snapshot, request, recipient).await
+        }
+        (DLQQuerySpec { message: Some(request), .. }, Some(recipient)) => {
+            message::answer(snapshot, request, recipient).await
+        }
+        (DLQQuerySpec { export: Some(request), .. }, Some(recipient)) => {
+            export::answer(snapshot, request, recipient).await
+        }
+        (DLQQuerySpec { why: Some(request), .. }, Some(recipient)) => why::answer(snapshot, request, recipient).await,
+        (DLQQuerySpec { groups: Some(request), .. }, recipient) => groups::answer(snapshot, request, recipient).await,
+        (DLQQuerySpec { activity: Some(request), .. }, recipient) => activity::answer(snapshot, request, recipient),
+        (DLQQuerySpec { sent: Some(request), .. }, recipient) => sent::answer(snapshot, request, recipient),
+        _ => Err(QueryError::InvalidSpec("unknown query type".into())),
+    }
+}
+
+/// Converts milliseconds since the epoch. A record may carry any number, and an invalid one becomes the epoch, which clients show
+/// as unknown.
+fn time(millis: i64) -> Time {
+    Time(Timestamp::from_millisecond(millis.max(0)).unwrap_or_default())
+}

@@ -1,0 +1,106 @@
+//! Why a query fails.
+
+use crate::api::QueueKind;
+use crate::api::dlq_query::{QueryReason, SealError};
+use crate::kafka::Coordinates;
+use crate::kafka::admin::AdminError;
+use crate::scan::edit::InvalidEdit;
+use crate::scan::newer_records::MAX_MESSAGES;
+use crate::scan::scope::ScanError;
+use crate::scan::select::ParseSelectionError;
+use crate::schemas::PayloadError;
+use redrive_payload::FilterError;
+
+#[derive(Debug, thiserror::Error)]
+pub enum QueryError {
+    #[error("this operator cannot parse the spec: {0}. Check that the versions match: kubectl redrive version")]
+    InvalidSpec(String),
+    #[error(transparent)]
+    InvalidSelection(#[from] ParseSelectionError),
+    #[error(transparent)]
+    InvalidEdit(#[from] InvalidEdit),
+    #[error("contains and selection.payloadContains are the same filter: set only one of them")]
+    DuplicateSearch,
+    #[error("columns[{index}] is not valid: {source}")]
+    InvalidColumn { index: usize, source: FilterError },
+    #[error("the columns of one message exceed {0} MiB. Choose fewer or smaller fields")]
+    ColumnsTooLarge(usize),
+    #[error(
+        "selection.skipSuperseded cannot check every message: it needs Read on the source topics, and at most {MAX_MESSAGES} matching messages. Grant that, or narrow the selection"
+    )]
+    SupersededUnknown,
+    #[error(
+        "selection.skipSuperseded did not finish reading the source topics within {0} s. Select newer messages, or use a preview, which can take longer"
+    )]
+    SupersededTimeout(u64),
+    #[error("the cursor is not valid for this query. Use the value from the previous page, such as 0@117, or omit it")]
+    InvalidCursor,
+    #[error("spec.answerTo is not usable: {0}. Generate a new X25519 key")]
+    InvalidRecipient(#[from] SealError),
+    #[error("there is no {kind} {name} in namespace {namespace}. List them: kubectl redrive -n {namespace}")]
+    QueueNotFound { kind: QueueKind, namespace: String, name: String },
+    #[error("queue {name} cannot be read: {cause}")]
+    QueueNotReady { name: String, cause: String },
+    #[error("there is no dead letter of group {group} at {at}: {cause}")]
+    MessageNotFound { group: String, at: Coordinates, cause: String },
+    #[error(
+        "the original record was deleted while its parts were being read, or the schema registry went down or came back. Retry without the cursor"
+    )]
+    MessageChanged,
+    #[error("the ledger has no replay {0} for this queue. List the replays that were started: kubectl redrive log")]
+    ReplayNotFound(String),
+    #[error("cannot read from Kafka: {0}")]
+    ReadFailed(#[source] ScanError),
+    #[error("cannot load the schemas that this query needs: {0}")]
+    SchemasUnavailable(PayloadError),
+    #[error("Kafka did not respond within {0} s. Check the conditions of the queue, and retry")]
+    ReadTimeout(u64),
+    #[error("cannot serialize the result as JSON: {0}")]
+    SerializeFailed(#[from] serde_json::Error),
+    #[error("even the smallest page of this result is over 250 KiB. Narrow the selection, or use a Kafka consumer")]
+    PageTooLarge,
+    #[error("the query did not start within {0} s because too many queries are running. Retry")]
+    WaitTimeout(u64),
+}
+
+impl From<ScanError> for QueryError {
+    fn from(error: ScanError) -> Self {
+        match error {
+            ScanError::ReplayNotFound(name) => Self::ReplayNotFound(name),
+            ScanError::LoadSchemas(error) => Self::SchemasUnavailable(error),
+            error => Self::ReadFailed(error),
+        }
+    }
+}
+
+impl From<AdminError> for QueryError {
+    fn from(error: AdminError) -> Self {
+        Self::ReadFailed(error.into())
+    }
+}
+
+impl QueryError {
+    pub fn reason(&self) -> QueryReason {
+        match self {
+            Self::InvalidSpec(_)
+            | Self::InvalidSelection(_)
+            | Self::InvalidEdit(_)
+            | Self::DuplicateSearch
+            | Self::InvalidColumn { .. }
+            | Self::SupersededUnknown
+            | Self::InvalidCursor
+            | Self::InvalidRecipient(_) => QueryReason::InvalidQuery,
+            Self::QueueNotFound { .. } => QueryReason::DLQNotFound,
+            Self::QueueNotReady { .. } => QueryReason::DLQNotReady,
+            Self::MessageNotFound { .. } | Self::MessageChanged => QueryReason::MessageNotFound,
+            Self::ReplayNotFound(_) => QueryReason::ReplayNotFound,
+            Self::ReadFailed(_)
+            | Self::SchemasUnavailable(_)
+            | Self::ReadTimeout(_)
+            | Self::SupersededTimeout(_)
+            | Self::SerializeFailed(_) => QueryReason::ReadFailed,
+            Self::PageTooLarge | Self::ColumnsTooLarge(_) => QueryReason::AnswerTooLarge,
+            Self::WaitTimeout(_) => QueryReason::Expired,
+        }
+    }
+}

@@ -1,0 +1,138 @@
+//! The state that every query starts from: the queue's dead-letter topic and its ledger history.
+
+use super::error::QueryError;
+use super::page::first_ranges;
+use super::superseded::SupersededCache;
+use super::time;
+use super::view::Decoding;
+use crate::api::Time;
+use crate::api::dlq_query::{OpenCount, Uncertain};
+use crate::backlog::{Backlogs, OpenMessages};
+use crate::kafka::record::Record;
+use crate::kafka::{Coordinates, Span};
+use crate::ledger::{Ledger, StartedReplay};
+use crate::queue::Queue;
+use crate::scan::edit::{self, EditKey};
+use crate::scan::past::Past;
+use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
+use crate::scan::scope::{ScanError, Scope};
+use crate::scan::select::Matcher;
+use crate::scan::topics::{dead_letter_log, find_dead_letter_topic, full_spans, has_original_timestamps};
+use crate::schemas::RecordRef;
+use jiff::Timestamp;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The count runs alongside the query, and normally takes a few requests.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(2);
+
+pub struct Snapshot<'a> {
+    pub scope: Scope<'a>,
+    /// The offset range of each partition, from log start to log end.
+    pub spans: Vec<Span>,
+    pub past: Past,
+    pub superseded: &'a SupersededCache,
+    pub edit_key: &'a EditKey,
+    has_original_timestamps: bool,
+    queue: &'a Queue,
+    backlogs: &'a Backlogs,
+    /// The topics that the group reads or has read.
+    sources: BTreeSet<String>,
+}
+
+async fn source_topics(queue: &Queue) -> Result<BTreeSet<String>, ScanError> {
+    if !queue.declared_sources.is_empty() {
+        return Ok(queue.declared_sources.iter().cloned().collect());
+    }
+    let current = queue.settlement.offsets(&queue.admin, &queue.group).await?.into_keys().map(|at| at.topic);
+    Ok(queue.sources.iter().map(|source| source.topic.clone()).chain(current).collect())
+}
+
+impl<'a> Snapshot<'a> {
+    pub async fn read(
+        queue: &'a Queue,
+        backlogs: &'a Backlogs,
+        superseded: &'a SupersededCache,
+        edit_key: &'a EditKey,
+    ) -> Result<Self, ScanError> {
+        let admin = &queue.admin;
+        let scope = Scope::new(queue);
+        let topic = find_dead_letter_topic(&scope).await?;
+        let past = async {
+            let ledger = Ledger::find(admin, &queue.services().ledger.topic).await?;
+            Past::read(&scope, topic.id, ledger.as_ref(), &queue.services().histories).await
+        };
+        let (log, sources, past) = tokio::try_join!(dead_letter_log(&scope, &topic), source_topics(queue), past)?;
+        let has_original_timestamps = has_original_timestamps(&scope).await?;
+        Ok(Self {
+            scope,
+            spans: full_spans(&log),
+            past,
+            superseded,
+            edit_key,
+            has_original_timestamps,
+            queue,
+            backlogs,
+            sources,
+        })
+    }
+
+    pub fn scanner(&self, matcher: Matcher) -> Result<IncrementalScanner<'_>, QueryError> {
+        Ok(IncrementalScanner::new(&self.scope, matcher, &self.past, &self.sources)?)
+    }
+
+    /// Loads the schemas of these messages. If that fails, they decode to an error that gives the reason.
+    pub async fn decoding(&self, messages: impl IntoIterator<Item = &ResolvedMessage<Record>>) -> Decoding {
+        let mut records = Vec::new();
+        for resolved in messages {
+            let topic = &resolved.message.dead_letter.source.topic;
+            records.extend(resolved.record.as_ref().map(|record| RecordRef::new(topic, record)));
+        }
+        let (decoder, failure) = self.queue.payloads.load(records).await;
+        Decoding { decoder, failure, has_original_timestamps: self.has_original_timestamps }
+    }
+
+    /// The name that binds a new value to this queue.
+    pub fn queue_name(&self) -> String {
+        edit::queue_name(&self.queue.connector.namespace, self.past.dlq_id, self.scope.group)
+    }
+
+    /// The coordinates of an offset in the dead-letter topic.
+    pub fn coordinates(&self, partition: i32, offset: i64) -> Coordinates {
+        Coordinates::new(self.scope.dead_letter_topic, partition, offset)
+    }
+
+    /// Waits for the open count, however long it takes.
+    pub async fn open_messages(&self) -> Result<Arc<OpenMessages>, ScanError> {
+        self.backlogs.count(self.queue).await
+    }
+
+    /// Counts the open and the unconfirmed messages. Both are `None` if that would hold up the query.
+    pub async fn count_open(&self) -> (Option<OpenCount>, Option<Uncertain>) {
+        let Some(open) = self.backlogs.count_within(self.queue, COUNT_TIMEOUT).await else { return (None, None) };
+        let count = OpenCount {
+            messages: open.count,
+            unconfirmed: open.unconfirmed,
+            lost: open.lost,
+            oldest_open_time: open.oldest_failure.map(time),
+            expiry_time: open
+                .deadline
+                .as_ref()
+                .and_then(|deadline| Timestamp::from_millisecond(deadline.at).ok())
+                .map(Time),
+            expiry_topic: open.deadline.as_ref().map(|deadline| deadline.topic.clone()),
+            size_limited_topic: open.size_limited_topic.clone(),
+        };
+        let (offsets, offsets_complete) = first_ranges(&open.unconfirmed_dead_letters);
+        (
+            Some(count),
+            (open.unconfirmed > 0).then_some(Uncertain { count: open.unconfirmed, offsets, offsets_complete }),
+        )
+    }
+
+    /// Finds a replay by UID, or the latest one with that name.
+    pub fn replay(&self, name: &str) -> Result<StartedReplay, QueryError> {
+        self.past.history.find(self.scope.group, name).ok_or_else(|| QueryError::ReplayNotFound(name.into()))
+    }
+}

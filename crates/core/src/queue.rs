@@ -1,0 +1,107 @@
+//! The dead-letter queue that replays and queries work on, whichever resource declared it.
+
+pub mod corrections;
+pub mod format;
+pub mod handle;
+pub mod internal_topics;
+pub mod loss;
+pub mod observations;
+pub mod pool;
+pub mod resolver;
+pub mod samples;
+pub mod settlement;
+
+use self::format::Format;
+use self::handle::{Connector, QueueHandle, Services, SharedKafkaSpec};
+use self::settlement::SettlementRule;
+use crate::api::{ACCEPT_LEDGER, AutoReplaySelection, QueueResource, SourceStatus};
+use crate::kafka::TopicId;
+use crate::kafka::admin::Admin;
+use crate::kafka::settings::Settings;
+use crate::ledger::Ledger;
+use crate::schemas::Payloads;
+use crate::time::Millis;
+use std::sync::Arc;
+
+/// A queue resolved to a Kafka connection, a topic and a group.
+#[derive(Clone)]
+pub struct Queue {
+    pub admin: Admin,
+    pub settings: Settings,
+    pub connector: Connector,
+    pub payloads: Payloads,
+    /// Empty if the topic is missing and its name is unknown.
+    pub dead_letter_topic: String,
+    pub group: String,
+    pub format: Format,
+    pub settlement: SettlementRule,
+    /// If it is not empty, the only topics that dead letters may point to.
+    pub declared_sources: Vec<String>,
+    /// The Kafka cluster ID, or empty if it is not known yet.
+    pub cluster_id: String,
+    /// The recorded IDs of the topics that the group reads.
+    pub sources: Vec<SourceStatus>,
+    /// When this process last saw those IDs in Kafka.
+    pub sources_checked_at: Option<Millis>,
+    /// The selection of the queue's automatic replay, if it has one.
+    pub auto_replay: Option<AutoReplaySelection>,
+    /// The ledger's topic ID when it was last seen.
+    pub recorded_ledger_id: Option<String>,
+    /// The topic ID of a ledger that a user has accepted despite lost entries.
+    pub accepted_ledger_id: Option<String>,
+    /// Whether a DLQReplay reports sent or dismissed messages, so that an empty ledger means data loss. Only the replay
+    /// controller knows this.
+    pub expects_ledger_entries: bool,
+}
+
+impl Queue {
+    /// Resolves a queue of either kind, given the connection settings for its `spec.kafka`. Returns `None` if it has no status yet.
+    pub fn resolve(
+        dlq: &dyn QueueResource,
+        dead_letter_topic: String,
+        settings: Settings,
+        services: Services,
+    ) -> Option<Self> {
+        let status = dlq.queue_status()?;
+        let application = dlq.application();
+        let broker = status.broker.as_ref();
+        Some(Self {
+            sources_checked_at: services.observations.last_unchanged_at(dlq),
+            admin: services.clusters.admin(&settings),
+            settings,
+            payloads: Payloads::new(&services.schemas, dlq),
+            connector: Connector {
+                services: Arc::new(services),
+                namespace: dlq.queue_namespace().into(),
+                spec: SharedKafkaSpec::new(dlq.kafka().clone()),
+            },
+            dead_letter_topic,
+            group: dlq.group_id().into(),
+            format: application.map(Format::of_application).unwrap_or_default(),
+            settlement: application.map(SettlementRule::of_application).unwrap_or_default(),
+            declared_sources: application.map(|spec| spec.source_topics.clone()).unwrap_or_default(),
+            cluster_id: broker.and_then(|broker| broker.cluster_id.clone()).unwrap_or_default(),
+            sources: status.sources.clone(),
+            auto_replay: dlq.auto_replay().map(|policy| policy.selection.clone()),
+            recorded_ledger_id: broker.and_then(|broker| broker.ledger_topic_id.clone()),
+            accepted_ledger_id: dlq.annotation(ACCEPT_LEDGER).map(str::to_owned),
+            expects_ledger_entries: false,
+        })
+    }
+
+    pub fn services(&self) -> &Services {
+        &self.connector.services
+    }
+
+    /// Binds the queue to a ledger and to one incarnation of its dead-letter topic.
+    pub fn bind(&self, ledger: Ledger, dead_letter_topic: TopicId) -> QueueHandle {
+        QueueHandle {
+            admin: self.admin.clone(),
+            settings: self.settings.clone(),
+            connector: self.connector.clone(),
+            payloads: self.payloads.clone(),
+            ledger,
+            dead_letter_topic_id: dead_letter_topic,
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! How a queue's dead letters are written: by brokers for a share group, or by an application with a header mapping. Pure.
+//!
+//! Any producer may write to a dead-letter topic, so all headers are untrusted.
+
+pub mod broker;
+mod exception;
+mod mapped;
+
+pub use self::exception::Exception;
+use self::mapped::MappedFormat;
+use crate::api::{ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, DeadLetterTime};
+use crate::kafka::Isolation;
+use crate::kafka::record::{Headers, Record};
+use crate::ledger::dead_letter::DeadLetter;
+use std::sync::Arc;
+
+/// No log is this long. A larger offset would overflow in the arithmetic on positions.
+const MAX_OFFSET: i64 = (1 << 62) - 1;
+
+/// Why a record in a dead-letter topic cannot be parsed as a dead letter.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ParseDeadLetterError {
+    #[error("header {0} is missing or null")]
+    MissingHeader(&'static str),
+    #[error("header {0} is not valid UTF-8")]
+    InvalidUtf8(&'static str),
+    #[error("header {0} is empty")]
+    EmptyHeader(&'static str),
+    #[error("header {} is not a valid topic name", broker::TOPIC)]
+    InvalidTopicName,
+    #[error("header {header} must be a non-negative integer, but is \"{value}\"")]
+    InvalidNumber { header: &'static str, value: String },
+    #[error("header {0} is too large for an offset")]
+    OffsetTooLarge(String),
+    /// It does not quote the value, because a wrong mapping can name a header with payload data.
+    #[error("header {header} {problem}")]
+    Mismatch { header: String, problem: &'static str },
+}
+
+/// It is cheap to clone. The default is the format of brokers (KIP-1191).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Format(Option<Arc<MappedFormat>>);
+
+impl Format {
+    pub fn of_application(spec: &ConsumerGroupDLQSpec) -> Self {
+        Self(Some(Arc::new(MappedFormat::new(spec))))
+    }
+
+    /// Returns `None` for the format of brokers.
+    pub fn name(&self) -> Option<DeadLetterFormat> {
+        self.0.as_ref().map(|mapped| mapped.name)
+    }
+
+    /// A dead letter that names no owner gets the queue's group. One without coordinates is its own source.
+    pub fn parse(&self, record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
+        match &self.0 {
+            Some(mapped) => mapped.parse(record),
+            None => broker::parse(record),
+        }
+    }
+
+    /// Whether a source topic of this name stands for an unknown one, because the dead letter has no coordinates.
+    pub fn lacks_coordinates(&self, source_topic: &str) -> bool {
+        self.0.as_ref().is_some_and(|mapped| mapped.topic == source_topic)
+    }
+
+    /// Whether the writer of the dead letter added this header.
+    pub fn is_context_header(&self, key: &[u8]) -> bool {
+        match &self.0 {
+            Some(mapped) => mapped.is_context_header(key),
+            None => key.starts_with(broker::CONTEXT_PREFIX),
+        }
+    }
+
+    /// Whether a header of the original record must not be replayed. A record that was once replayed by hand still has the
+    /// framework's headers, which grow with each failure and can disable its retries.
+    pub fn is_stale_header(&self, key: &[u8]) -> bool {
+        self.0.as_ref().is_some_and(|mapped| mapped.is_context_header(key))
+    }
+
+    /// Returns the dead letter's copy of the message, unless it has none.
+    pub fn embedded(&self, dead_letter: &Record) -> Option<Record> {
+        if dead_letter.key.is_none() && dead_letter.value.is_none() {
+            return None;
+        }
+        let own_headers = || dead_letter.headers.iter().filter(|header| !self.is_context_header(header.key)).collect();
+        let headers = if self.keeps_headers() { own_headers() } else { Headers::default() };
+        Some(Record { key: dead_letter.key.clone(), value: dead_letter.value.clone(), headers, ..*dead_letter })
+    }
+
+    /// Whether the copy includes the original's headers.
+    pub fn keeps_headers(&self) -> bool {
+        self.0.as_ref().is_some_and(|mapped| mapped.mapping.copy != CopyFidelity::PayloadOnly)
+    }
+
+    /// Whether the copy has the original's key and value byte for byte.
+    pub fn is_exact(&self) -> bool {
+        self.0.as_ref().is_none_or(|mapped| mapped.mapping.copy == CopyFidelity::Exact)
+    }
+
+    /// Whether a dead letter has the timestamp of its original record. `timestamp_type` is the dead-letter topic's
+    /// `message.timestamp.type`.
+    pub fn keeps_timestamp(&self, timestamp_type: Option<&str>) -> bool {
+        timestamp_type != Some("LogAppendTime")
+            && self.0.as_ref().is_some_and(|mapped| mapped.mapping.timestamp == DeadLetterTime::Original)
+    }
+
+    /// Applications can write dead letters in transactions. After an abort they process the record again, so such a dead letter
+    /// does not stand for a failed message.
+    pub fn isolation(&self) -> Isolation {
+        if self.0.is_some() { Isolation::ReadCommitted } else { Isolation::ReadUncommitted }
+    }
+
+    /// Returns the application's exception. Its message and trace may hold payload data.
+    pub fn exception<'r>(&self, dead_letter: &'r Record) -> Exception<'r> {
+        self.0.as_ref().map(|mapped| mapped.exception(dead_letter)).unwrap_or_default()
+    }
+
+    /// Returns the values of all headers that describe the application's error.
+    pub fn error_texts<'r>(&'r self, dead_letter: &'r Record) -> impl Iterator<Item = &'r [u8]> {
+        self.0.iter().flat_map(|mapped| mapped.error_texts(dead_letter))
+    }
+}
+
+fn check_offset(header: &str, offset: i64) -> Result<i64, ParseDeadLetterError> {
+    if offset > MAX_OFFSET { Err(ParseDeadLetterError::OffsetTooLarge(header.into())) } else { Ok(offset) }
+}

@@ -1,0 +1,278 @@
+//! Parses the context headers of a share group's dead letter (KIP-1191).
+//!
+//! The broker writes six headers, all UTF-8 text, with numbers in decimal. It copies none of the original record's headers.
+
+use super::{ParseDeadLetterError, check_offset};
+use crate::api::text::is_topic_name;
+use crate::kafka::Coordinates;
+use crate::kafka::record::Record;
+use crate::ledger::dead_letter::{Cause, DeadLetter};
+use std::borrow::Cow;
+
+/// The prefix of all context headers.
+pub const CONTEXT_PREFIX: &[u8] = b"__dlq.errors.";
+
+pub(super) const TOPIC: &str = "__dlq.errors.topic";
+const PARTITION: &str = "__dlq.errors.partition";
+const OFFSET: &str = "__dlq.errors.offset";
+const GROUP: &str = "__dlq.errors.group";
+const DELIVERY_COUNT: &str = "__dlq.errors.delivery.count";
+const MESSAGE: &str = "__dlq.errors.message";
+/// The KIP names these two headers, but no broker up to 4.4 writes them. They are read in case a later one does.
+const EXCEPTION_CLASS: &str = "__dlq.errors.exception.class.name";
+const EXCEPTION_MESSAGE: &str = "__dlq.errors.exception.message";
+
+const REJECTED: &str = "Offset rejected by client.";
+const DELIVERY_LIMIT: &str = "Offset delivery count exceeded the threshold.";
+
+/// Limits the bytes of context headers held per dead letter. A broker writes about 200, plus the topic and group names.
+pub const MAX_CONTEXT_BYTES: usize = 4 << 10;
+/// Limits the bytes of a header value that an error message quotes.
+const MAX_QUOTED_BYTES: usize = 40;
+
+pub fn parse(record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
+    let headers = &ContextHeaders::new(record);
+    let source = Coordinates {
+        topic: topic(headers)?,
+        partition: required(number(headers, PARTITION)?, PARTITION)?,
+        offset: check_offset(OFFSET, required(number(headers, OFFSET)?, OFFSET)?)?,
+    };
+    let (cause, message) = cause(headers)?;
+    Ok(DeadLetter {
+        partition: record.partition,
+        offset: record.offset,
+        timestamp: record.timestamp,
+        group: name(headers, GROUP)?,
+        source,
+        cause,
+        message,
+        deliveries: number(headers, DELIVERY_COUNT)?,
+        has_payload: record.key.is_some() || record.value.is_some(),
+        is_exact: true,
+    })
+}
+
+/// The last value of each context header, collected in one pass.
+struct ContextHeaders<'r>([Option<&'r [u8]>; 8]);
+
+impl<'r> ContextHeaders<'r> {
+    fn new(record: &'r Record) -> Self {
+        let mut values = [None; 8];
+        for header in record.headers.iter() {
+            if let Some(index) = Self::index(header.key) {
+                values[index] = header.value;
+            }
+        }
+        Self(values)
+    }
+
+    fn get(&self, header: &str) -> Option<&'r [u8]> {
+        self.0[Self::index(header.as_bytes())?]
+    }
+
+    fn index(key: &[u8]) -> Option<usize> {
+        let all = [TOPIC, PARTITION, OFFSET, GROUP, DELIVERY_COUNT, MESSAGE, EXCEPTION_MESSAGE, EXCEPTION_CLASS];
+        all.iter().position(|name| name.as_bytes() == key)
+    }
+}
+
+/// Returns the cause and the broker's error text. Nearly every dead letter has one of two texts, which are not allocated.
+fn cause(headers: &ContextHeaders<'_>) -> Result<(Cause, Cow<'static, str>), ParseDeadLetterError> {
+    Ok(match message(headers)? {
+        REJECTED => (Cause::Rejected, REJECTED.into()),
+        DELIVERY_LIMIT => (Cause::DeliveryLimit, DELIVERY_LIMIT.into()),
+        other => (Cause::Other, truncate(other, MAX_CONTEXT_BYTES).into()),
+    })
+}
+
+fn truncate(text: &str, max_bytes: usize) -> String {
+    match text.char_indices().find(|(index, _)| *index >= max_bytes) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+fn message<'r>(headers: &ContextHeaders<'r>) -> Result<&'r str, ParseDeadLetterError> {
+    for header in [MESSAGE, EXCEPTION_MESSAGE, EXCEPTION_CLASS] {
+        if let Some(text) = text(headers, header)? {
+            return Ok(text);
+        }
+    }
+    Ok("")
+}
+
+fn text<'r>(headers: &ContextHeaders<'r>, header: &'static str) -> Result<Option<&'r str>, ParseDeadLetterError> {
+    let bytes = headers.get(header);
+    bytes.map(str::from_utf8).transpose().map_err(|_| ParseDeadLetterError::InvalidUtf8(header))
+}
+
+fn name(headers: &ContextHeaders<'_>, header: &'static str) -> Result<String, ParseDeadLetterError> {
+    let name = required(text(headers, header)?, header)?;
+    if name.is_empty() { Err(ParseDeadLetterError::EmptyHeader(header)) } else { Ok(name.to_owned()) }
+}
+
+/// Rejects an invalid topic name, because no broker can have written it.
+fn topic(headers: &ContextHeaders<'_>) -> Result<String, ParseDeadLetterError> {
+    let name = name(headers, TOPIC)?;
+    if is_topic_name(&name) { Ok(name) } else { Err(ParseDeadLetterError::InvalidTopicName) }
+}
+
+fn number<N>(headers: &ContextHeaders<'_>, header: &'static str) -> Result<Option<N>, ParseDeadLetterError>
+where
+    N: std::str::FromStr + PartialOrd + Default,
+{
+    let Some(digits) = text(headers, header)? else { return Ok(None) };
+    match digits.parse::<N>() {
+        Ok(number) if number >= N::default() => Ok(Some(number)),
+        _ => Err(ParseDeadLetterError::InvalidNumber { header, value: truncate(digits, MAX_QUOTED_BYTES) }),
+    }
+}
+
+fn required<T>(value: Option<T>, header: &'static str) -> Result<T, ParseDeadLetterError> {
+    value.ok_or(ParseDeadLetterError::MissingHeader(header))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kafka::record::Header;
+    use bytes::Bytes;
+    use proptest::prelude::*;
+
+    fn dead_letter() -> Record {
+        let headers = [
+            (TOPIC, "orders"),
+            (PARTITION, "3"),
+            (OFFSET, "41"),
+            (GROUP, "billing"),
+            (DELIVERY_COUNT, "5"),
+            (MESSAGE, DELIVERY_LIMIT),
+        ];
+        let headers = headers.map(|(key, value)| Header::new(key, Some(value.as_bytes())));
+        Record {
+            partition: 1,
+            offset: 7,
+            timestamp: 99,
+            key: None,
+            value: None,
+            headers: headers.into_iter().collect(),
+            codec: None,
+        }
+    }
+
+    fn without(key: &str) -> Record {
+        Record {
+            headers: dead_letter().headers.iter().filter(|header| header.key != key.as_bytes()).collect(),
+            ..dead_letter()
+        }
+    }
+
+    fn add(record: Record, key: &str, value: Option<&[u8]>) -> Record {
+        Record { headers: record.headers.iter().chain([Header::new(key, value)]).collect(), ..record }
+    }
+
+    /// Appends a header, which overrides an earlier one with the same key.
+    fn with(key: &str, value: Option<&[u8]>) -> Record {
+        add(dead_letter(), key, value)
+    }
+
+    #[test]
+    fn parses_all_headers() {
+        let parsed = parse(&dead_letter()).unwrap();
+        let expected = DeadLetter {
+            partition: 1,
+            offset: 7,
+            timestamp: 99,
+            group: "billing".into(),
+            source: Coordinates::new("orders", 3, 41),
+            cause: Cause::DeliveryLimit,
+            message: DELIVERY_LIMIT.into(),
+            deliveries: Some(5),
+            has_payload: false,
+            is_exact: true,
+        };
+        assert_eq!(parsed, expected);
+    }
+
+    #[test]
+    fn offset_that_no_log_can_have_is_rejected() {
+        let parsed = parse(&with(OFFSET, Some(i64::MAX.to_string().as_bytes())));
+        assert_eq!(parsed.err(), Some(ParseDeadLetterError::OffsetTooLarge(OFFSET.into())));
+    }
+
+    #[test]
+    fn error_text_determines_cause() {
+        let cause = |text: &str| parse(&with(MESSAGE, Some(text.as_bytes()))).unwrap().cause;
+        assert_eq!(cause("Offset rejected by client."), Cause::Rejected);
+        assert_eq!(cause("Offset delivery count exceeded the threshold."), Cause::DeliveryLimit);
+        assert_eq!(cause("offset rejected by client"), Cause::Other);
+    }
+
+    #[test]
+    fn falls_back_to_exception_headers() {
+        let record = without(MESSAGE);
+        assert_eq!(parse(&record).unwrap().message, "");
+        let record = add(record, EXCEPTION_CLASS, Some(b"a.B"));
+        assert_eq!(parse(&record).unwrap().message, "a.B");
+        let record = add(record, EXCEPTION_MESSAGE, Some(b"broken"));
+        let parsed = parse(&record).unwrap();
+        assert_eq!((&*parsed.message, parsed.cause), ("broken", Cause::Other));
+    }
+
+    #[test]
+    fn empty_value_counts_as_embedded_payload() {
+        let mut record = dead_letter();
+        record.value = Some(Bytes::new());
+        assert!(parse(&record).unwrap().has_payload);
+    }
+
+    #[test]
+    fn error_names_malformed_header() {
+        for header in [TOPIC, PARTITION, OFFSET, GROUP] {
+            let record = without(header);
+            assert_eq!(parse(&record), Err(ParseDeadLetterError::MissingHeader(header)));
+            assert_eq!(parse(&with(header, None)), Err(ParseDeadLetterError::MissingHeader(header)));
+        }
+        for header in [TOPIC, PARTITION, OFFSET, GROUP, DELIVERY_COUNT, MESSAGE] {
+            assert_eq!(parse(&with(header, Some(b"\xff"))), Err(ParseDeadLetterError::InvalidUtf8(header)));
+        }
+        for header in [TOPIC, GROUP] {
+            assert_eq!(parse(&with(header, Some(b""))), Err(ParseDeadLetterError::EmptyHeader(header)));
+        }
+        for header in [PARTITION, OFFSET, DELIVERY_COUNT] {
+            for value in ["", "-1", "x", "99999999999999999999"] {
+                let expected = ParseDeadLetterError::InvalidNumber { header, value: value.into() };
+                assert_eq!(parse(&with(header, Some(value.as_bytes()))), Err(expected));
+            }
+        }
+    }
+
+    #[test]
+    fn huge_header_is_truncated() {
+        let huge = "€".repeat(100_000);
+        assert_eq!(parse(&with(MESSAGE, Some(huge.as_bytes()))).unwrap().message, "€".repeat(1366) + "…");
+        let expected = ParseDeadLetterError::InvalidNumber { header: OFFSET, value: "€".repeat(14) + "…" };
+        assert_eq!(parse(&with(OFFSET, Some(huge.as_bytes()))), Err(expected));
+    }
+
+    #[test]
+    fn delivery_count_is_optional() {
+        assert_eq!(parse(&with(DELIVERY_COUNT, None)).unwrap().deliveries, None);
+    }
+
+    proptest! {
+        #[test]
+        fn arbitrary_header_bytes_do_not_panic(header in 0..6usize, value in proptest::option::of(proptest::collection::vec(any::<u8>(), 0..30))) {
+            let headers = [TOPIC, PARTITION, OFFSET, GROUP, DELIVERY_COUNT, MESSAGE];
+            let _ = parse(&with(headers[header], value.as_deref()));
+        }
+    }
+
+    #[test]
+    fn rejects_invalid_topic_name() {
+        for name in ["x".repeat(250).as_str(), "or ders", "orders/1", "b\u{e4}r"] {
+            let record = with(TOPIC, Some(name.as_bytes()));
+            assert_eq!(parse(&record), Err(ParseDeadLetterError::InvalidTopicName), "{name}");
+        }
+    }
+}

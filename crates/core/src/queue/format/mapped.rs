@@ -1,0 +1,185 @@
+//! Parses the dead letters of an application, as its header mapping describes. Pure.
+
+#[cfg(test)]
+mod tests;
+
+use super::{Exception, ParseDeadLetterError, check_offset};
+use crate::api::text::is_topic_name;
+use crate::api::{
+    ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, HeaderMapping, NumberEncoding, NumberHeader, Pick,
+    TopicHeader,
+};
+use crate::kafka::Coordinates;
+use crate::kafka::record::{Header, Record};
+use crate::ledger::dead_letter::{Cause, DeadLetter};
+
+/// Limits the name of another owner, which a warning quotes.
+const MAX_OWNER_BYTES: usize = 249;
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+pub struct MappedFormat {
+    pub name: DeadLetterFormat,
+    pub mapping: HeaderMapping,
+    /// The dead-letter topic.
+    pub topic: String,
+    group: String,
+    /// The headers to strip. Those that the mapping names are included.
+    context_names: Vec<String>,
+    context_prefixes: Vec<String>,
+}
+
+impl MappedFormat {
+    pub fn new(spec: &ConsumerGroupDLQSpec) -> Self {
+        let mapping = spec.mapping();
+        let (prefixes, names): (Vec<_>, Vec<_>) =
+            mapping.strip.iter().partition(|entry| entry.ends_with(['*', '-', '_', '.']));
+        let numbers = [&mapping.partition, &mapping.offset].into_iter().flatten().map(|number| &number.header);
+        let mapped = (mapping.topic.iter().flat_map(|topic| &topic.header))
+            .chain(numbers)
+            .chain(mapping.owner.iter().map(|owner| &owner.header))
+            .chain(error_headers(&mapping));
+        Self {
+            name: spec.format,
+            topic: spec.topic.name.clone(),
+            group: spec.group_id.clone(),
+            context_names: names.into_iter().chain(mapped).cloned().collect(),
+            context_prefixes: prefixes.into_iter().map(|prefix| prefix.trim_end_matches('*').to_owned()).collect(),
+            mapping,
+        }
+    }
+
+    pub fn is_context_header(&self, key: &[u8]) -> bool {
+        self.context_prefixes.iter().any(|prefix| key.starts_with(prefix.as_bytes()))
+            || self.context_names.iter().any(|name| key == name.as_bytes())
+    }
+
+    pub fn parse(&self, record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
+        let headers = self.headers(record);
+        let source = self.source(&headers)?;
+        Ok(DeadLetter {
+            partition: record.partition,
+            offset: record.offset,
+            timestamp: record.timestamp,
+            group: self.owner(&headers),
+            source: source.unwrap_or_else(|| Coordinates::new(&self.topic, record.partition, record.offset)),
+            cause: Cause::Other,
+            message: self.find_exception(&headers).class.to_owned().into(),
+            deliveries: None,
+            has_payload: record.key.is_some() || record.value.is_some(),
+            is_exact: self.mapping.copy == CopyFidelity::Exact,
+        })
+    }
+
+    pub fn exception<'r>(&self, record: &'r Record) -> Exception<'r> {
+        self.find_exception(&self.headers(record))
+    }
+
+    pub fn error_texts<'r>(&self, record: &'r Record) -> impl Iterator<Item = &'r [u8]> {
+        let headers = self.headers(record);
+        error_headers(&self.mapping).filter_map(move |name| headers.get(name))
+    }
+
+    fn headers<'r>(&self, record: &'r Record) -> NewestFirst<'r> {
+        let mut headers: Vec<_> = record.headers.iter().collect();
+        if self.mapping.pick == Pick::Last {
+            headers.reverse();
+        }
+        NewestFirst(headers)
+    }
+
+    fn find_exception<'r>(&self, headers: &NewestFirst<'r>) -> Exception<'r> {
+        let error = &self.mapping.error;
+        let first = |names: &[String]| names.iter().find_map(|name| headers.get(name));
+        Exception::new(first(&error.class), first(&error.message), first(&error.trace))
+    }
+
+    /// Returns the queue's group, or else a name that differs from it.
+    fn owner(&self, headers: &NewestFirst<'_>) -> String {
+        let Some(owner) = &self.mapping.owner else { return self.group.clone() };
+        let expected = owner.value.as_ref().unwrap_or(&self.group);
+        match headers.get(&owner.header) {
+            Some(name) if name != expected.as_bytes() => {
+                let name = format!("{:?}", String::from_utf8_lossy(&name[..name.len().min(MAX_OWNER_BYTES)]));
+                if name == self.group { format!("{name} ") } else { name }
+            }
+            _ => self.group.clone(),
+        }
+    }
+
+    /// Returns `None` for a dead letter without coordinates.
+    fn source(&self, headers: &NewestFirst<'_>) -> Result<Option<Coordinates>, ParseDeadLetterError> {
+        let HeaderMapping { topic: Some(topic), partition: Some(partition), offset: Some(offset), .. } = &self.mapping
+        else {
+            return Ok(None);
+        };
+        // Connect writes no headers by default.
+        if self.name == DeadLetterFormat::Connect && headers.get(&offset.header).is_none() {
+            return Ok(None);
+        }
+        let topic = self.source_topic(topic, headers)?;
+        let number = headers.number(partition)?;
+        let number = i32::try_from(number).map_err(|_| mismatch(&partition.header, "is too large for a partition"))?;
+        Ok(Some(Coordinates::new(topic, number, check_offset(&offset.header, headers.number(offset)?)?)))
+    }
+
+    fn source_topic<'a>(
+        &self,
+        topic: &'a TopicHeader,
+        headers: &NewestFirst<'a>,
+    ) -> Result<&'a str, ParseDeadLetterError> {
+        let header = topic.header.as_deref().unwrap_or_default();
+        let name = match &topic.value {
+            Some(fixed) => fixed,
+            None => {
+                let text = str::from_utf8(headers.required(header)?).unwrap_or_default();
+                text.strip_prefix(topic.trim_prefix.as_deref().unwrap_or_default()).unwrap_or(text)
+            }
+        };
+        if !is_topic_name(name) {
+            return Err(mismatch(header, "is not a valid topic name"));
+        }
+        if name == self.topic {
+            return Err(mismatch(header, "names the dead-letter topic itself"));
+        }
+        Ok(name)
+    }
+}
+
+fn error_headers(mapping: &HeaderMapping) -> impl Iterator<Item = &String> {
+    let error = &mapping.error;
+    error.class.iter().chain(&error.message).chain(&error.trace)
+}
+
+/// A record's headers. Frameworks add another set each time that a record fails with the previous one still on it.
+struct NewestFirst<'r>(Vec<Header<'r>>);
+
+impl<'r> NewestFirst<'r> {
+    fn get(&self, name: &str) -> Option<&'r [u8]> {
+        self.0.iter().find(|header| header.key == name.as_bytes())?.value
+    }
+
+    fn required(&self, name: &str) -> Result<&'r [u8], ParseDeadLetterError> {
+        self.get(name).ok_or_else(|| mismatch(name, "is missing or null"))
+    }
+
+    /// The encoding is never guessed from the length, because the text `1234` has four bytes too.
+    fn number(&self, NumberHeader { header, encoding }: &NumberHeader) -> Result<i64, ParseDeadLetterError> {
+        let bytes = self.required(header)?;
+        let (number, problem) = match encoding {
+            NumberEncoding::Text => {
+                (str::from_utf8(bytes).ok().and_then(|text| text.parse().ok()), "is not a non-negative decimal number")
+            }
+            NumberEncoding::BigEndian => (big_endian(bytes), "is not a non-negative integer of 4 or 8 bytes"),
+        };
+        number.filter(|number| *number >= 0).ok_or_else(|| mismatch(header, problem))
+    }
+}
+
+fn big_endian(bytes: &[u8]) -> Option<i64> {
+    let short = || bytes.try_into().ok().map(i32::from_be_bytes).map(i64::from);
+    bytes.try_into().ok().map(i64::from_be_bytes).or_else(short)
+}
+
+fn mismatch(header: &str, problem: &'static str) -> ParseDeadLetterError {
+    ParseDeadLetterError::Mismatch { header: header.into(), problem }
+}

@@ -1,0 +1,99 @@
+//! A queue bound to its ledger and topic ID, with a Kafka connection that follows changes to the spec and credentials.
+
+use super::observations::Observations;
+use super::pool::AdminPool;
+use super::resolver::Resolver;
+use crate::api::Kafka;
+use crate::kafka::TopicId;
+use crate::kafka::admin::Admin;
+use crate::kafka::settings::Settings;
+use crate::ledger::{History, HistoryCache, Ledger, LedgerError, LedgerSpec, Lineage};
+use crate::schemas::{Payloads, SchemaStore};
+use parking_lot::Mutex;
+use std::sync::Arc;
+
+/// The operator-wide pools and caches through which a queue is reached.
+pub struct Services {
+    pub resolver: Arc<dyn Resolver>,
+    pub ledger: LedgerSpec,
+    pub clusters: AdminPool,
+    pub histories: HistoryCache,
+    pub observations: Observations,
+    pub schemas: SchemaStore,
+}
+
+/// A connection to one dead-letter topic, identified by its ID, and to its ledger.
+#[derive(Clone)]
+pub struct QueueHandle {
+    pub admin: Admin,
+    pub settings: Settings,
+    pub connector: Connector,
+    pub payloads: Payloads,
+    pub ledger: Ledger,
+    pub dead_letter_topic_id: TopicId,
+}
+
+impl QueueHandle {
+    /// Reads the topic's current history from the ledger.
+    pub async fn history(&self) -> Result<Arc<History>, LedgerError> {
+        self.connector
+            .services
+            .histories
+            .read(&self.ledger, &self.admin, &self.settings, self.dead_letter_topic_id)
+            .await
+    }
+
+    pub async fn lineage(&self) -> Result<Arc<Lineage>, LedgerError> {
+        self.connector.services.histories.lineage(&self.ledger, &self.admin, &self.settings).await
+    }
+
+    /// Switches to the latest connection settings. Returns whether they changed.
+    pub fn refresh_connection(&mut self) -> bool {
+        let Some((settings, admin)) = self.connector.current() else { return false };
+        if settings == self.settings {
+            return false;
+        }
+        self.settings = settings;
+        self.admin = admin;
+        true
+    }
+}
+
+/// Provides the current connection of a queue, whose credentials may change while a replay runs.
+#[derive(Clone)]
+pub struct Connector {
+    pub services: Arc<Services>,
+    pub namespace: String,
+    pub spec: SharedKafkaSpec,
+}
+
+impl Connector {
+    /// The connection as of the queue's last reconcile, or `None` before the first one.
+    fn current(&self) -> Option<(Settings, Admin)> {
+        let settings = self.services.resolver.last_resolved(&self.namespace, &self.spec.get())?;
+        let admin = self.services.clusters.admin(&settings);
+        Some((settings, admin))
+    }
+}
+
+/// The queue's `spec.kafka`, which may also change while a replay runs. Clones share it.
+#[derive(Clone, Default)]
+pub struct SharedKafkaSpec(Arc<Mutex<Kafka>>);
+
+impl SharedKafkaSpec {
+    pub fn new(kafka: Kafka) -> Self {
+        Self(Arc::new(Mutex::new(kafka)))
+    }
+
+    /// Replaces the spec. The new one must point at the same cluster.
+    pub fn set(&self, kafka: &Kafka) {
+        let mut current = self.0.lock();
+        if *current != *kafka {
+            *current = kafka.clone();
+        }
+    }
+
+    fn get(&self) -> Kafka {
+        self.0.lock().clone()
+    }
+}

@@ -1,0 +1,62 @@
+//! The interface through which the core reads what a queue's spec refers to by name.
+
+use crate::api::{Kafka, SchemaRegistry};
+use crate::kafka::http::Endpoint;
+use crate::kafka::settings::{Redacted, Settings, Tls};
+use futures::future::BoxFuture;
+use std::collections::BTreeMap;
+
+/// The operator implements this with Secrets and ConfigMaps. Names are relative to the queue's namespace.
+pub trait Resolver: Send + Sync {
+    /// Returns the most recently resolved settings, without any request.
+    fn last_resolved(&self, namespace: &str, kafka: &Kafka) -> Option<Settings>;
+
+    fn registry<'a>(
+        &'a self,
+        namespace: &'a str,
+        registry: &'a SchemaRegistry,
+    ) -> BoxFuture<'a, Result<RegistrySettings, ResolveError>>;
+
+    /// Returns `None` if the ConfigMap does not exist.
+    fn config_map<'a>(
+        &'a self,
+        namespace: &'a str,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Option<Files>, ResolveError>>;
+}
+
+/// The contents of a ConfigMap by key.
+pub type Files = BTreeMap<String, Vec<u8>>;
+
+/// Everything that decides which registry responds, and what it lets the operator read.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct RegistrySettings {
+    pub endpoint: Endpoint,
+    pub tls: Tls,
+    /// The value of the Authorization header.
+    pub authorization: Option<Redacted>,
+}
+
+/// Each variant holds a message with the cause and the remedy.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ResolveError {
+    /// The API server failed, which says nothing about the object.
+    #[error("{0}")]
+    Unavailable(String),
+    /// The object is missing, forbidden or malformed.
+    #[error("{0}")]
+    Invalid(String),
+}
+
+/// Decodes UTF-8, or UTF-16 as written by Windows PowerShell, and strips the byte-order mark.
+pub fn decode_text(bytes: &[u8]) -> Option<String> {
+    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| match bytes.as_chunks::<2>() {
+        (pairs, []) => char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<String, _>>().ok(),
+        _ => None,
+    };
+    match bytes {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, text @ ..] | text => String::from_utf8(text.to_vec()).ok(),
+    }
+}

@@ -1,0 +1,136 @@
+//! Checks a few of a topic's oldest and newest records against the declared format.
+
+use crate::api::{ConsumerGroupDLQ, ConsumerGroupDLQSpec, DeadLetterFormat};
+use crate::idle_cache::IdleCache;
+use crate::kafka::reader::{Fetcher, ReadError};
+use crate::kafka::record::Record;
+use crate::kafka::settings::Settings;
+use crate::kafka::{Coordinates, Span, TopicId};
+use crate::queue::format::Format;
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+/// The partitions with the most records are sampled.
+const MAX_PARTITIONS: usize = 8;
+const RECORDS_PER_END: i64 = 4;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Sample {
+    Own,
+    WithoutCoordinates,
+    /// The dead letter of another group or connector, whose name is in quotes.
+    OtherOwner(String),
+    Mismatch {
+        cause: String,
+        writer: Option<Writer>,
+    },
+}
+
+/// What a record's headers say wrote it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Writer {
+    Broker,
+    Application(DeadLetterFormat),
+}
+
+/// Newest first within each partition.
+#[derive(Clone, Debug, Default)]
+pub struct Samples(pub Vec<Sample>);
+
+impl Samples {
+    pub fn all_lack_coordinates(&self) -> bool {
+        !self.0.is_empty() && self.0.iter().all(|sample| *sample == Sample::WithoutCoordinates)
+    }
+
+    /// If no record has the format, returns why one of them doesn't, and the format that it has instead.
+    pub fn mismatch(&self) -> Option<(&str, Option<Writer>)> {
+        let mut mismatches = Vec::new();
+        for sample in &self.0 {
+            let Sample::Mismatch { cause, writer } = sample else { return None };
+            mismatches.push((cause.as_str(), *writer));
+        }
+        mismatches.into_iter().min_by_key(|(_, writer)| writer.is_none())
+    }
+}
+
+/// What samples depend on: the generation of the spec, the topic and its offsets.
+type Version = (Option<i64>, TopicId, Vec<Span>);
+
+/// Keeps the samples of each object by UID, so that an idle topic is not read again.
+#[derive(Default)]
+pub struct SampleCache(IdleCache<String, (Version, Samples)>);
+
+impl SampleCache {
+    pub async fn get(
+        &self,
+        settings: &Settings,
+        object: &ConsumerGroupDLQ,
+        topic: TopicId,
+        spans: &[Span],
+    ) -> Result<Samples, ReadError> {
+        let uid = object.metadata.uid.clone().unwrap_or_default();
+        let version = (object.metadata.generation, topic, spans.to_vec());
+        if let Some((_, samples)) = self.0.get(&uid).filter(|(cached, _)| *cached == version) {
+            return Ok(samples);
+        }
+        let samples = read(settings, &object.spec, spans).await?;
+        self.0.insert(uid, (version, samples.clone()));
+        Ok(samples)
+    }
+}
+
+pub async fn read(settings: &Settings, spec: &ConsumerGroupDLQSpec, spans: &[Span]) -> Result<Samples, ReadError> {
+    let mut spans = spans.to_vec();
+    spans.sort_by_key(|span| Reverse(span.until - span.from));
+    let mut wanted = BTreeSet::new();
+    for span in spans.iter().take(MAX_PARTITIONS) {
+        let all = span.from..span.until;
+        let ends = (0..RECORDS_PER_END).flat_map(|index| [span.from + index, span.until - 1 - index]);
+        let offsets = ends.filter(|offset| all.contains(offset));
+        wanted.extend(offsets.map(|offset| Coordinates::new(&spec.topic.name, span.partition, offset)));
+    }
+    let formats = Formats::new(spec);
+    let mut fetched = Fetcher::new(settings).fetch_as(&wanted, |record, _| formats.classify(&record)).await?;
+    Ok(Samples(wanted.iter().rev().filter_map(|at| fetched.take(at)).collect()))
+}
+
+struct Formats<'a> {
+    group: &'a str,
+    declared: Format,
+    known: Vec<Format>,
+}
+
+impl<'a> Formats<'a> {
+    fn new(spec: &'a ConsumerGroupDLQSpec) -> Self {
+        let preset = |format| Format::of_application(&ConsumerGroupDLQSpec { format, custom: None, ..spec.clone() });
+        let known = DeadLetterFormat::named().map(preset).chain([Format::default()]).collect();
+        Self { group: &spec.group_id, declared: Format::of_application(spec), known }
+    }
+
+    fn classify(&self, record: &Record) -> Sample {
+        let dead_letter = match self.declared.parse(record) {
+            Ok(dead_letter) => dead_letter,
+            Err(error) => return Sample::Mismatch { cause: error.to_string(), writer: self.writer(record) },
+        };
+        if dead_letter.group != self.group {
+            return Sample::OtherOwner(dead_letter.group);
+        }
+        if !self.declared.lacks_coordinates(&dead_letter.source.topic) {
+            return Sample::Own;
+        }
+        // Any record could be from a connector that writes no headers, unless it has those of another format.
+        match self.writer(record) {
+            Some(writer) if self.declared.name() == Some(DeadLetterFormat::Connect) => {
+                Sample::Mismatch { cause: "it has no headers of Connect".into(), writer: Some(writer) }
+            }
+            _ => Sample::WithoutCoordinates,
+        }
+    }
+
+    fn writer(&self, record: &Record) -> Option<Writer> {
+        let finds_source = |format: &&Format| {
+            format.parse(record).is_ok_and(|dead_letter| !format.lacks_coordinates(&dead_letter.source.topic))
+        };
+        Some(self.known.iter().find(finds_source)?.name().map_or(Writer::Broker, Writer::Application))
+    }
+}

@@ -1,0 +1,118 @@
+//! What shows that a queue's group is done with a record.
+
+use crate::api::{CommitOrder, ConsumerGroupDLQSpec, RetryTopic, SettlementStrength};
+use crate::kafka::admin::{Admin, AdminError, TopicLookup};
+use crate::kafka::share_groups::{ShareOffset, ShareOffsets};
+use crate::time::Millis;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The ending that `@RetryableTopic` gives both its topics and its groups, before the delay or the index.
+const RETRY_SUFFIX: &str = "-retry";
+
+#[derive(Clone, Debug, Default)]
+pub enum SettlementRule {
+    /// A share group acknowledges each record, and brokers write a dead letter before they pass a failed one.
+    #[default]
+    Acknowledged,
+    /// An application commits offsets, and writes its own dead letters.
+    Committed(Arc<CommitRule>),
+}
+
+#[derive(Debug)]
+pub struct CommitRule {
+    pub order: CommitOrder,
+    pub interval_seconds: i32,
+    /// How long a dead letter may take to appear after its record was committed.
+    pub grace_period: Millis,
+    /// The step timeout that suits the commit interval.
+    pub step_timeout_seconds: i32,
+    declared_retry_topics: Vec<RetryTopic>,
+}
+
+impl SettlementRule {
+    pub fn of_application(spec: &ConsumerGroupDLQSpec) -> Self {
+        Self::Committed(Arc::new(CommitRule {
+            order: spec.mapping().commit,
+            interval_seconds: spec.commit_interval(),
+            grace_period: Millis::from(spec.grace_period()) * 1000,
+            step_timeout_seconds: spec.canary().step_timeout_seconds,
+            declared_retry_topics: spec.retry_topics.clone(),
+        }))
+    }
+
+    pub fn commits(&self) -> Option<&Arc<CommitRule>> {
+        match self {
+            Self::Acknowledged => None,
+            Self::Committed(rule) => Some(rule),
+        }
+    }
+
+    /// Reads the group's position in every partition that it has one for.
+    pub async fn offsets(&self, admin: &Admin, group: &str) -> Result<ShareOffsets, AdminError> {
+        if self.commits().is_none() {
+            return admin.share_group_offsets(group, None).await;
+        }
+        let committed = admin.consumer_group_offsets(group).await?.into_iter();
+        Ok(committed.map(|(partition, offset)| (partition, ShareOffset { start: Some(offset), lag: None })).collect())
+    }
+}
+
+impl CommitRule {
+    pub fn strength(&self) -> SettlementStrength {
+        match self.order {
+            CommitOrder::AfterDeadLetter | CommitOrder::Chained => SettlementStrength::Confirmed,
+            CommitOrder::Unordered => SettlementStrength::NoFailureSeen,
+        }
+    }
+
+    /// Returns the topics that a message of the `targets` passes through before it is dead-lettered. Unless they are declared,
+    /// they are found by their names.
+    pub async fn retry_topics(
+        &self,
+        admin: &Admin,
+        group: &str,
+        targets: &BTreeSet<String>,
+    ) -> Result<Vec<RetryTopic>, AdminError> {
+        if self.order != CommitOrder::Chained || !self.declared_retry_topics.is_empty() {
+            return Ok(self.declared_retry_topics.clone());
+        }
+        let groups = admin.groups().await?;
+        let mut candidates = retry_candidates(group, groups.iter().map(|listed| listed.id.as_str()), targets);
+        let topics = admin.topics(&candidates.iter().map(|retry| retry.name.clone()).collect()).await?;
+        // A topic that ACLs hide is kept, so that the preview reports it.
+        candidates.retain(|retry| {
+            matches!(topics.get(&retry.name), Some(TopicLookup::Found(_) | TopicLookup::NotAuthorized))
+        });
+        Ok(candidates)
+    }
+}
+
+fn retry_candidates<'g>(
+    group: &str,
+    groups: impl Iterator<Item = &'g str>,
+    targets: &BTreeSet<String>,
+) -> Vec<RetryTopic> {
+    let mut candidates = Vec::new();
+    for id in groups {
+        if let Some(suffix) = id.strip_prefix(group).filter(|suffix| suffix.starts_with(RETRY_SUFFIX)) {
+            candidates.extend(
+                targets.iter().map(|target| RetryTopic { name: format!("{target}{suffix}"), group_id: id.into() }),
+            );
+        }
+    }
+    candidates
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_topics_share_the_ending_of_their_group() {
+        let groups = ["billing", "billing-dlt", "billing-retry", "billing-retry-2000", "audit-retry-5"];
+        let found = retry_candidates("billing", groups.into_iter(), &["orders".into()].into());
+        let found: Vec<_> = found.iter().map(|retry| (retry.name.as_str(), retry.group_id.as_str())).collect();
+        assert_eq!(found, [("orders-retry", "billing-retry"), ("orders-retry-2000", "billing-retry-2000")]);
+    }
+}

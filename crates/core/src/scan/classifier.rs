@@ -1,0 +1,208 @@
+//! Gathers the facts about a batch of dead letters from Kafka, and turns each into a [`Message`].
+
+mod rules;
+pub mod trace;
+
+pub use self::rules::Rules;
+use self::trace::Tracer;
+use super::message::Message;
+use super::past::Past;
+use super::record_summary::RecordSummary;
+use super::resolve::Fingerprint;
+use super::scope::{ScanError, Scope};
+use super::topics::{TopicInfo, look_up};
+use crate::kafka::Coordinates;
+use crate::kafka::reader::{Fetched, Fetcher};
+use crate::kafka::record::Record;
+use crate::ledger::dead_letter::DeadLetter;
+use crate::time::{Millis, now};
+use bytes::BytesMut;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Anyone who can write a dead letter can name any source, and each source costs memory and a metadata lookup.
+pub const MAX_SOURCE_TOPICS: usize = 1000;
+pub const MAX_SOURCE_PARTITIONS: usize = 50_000;
+
+/// Which original records to fetch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fetch {
+    All,
+    /// Only those that a state depends on, which is normally few or none.
+    Needed,
+}
+
+/// Summaries of the records at the dead letters' source coordinates.
+#[derive(Default)]
+pub struct Originals {
+    pub committed: Fetched<RecordSummary>,
+    /// Records of open or aborted transactions.
+    pub uncommitted: Fetched<RecordSummary>,
+}
+
+impl Originals {
+    pub fn get(&self, source: &Coordinates) -> Option<&RecordSummary> {
+        self.committed.get(source).or_else(|| self.uncommitted.get(source))
+    }
+}
+
+pub struct Classifier<'a> {
+    pub scope: &'a Scope<'a>,
+    pub past: &'a Past,
+    /// The topics that were looked up so far.
+    pub topics: BTreeMap<String, TopicInfo>,
+    /// Whether to look up when a returned message first failed, which costs a fetch for each of its returns.
+    pub traces_first_failure: bool,
+    now: Millis,
+    committed: Fetcher,
+    uncommitted: Fetcher,
+    tracer: Tracer,
+}
+
+impl<'a> Classifier<'a> {
+    pub fn new(scope: &'a Scope<'a>, past: &'a Past) -> Self {
+        Self {
+            scope,
+            past,
+            topics: BTreeMap::new(),
+            traces_first_failure: false,
+            now: now(),
+            committed: Fetcher::read_committed(scope.settings),
+            uncommitted: Fetcher::new(scope.settings),
+            tracer: Tracer::new(scope.admin, scope.settings, scope.dead_letter_topic, scope.format),
+        }
+    }
+
+    pub fn rules(&self) -> Rules<'_> {
+        Rules {
+            group: self.scope.group,
+            target: self.scope.target(),
+            past: self.past,
+            topics: &self.topics,
+            now: self.now,
+        }
+    }
+
+    /// Must be called for each batch before [`Self::classify`].
+    pub async fn look_up_sources(&mut self, dead_letters: &[DeadLetter]) -> Result<(), ScanError> {
+        let names = dead_letters.iter().map(|dead_letter| &dead_letter.source.topic);
+        let new_topics: BTreeSet<_> = names.filter(|name| !self.topics.contains_key(*name)).cloned().collect();
+        if !new_topics.is_empty() && self.topics.len() + new_topics.len() > MAX_SOURCE_TOPICS {
+            return Err(ScanError::TooManySources { topics: MAX_SOURCE_TOPICS, partitions: MAX_SOURCE_PARTITIONS });
+        }
+        self.topics.extend(look_up(self.scope.admin, &new_topics).await?);
+        Ok(())
+    }
+
+    /// Fetches the records at the source coordinates. An offset within the log may still hold none, because it is a transaction
+    /// marker or compaction has removed it.
+    pub async fn fetch_originals(
+        &self,
+        dead_letters: &[DeadLetter],
+        fetch: Fetch,
+        summarize: impl Fn(&Record) -> RecordSummary + Sync,
+    ) -> Result<Originals, ScanError> {
+        let rules = self.rules();
+        let wanted = dead_letters.iter().filter(|dead_letter| rules.fetches(dead_letter, fetch));
+        let sources: Vec<_> = wanted.map(|dead_letter| &dead_letter.source).collect();
+        let summarize = |record: Record, _: &mut BytesMut| summarize(&record);
+        let stable: Vec<_> = sources.iter().copied().filter(|source| rules.is_stable(source)).collect();
+        let committed = self.committed.fetch_as(stable, summarize).await?;
+        let others: Vec<_> = sources.into_iter().filter(|source| committed.get(source).is_none()).collect();
+        let uncommitted = self.uncommitted.fetch_as(others, summarize).await?;
+        Ok(Originals { committed, uncommitted })
+    }
+
+    /// Identifies the message of each dead letter and decides its state. `embedded` computes the fingerprint of the embedded
+    /// payload at an index, which is often not needed.
+    pub async fn classify(
+        &mut self,
+        dead_letters: Vec<DeadLetter>,
+        embedded: impl Fn(usize) -> Option<Fingerprint>,
+        originals: &Originals,
+        fetch: Fetch,
+    ) -> Result<Vec<Message>, ScanError> {
+        let rules = self.rules();
+        let identify = |(index, dead_letter)| rules.identify(dead_letter, || embedded(index), originals, fetch);
+        let mut messages: Vec<_> = dead_letters.into_iter().enumerate().map(identify).collect();
+        self.trace_origins(&mut messages).await?;
+        self.recheck_log_starts(&messages, originals, fetch).await?;
+        let rules = self.rules();
+        messages.iter_mut().for_each(|message| rules.decide(message, originals, fetch));
+        Ok(messages)
+    }
+
+    /// Follows the ledger where one step does not lead to the origin, or to the first failure.
+    async fn trace_origins(&mut self, messages: &mut [Message]) -> Result<(), ScanError> {
+        let lineage = &*self.past.lineage;
+        let mut traced = Vec::new();
+        let mut links = Vec::new();
+        for (index, message) in messages.iter().enumerate().filter(|(_, message)| message.replayed.is_some()) {
+            let Some(link) = lineage.link(message.source()) else { continue };
+            if link.origin().is_none() || (self.traces_first_failure && message.returns() > 0) {
+                traced.push(index);
+                links.push((link, message.source().into()));
+            }
+        }
+        let traces = self.tracer.trace(lineage, self.scope.group, links).await?;
+        for (index, trace) in traced.into_iter().zip(traces) {
+            if let Some(replayed) = &mut messages[index].replayed {
+                replayed.origin = trace.origin;
+                replayed.is_origin_known = trace.is_origin_known;
+                replayed.first_failed_at = trace.first_failed_at;
+            }
+        }
+        Ok(())
+    }
+
+    /// A record that was deleted between the topic's lookup and the fetch looks like a marker, which would close its message.
+    async fn recheck_log_starts(
+        &mut self,
+        messages: &[Message],
+        originals: &Originals,
+        fetch: Fetch,
+    ) -> Result<(), ScanError> {
+        let rules = self.rules();
+        let markers = messages.iter().filter(|message| rules.is_marker(message, originals, fetch));
+        let names = markers.map(|message| message.dead_letter.source.topic.clone()).collect();
+        for (name, latest) in look_up(self.scope.admin, &names).await? {
+            if let Some(topic) = self.topics.get_mut(&name) {
+                advance_log_starts(topic, &latest);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The log ends stay as they are, because nothing beyond them was fetched.
+fn advance_log_starts(topic: &mut TopicInfo, latest: &TopicInfo) {
+    let is_same_topic = topic.found().map(|found| found.id) == latest.found().map(|found| found.id);
+    for (partition, range) in &mut topic.log_ranges {
+        let latest = latest.log_ranges.get(partition).filter(|_| is_same_topic);
+        range.start = latest.map_or(range.end, |latest| latest.start.min(range.end)).max(range.start);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kafka::TopicId;
+    use crate::kafka::admin::{Topic, TopicLookup};
+    use crate::scan::samples;
+
+    #[test]
+    fn records_deleted_during_a_scan_leave_the_log() {
+        let log = |offsets| samples::topic_info("orders", offsets, &[]);
+        let recreated = TopicLookup::Found(Topic { id: TopicId::from_u128(2), ..samples::topic("orders") });
+        let rows = [
+            (log(0..20), 0..10),
+            (log(4..20), 4..10),
+            (log(15..20), 10..10),
+            (TopicInfo { lookup: recreated, ..log(0..20) }, 10..10),
+        ];
+        for (latest, expected) in rows {
+            let mut topic = log(0..10);
+            advance_log_starts(&mut topic, &latest);
+            assert_eq!(topic.log_ranges[&0].start..topic.log_ranges[&0].end, expected);
+        }
+    }
+}

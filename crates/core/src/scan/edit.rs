@@ -1,0 +1,227 @@
+//! Applies `spec.edit` to records. Previews, diffs and the engine all use [`Editor::apply`], so they agree on every byte.
+
+mod headers;
+pub mod pass;
+#[cfg(test)]
+mod tests;
+
+use super::prepare::EDITED;
+use crate::api::dlq_query::{AnswerKey, NewValue};
+use crate::api::{self, HeaderEditError};
+use crate::kafka::TopicId;
+use crate::kafka::record::Record;
+use crate::ledger::ReplayRef;
+use crate::schemas::{PayloadError, Payloads, RecordRef};
+use futures::stream::{self, BoxStream, StreamExt};
+use redrive_payload::edit::{self, Outcome};
+use redrive_payload::{DecodedMessage, Decoder};
+use serde_json::json;
+use sha2::{Digest, Sha256};
+use std::sync::Arc;
+
+/// Records are edited in parallel tasks of this many. With the number of tasks, it bounds the results held in memory.
+const RECORDS_PER_TASK: usize = 32;
+const MAX_TASKS: usize = 4;
+/// A task yields after a record of this size, so that it does not hold up a worker thread for long.
+const LARGE_RECORD_BYTES: usize = 64 << 10;
+
+/// The key that new values are encrypted to. It exists only in the memory of one leader, for one term.
+#[derive(Clone)]
+pub struct EditKey(Arc<AnswerKey>);
+
+impl Default for EditKey {
+    fn default() -> Self {
+        Self(Arc::new(AnswerKey::generate()))
+    }
+}
+
+impl EditKey {
+    pub fn public(&self) -> String {
+        self.0.public()
+    }
+}
+
+/// The name that binds a new value to a queue.
+pub fn queue_name(namespace: &str, dead_letter_topic: TopicId, group: &str) -> String {
+    format!("{namespace}/{dead_letter_topic}/{group}")
+}
+
+/// Why an edit cannot be applied to any message.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum InvalidEdit {
+    #[error("spec.edit.rules[{}] is not valid: {}", .0.rule, .0.error)]
+    Rule(edit::EditError),
+    #[error(transparent)]
+    Header(#[from] HeaderEditError),
+    #[error(
+        "the new value cannot be decrypted, because the operator's leader has changed since it was submitted; nothing is sent. Edit the message again"
+    )]
+    KeyLost,
+    #[error(
+        "the new value was written for another queue, or the dead-letter topic was recreated; nothing is sent. Edit the message again"
+    )]
+    OtherQueue,
+}
+
+/// Why one message cannot be edited. It never quotes the payload.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum EditFailure {
+    #[error(transparent)]
+    Value(edit::Failure),
+    #[error("the new value was written for another message")]
+    OtherMessage,
+    #[error("the edit is no longer available, because the operator's leader or the CRD has changed")]
+    Unavailable,
+}
+
+/// A record that a replay would send.
+pub struct Editable {
+    /// The partition and offset of its dead letter.
+    pub dead_letter: (i32, i64),
+    /// The source topic, on which its schema may depend.
+    pub topic: String,
+    pub record: Record,
+    /// The replay that wrote the record, according to the ledger.
+    pub replay: Option<Arc<ReplayRef>>,
+}
+
+impl Editable {
+    /// Whether the record is the result of an edit, or at least of a replay that had one.
+    pub fn is_from_edit(&self) -> bool {
+        self.replay.as_ref().is_some_and(|replay| replay.edit_digest.is_some() || self.record.header(EDITED).is_some())
+    }
+
+    pub fn decode<'a>(&'a self, decoder: &'a Decoder) -> DecodedMessage<'a> {
+        let Record { key, value, headers, .. } = &self.record;
+        let headers = headers.iter().map(|header| (header.key, header.value));
+        decoder.message(&self.topic, key.as_deref(), value.as_deref(), headers)
+    }
+}
+
+pub enum Applied {
+    Unchanged,
+    /// The record returned from a replay with the same edit. Applying a rule twice could corrupt it.
+    AlreadyEdited,
+    Changed(Record),
+}
+
+enum ValueChange {
+    Keep,
+    Rules(edit::Edit),
+    Replace(NewValue),
+    Unavailable,
+}
+
+pub struct Editor {
+    pub digest: String,
+    value: ValueChange,
+    set_headers: Vec<api::NewHeader>,
+    remove_headers: Vec<String>,
+}
+
+impl Editor {
+    /// Checks everything that does not depend on the leader or the queue.
+    pub fn validate(spec: &api::Edit) -> Result<edit::Edit, InvalidEdit> {
+        spec.check_headers()?;
+        edit::Edit::parse(&spec.rules).map_err(|error| InvalidEdit::Rule(error.redacted()))
+    }
+
+    /// `queue` is the [`queue_name`].
+    pub fn new(spec: &api::Edit, key: &EditKey, queue: &str) -> Result<Self, InvalidEdit> {
+        let rules = Self::validate(spec)?;
+        let open = |sealed: &String| NewValue::open(sealed, &key.0).ok_or(InvalidEdit::KeyLost);
+        let new_value = spec.sealed_value.as_ref().map(open).transpose()?;
+        let salted = new_value.as_ref().map(|new| [&new.salt, &new.document]);
+        let normalized = edit::normalize(&spec.rules);
+        let digest = Sha256::digest(json!([salted, normalized, spec.set_headers, spec.remove_headers]).to_string());
+        let value = match new_value {
+            Some(new) if new.queue != queue => return Err(InvalidEdit::OtherQueue),
+            Some(new) => ValueChange::Replace(new),
+            None if spec.rules.is_empty() => ValueChange::Keep,
+            None => ValueChange::Rules(rules),
+        };
+        Ok(Self {
+            digest: hex::encode(digest),
+            value,
+            set_headers: spec.set_headers.clone(),
+            remove_headers: spec.remove_headers.clone(),
+        })
+    }
+
+    /// Stands in for the edit of a started replay that this process cannot reproduce. It fails every message.
+    pub fn unavailable(digest: &str) -> Self {
+        Self { digest: digest.into(), value: ValueChange::Unavailable, set_headers: vec![], remove_headers: vec![] }
+    }
+
+    pub fn apply(&self, decoder: &Decoder, editable: &Editable) -> Result<Applied, EditFailure> {
+        if self.has_edited(editable) {
+            return Ok(Applied::AlreadyEdited);
+        }
+        let outcome = match &self.value {
+            ValueChange::Keep => Outcome::Unchanged,
+            ValueChange::Rules(rules) => rules.apply(&editable.decode(decoder)),
+            ValueChange::Replace(new) if (new.partition, new.offset) == editable.dead_letter => {
+                edit::replace(&editable.decode(decoder), &new.document)
+            }
+            ValueChange::Replace(_) => return Err(EditFailure::OtherMessage),
+            ValueChange::Unavailable => return Err(EditFailure::Unavailable),
+        };
+        let headers = headers::apply(&editable.record.headers, &self.set_headers, &self.remove_headers);
+        let value = match outcome {
+            Outcome::Failed(failure) => return Err(EditFailure::Value(failure)),
+            Outcome::Unchanged if headers.is_none() => return Ok(Applied::Unchanged),
+            Outcome::Unchanged => editable.record.value.clone(),
+            Outcome::Changed(edited) => Some(edited.bytes.into()),
+        };
+        let headers = headers.unwrap_or_else(|| editable.record.headers.clone());
+        Ok(Applied::Changed(Record { key: editable.record.key.clone(), value, headers, ..editable.record }))
+    }
+
+    /// The header survives later replays, and the ledger covers an embedded payload, which has no headers. Anyone can write the
+    /// header, so it counts only on a replayed record.
+    fn has_edited(&self, editable: &Editable) -> bool {
+        editable.replay.as_ref().is_some_and(|replay| {
+            replay.edit_digest.as_ref() == Some(&self.digest)
+                || editable.record.header(EDITED) == Some(self.digest.as_bytes())
+        })
+    }
+
+    /// Loads the schemas that the records need, and edits them. Yields what `extract` keeps of each result, in order.
+    pub async fn apply_all<T: Send + 'static>(
+        self: &Arc<Self>,
+        payloads: &Payloads,
+        editables: Vec<Editable>,
+        extract: impl Fn(Editable, Result<Applied, EditFailure>) -> T + Clone + Send + Sync + 'static,
+    ) -> Result<BoxStream<'static, T>, PayloadError> {
+        let decoder = self.decoder(payloads, &editables).await?;
+        let editor = self.clone();
+        let spawn = move |editables: Vec<Editable>| {
+            let (editor, decoder, extract) = (editor.clone(), decoder.clone(), extract.clone());
+            crate::task::spawn(async move {
+                let mut results = Vec::with_capacity(editables.len());
+                for editable in editables {
+                    if editable.record.size() > LARGE_RECORD_BYTES {
+                        tokio::task::yield_now().await;
+                    }
+                    let applied = editor.apply(&decoder, &editable);
+                    results.push(extract(editable, applied));
+                }
+                results
+            })
+        };
+        let tasks = stream::iter(editables).chunks(RECORDS_PER_TASK).map(spawn).buffered(MAX_TASKS);
+        Ok(tasks.flat_map(stream::iter).boxed())
+    }
+
+    /// An edit of headers alone needs no schemas, and so works during a registry outage.
+    async fn decoder(&self, payloads: &Payloads, editables: &[Editable]) -> Result<Decoder, PayloadError> {
+        if matches!(self.value, ValueChange::Keep | ValueChange::Unavailable) {
+            return Ok(Decoder::default());
+        }
+        let mut values = Vec::with_capacity(editables.len());
+        for editable in editables {
+            values.push(RecordRef { key: None, ..RecordRef::new(&editable.topic, &editable.record) });
+        }
+        payloads.decoder(values).await
+    }
+}

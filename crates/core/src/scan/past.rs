@@ -1,0 +1,83 @@
+//! Reads what is known about a queue before its dead letters are scanned: the ledger, and the IDs of its source topics.
+
+use super::message::state_after;
+use super::scope::{ScanError, Scope};
+use super::timeline::{self, Timeline};
+use crate::kafka::{TopicId, parse_topic_id};
+use crate::ledger::{Action, History, HistoryCache, Ledger, Lineage, ReplayIndex};
+use crate::time::now;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+#[derive(Default)]
+pub struct Past {
+    pub dlq_id: TopicId,
+    pub history: Arc<History>,
+    pub lineage: Arc<Lineage>,
+    /// The actions of the scope's group on the scope's target.
+    pub index: ReplayIndex,
+    /// By topic name.
+    pub timelines: BTreeMap<String, Timeline>,
+}
+
+impl Past {
+    pub async fn read(
+        scope: &Scope<'_>,
+        dlq_id: TopicId,
+        ledger: Option<&Ledger>,
+        histories: &HistoryCache,
+    ) -> Result<Self, ScanError> {
+        let Scope { admin, settings, .. } = *scope;
+        let (history, lineage) = match ledger {
+            Some(ledger) => tokio::try_join!(
+                histories.read(ledger, admin, settings, dlq_id),
+                histories.lineage(ledger, admin, settings)
+            )?,
+            None => Default::default(),
+        };
+        let names = scope.sources.iter().map(|source| source.topic.clone()).chain(history.topics()).collect();
+        let mut past = Self::new(scope, dlq_id, history, lineage, &admin.topic_ids(&names).await?);
+        past.add_unrecorded_recreations(scope).await?;
+        Ok(past)
+    }
+
+    /// `current_ids` holds the ID of each existing topic that the history or the queue names.
+    pub fn new(
+        scope: &Scope<'_>,
+        dlq_id: TopicId,
+        history: Arc<History>,
+        lineage: Arc<Lineage>,
+        current_ids: &BTreeMap<String, TopicId>,
+    ) -> Self {
+        let mut timelines = timeline::build(scope.sources, &history, current_ids);
+        for topic in scope.trusted_sources {
+            timelines.entry(topic.clone()).or_default().trust();
+        }
+        let index = ReplayIndex::new(&history, dlq_id, scope.group, scope.target());
+        Self { dlq_id, history, lineage, index, timelines }
+    }
+
+    /// Returns the action that sent or dismissed this exact dead letter. Nothing else needs to be looked up about it.
+    pub fn closed_by(&self, partition: i32, offset: i64) -> Option<Action> {
+        let action = self.index.of_dead_letter(partition, offset)?;
+        (!state_after(action.kind).is_open() && !self.index.is_in_doubt(partition, offset)).then_some(action)
+    }
+
+    /// Handles topics that were recreated after the queue's last reconcile. Dead letters up to that reconcile come from the old
+    /// topic, and so do all others if the group has not read the new one yet.
+    async fn add_unrecorded_recreations(&mut self, scope: &Scope<'_>) -> Result<(), ScanError> {
+        for source in scope.sources {
+            let Some(timeline) = self.timelines.get_mut(&source.topic) else { continue };
+            if timeline.current().is_none_or(|current| Some(current) == parse_topic_id(&source.id)) {
+                continue;
+            }
+            let offsets = scope.group_offsets().await?;
+            let is_read = offsets.keys().any(|partition| partition.topic == source.topic);
+            let until = if is_read { scope.sources_checked_at } else { Some(now()) };
+            if let Some(until) = until {
+                timeline.extend_earlier(until);
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,190 @@
+//! Applies the content filters to the records of a scan, and loads the schemas that they turn out to need.
+//!
+//! Records are matched as they stream past and are not kept, so their schemas are not known in advance. A record whose schema is not
+//! loaded is only noted, and its batch is matched again after loading. That happens once for each new schema.
+
+use crate::api::{FilterReport, MAX_FILTER_REPORT_CHARS, MissingPath, Unmatched, clip};
+use crate::kafka::record::Record;
+use crate::scan::select::misses::Misses;
+use crate::scan::select::{ContentMatcher, Filter, Matcher, Verdict};
+use crate::schemas::{PayloadError, Payloads};
+use crate::signed;
+use parking_lot::Mutex;
+use redrive_payload::filter::{Coverage, Root};
+use redrive_payload::{DecodedMessage, Decoder, Format, Part, SchemaId};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Binary keys can look like any schema ID, so the IDs of earlier batches are forgotten once there are this many.
+const MAX_KEPT_SCHEMAS: usize = 256;
+const NEGATED_ITEMS: &str = "not applies to each item of [] on its own, so a message matches if any one item fails the condition. \
+    To select all other messages, replay or dismiss the matching ones first";
+const MALFORMED_BINARY: &str = "$malformed includes binary values that may be valid with the right schema. If the topic holds Avro or \
+    Protobuf, set or check spec.payload in the queue first";
+
+/// Who may read a [`FilterReport`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Audience {
+    /// Anyone who can read a status, so field names that may be payload data are left out.
+    Public,
+    /// Only the recipient of a sealed answer, who may read the messages anyway.
+    Sealed,
+}
+
+pub struct ContentScan {
+    matcher: ContentMatcher,
+    has_payload_filters: bool,
+    negates_items: bool,
+    reads_malformed: bool,
+    /// The parts that the filters may decode.
+    parts: Vec<Part>,
+    decoder: Decoder,
+    /// The source topics and registry schemas that `decoder` was loaded for.
+    topics: BTreeSet<String>,
+    schemas: BTreeSet<SchemaId>,
+    observed: Mutex<Observed>,
+}
+
+#[derive(Default)]
+struct Observed {
+    unloaded_schemas: BTreeSet<SchemaId>,
+    coverage: Coverage,
+    /// The first reason for each kind of failure.
+    reasons: BTreeMap<Filter, String>,
+    similar_header: Option<String>,
+    /// Whether `$malformed` has matched a value that is not JSON, and so depends on the configured schemas.
+    has_malformed_binary: bool,
+}
+
+impl ContentScan {
+    pub fn new(matcher: &Matcher) -> Self {
+        let content = matcher.content();
+        let mut paths = matcher.filters().iter().flat_map(redrive_payload::Filter::paths);
+        Self {
+            matcher: content.clone(),
+            has_payload_filters: !matcher.filters().is_empty() || !matcher.searches().is_empty(),
+            negates_items: matcher.filters().iter().any(redrive_payload::Filter::negates_items),
+            reads_malformed: paths.any(|path| path.root == Root::Malformed),
+            parts: [Part::Key, Part::Value].into_iter().filter(|part| content.decodes(*part)).collect(),
+            decoder: Decoder::default(),
+            topics: BTreeSet::new(),
+            schemas: BTreeSet::new(),
+            observed: Observed { coverage: Coverage::new(matcher.filters()), ..Observed::default() }.into(),
+        }
+    }
+
+    pub fn decodes(&self) -> bool {
+        !self.parts.is_empty()
+    }
+
+    /// Must be called with the source topics of each batch before its records are matched.
+    pub async fn prepare(&mut self, payloads: &Payloads, topics: &BTreeSet<&str>) -> Result<(), PayloadError> {
+        if self.schemas.len() <= MAX_KEPT_SCHEMAS && topics.iter().all(|topic| self.topics.contains(*topic)) {
+            return Ok(());
+        }
+        let topics = self.topics.iter().cloned().chain(topics.iter().map(|topic| topic.to_string())).collect();
+        self.load(payloads, topics, BTreeSet::new()).await
+    }
+
+    /// Loads the schemas that the records matched so far were lacking. If it returns true, they must be matched again.
+    pub async fn load_missing(&mut self, payloads: &Payloads) -> Result<bool, PayloadError> {
+        let mut schemas = std::mem::take(&mut self.observed.get_mut().unloaded_schemas);
+        if schemas.is_empty() {
+            return Ok(false);
+        }
+        schemas.extend(&self.schemas);
+        self.load(payloads, self.topics.clone(), schemas).await.map(|()| true)
+    }
+
+    async fn load(
+        &mut self,
+        payloads: &Payloads,
+        topics: BTreeSet<String>,
+        schemas: BTreeSet<SchemaId>,
+    ) -> Result<(), PayloadError> {
+        self.decoder = payloads.decoder_with(&topics, &self.parts, schemas.clone()).await?;
+        self.topics = topics;
+        self.schemas = schemas;
+        Ok(())
+    }
+
+    /// The first filter that rejects an original record.
+    pub fn miss(&self, topic: &str, original: &Record) -> Option<Filter> {
+        if self.matcher.is_empty() {
+            return None;
+        }
+        let miss = self.verdict(topic, original, false).miss();
+        if miss == Some(Filter::HeaderNames) {
+            let similar = &mut self.observed.lock().similar_header;
+            *similar = similar.take().or_else(|| self.matcher.similar_header(original));
+        }
+        miss
+    }
+
+    pub fn verdict(&self, topic: &str, record: &Record, lacks_headers: bool) -> Verdict {
+        let headers = record.headers.iter().map(|header| (header.key, header.value));
+        let message = self.decoder.message(topic, record.key.as_deref(), record.value.as_deref(), headers);
+        if !self.has_schemas(topic, &message) {
+            return Verdict::Unknown;
+        }
+        if let Some(filter) = self.matcher.exact_miss(&message, lacks_headers) {
+            return Verdict::Miss(filter);
+        }
+        let verdict = self.matcher.verdict(&message, lacks_headers);
+        let mut observed = self.observed.lock();
+        if verdict != Verdict::Unknown {
+            observed.coverage.observe(&message);
+        }
+        if self.reads_malformed && verdict == Verdict::Match {
+            observed.has_malformed_binary |= message.is_malformed() && message.value().format != Format::Json;
+        }
+        if let Verdict::Failed(filter, reason) = &verdict {
+            // A summary separates its parts with semicolons.
+            observed.reasons.entry(*filter).or_insert_with(|| reason.replace("; ", ", "));
+        }
+        verdict
+    }
+
+    fn has_schemas(&self, topic: &str, message: &DecodedMessage<'_>) -> bool {
+        let needed = self.parts.iter().filter_map(|&part| {
+            let bytes = if part == Part::Key { message.raw_key() } else { message.raw_value() };
+            self.decoder.needed_schema(topic, part, bytes?, message.raw_headers())
+        });
+        let unloaded: Vec<_> = needed.filter(|id| !self.schemas.contains(id)).collect();
+        if !unloaded.is_empty() {
+            self.observed.lock().unloaded_schemas.extend(&unloaded);
+        }
+        unloaded.is_empty()
+    }
+
+    /// A header name that closely resembles one that the selection asks for, to suggest if nothing matches.
+    pub fn similar_header(&self) -> Option<String> {
+        self.observed.lock().similar_header.clone()
+    }
+
+    /// Returns `None` if the selection has neither `where` nor `contains`.
+    pub fn report(&self, misses: &Misses, audience: Audience) -> Option<FilterReport> {
+        if !self.has_payload_filters {
+            return None;
+        }
+        let observed = self.observed.lock();
+        let short = |text: String| clip(&text, MAX_FILTER_REPORT_CHARS);
+        let unmatched = |filter| {
+            let messages = Some(signed(misses.count(filter))).filter(|count| *count > 0)?;
+            Some(Unmatched { messages, reason: short(observed.reasons.get(&filter)?.clone()) })
+        };
+        let describe = |missing: &redrive_payload::filter::MissingPath| {
+            let (path, nearest) = match audience {
+                Audience::Sealed => (missing.path.to_string(), missing.nearest().map(|path| path.to_string())),
+                Audience::Public => (missing.path.redacted(), missing.public_nearest().map(|path| path.redacted())),
+            };
+            MissingPath { path: short(path), nearest: nearest.map(short), unchecked: !missing.was_checked() }
+        };
+        let cautions = [(self.negates_items, NEGATED_ITEMS), (observed.has_malformed_binary, MALFORMED_BINARY)];
+        Some(FilterReport {
+            cautions: cautions.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.into()).collect(),
+            failed: unmatched(Filter::WhereFailed),
+            undecodable: unmatched(Filter::Undecodable),
+            missing_paths: observed.coverage.missing().iter().map(describe).collect(),
+        })
+    }
+}

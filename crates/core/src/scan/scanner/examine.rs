@@ -1,0 +1,136 @@
+//! Inspects the record that a replay would send for a selected message. Pure.
+
+use super::{Content, Scanner};
+use crate::api::text::MAX_TOPIC_NAME_BYTES;
+use crate::kafka::Coordinates;
+use crate::kafka::record::{Header, Record};
+use crate::queue::format::broker::MAX_CONTEXT_BYTES;
+use crate::scan::added_partitions::HashedKey;
+use crate::scan::classifier::Originals;
+use crate::scan::message::Message;
+use crate::scan::prepare::{self, TargetLimits};
+use crate::scan::record_summary::{RecordSummary, SummaryOptions};
+use crate::scan::resolve::{PayloadSource, is_implausible, is_too_early};
+use crate::scan::result::Findings;
+use crate::scan::timeline::Age;
+use crate::scan::topics::TopicInfo;
+use crate::time::Millis;
+
+/// What the messages of one source topic are checked against. Parsing topic configs for each message would be slow.
+pub(super) struct SourceLimits {
+    pub topic: String,
+    partitions: u32,
+    retention: Option<Millis>,
+    /// `None` if the scan is not for a replay, or if the target's configs are unknown.
+    target: Option<TargetLimits>,
+}
+
+impl SourceLimits {
+    /// Whether an original record is in the last tenth of its retention time.
+    fn expires_soon(&self, timestamp: Millis, now: Millis) -> bool {
+        self.retention.is_some_and(|retention| timestamp >= 0 && now - timestamp >= retention - retention / 10)
+    }
+
+    /// `None` if the source has one partition, which every hash fits.
+    fn hashed_key(&self, hashes: [u32; 3]) -> Option<HashedKey> {
+        (self.partitions > 1).then_some(HashedKey { hashes, partitions: self.partitions })
+    }
+}
+
+impl Scanner<'_> {
+    pub(super) fn source_limits(&self, topic: &str) -> SourceLimits {
+        let topics = &self.classifier.topics;
+        // A dead-letter topic that stands in for the source says nothing about how its producers partition.
+        let source = topics.get(topic).filter(|_| !self.classifier.scope.format.lacks_coordinates(topic));
+        let target = self.classifier.scope.send.and_then(|send| topics.get(send.target.unwrap_or(topic)));
+        SourceLimits {
+            topic: topic.to_owned(),
+            partitions: source.map_or(0, |source| source.log_ranges.len() as u32),
+            retention: source.and_then(TopicInfo::retention),
+            target: target.and_then(TopicInfo::target_limits),
+        }
+    }
+
+    /// Collects the findings about the `record` that would be sent, or about its absence.
+    pub(super) fn examine(
+        &self,
+        message: &Message,
+        content: &Content,
+        record: Option<RecordSummary>,
+        originals: &Originals,
+        limits: &SourceLimits,
+    ) -> Findings {
+        let Message { dead_letter, resolution, .. } = message;
+        let source = &dead_letter.source;
+        let rules = self.classifier.rules();
+        let lacks_coordinates = self.classifier.scope.format.lacks_coordinates(&source.topic);
+        let mut findings = Findings {
+            context_too_large: content.context_bytes > MAX_CONTEXT_BYTES,
+            implausible: is_implausible(dead_letter.timestamp, rules.now) || is_too_early(dead_letter.timestamp),
+            not_committed: message.is_source_current && !lacks_coordinates && self.is_uncommitted(source),
+            inexact: message.has_only_inexact_copy() || (lacks_coordinates && !dead_letter.is_exact),
+            ..Findings::default()
+        };
+        let Some(record) = record else {
+            let source_record = originals.get(source);
+            findings.compacted_away =
+                source_record.is_none() && rules.can_be_read(source) && rules.is_compacted(source);
+            if resolution.replaced && rules.age(dead_letter) != Age::Earlier {
+                findings.newer_timestamp = source_record.map(|record| record.info.timestamp);
+            }
+            return findings;
+        };
+        if resolution.payload == PayloadSource::Original {
+            let timestamp = record.info.timestamp;
+            findings.original_timestamp = Some(timestamp);
+            findings.aborted = originals.uncommitted.get(source).is_some() && rules.is_stable(source);
+            findings.implausible |= is_implausible(timestamp, rules.now);
+            findings.expires_soon = limits.expires_soon(timestamp, rules.now);
+        }
+        if !resolution.replaced {
+            findings.key = record.info.key;
+        }
+        findings.hashed_key = record.hashes.and_then(|hashes| limits.hashed_key(hashes));
+        if let Some(target) = limits.target {
+            let context = if findings.context_too_large { 0 } else { content.context_bytes };
+            let overhead = self.overhead(source.topic.len(), message.origin().topic.len());
+            findings.too_large = !record.fits(&target, overhead + context);
+            findings.keyless = target.requires_key && record.info.key.is_none();
+        }
+        findings
+    }
+
+    /// Whether the group may still receive the record by itself. One that retention has deleted is out of its reach.
+    fn is_uncommitted(&self, source: &Coordinates) -> bool {
+        let Some(committed) = self.classifier.scope.committed else { return false };
+        let position = committed.get(&source.topic_partition()).and_then(|offset| offset.start);
+        position.is_none_or(|position| position <= source.offset) && self.classifier.rules().can_be_read(source)
+    }
+
+    pub(super) fn forwarded_context_bytes(&self, record: &Record) -> usize {
+        if !self.classifier.scope.send.is_some_and(|send| send.forwards_error_headers) {
+            return 0;
+        }
+        prepare::context_headers(record).map(Header::framed_size).sum()
+    }
+
+    pub(super) fn summary_options(&self, contents: &[Content]) -> SummaryOptions {
+        let fingerprint =
+            self.classifier.scope.format.is_exact() && contents.iter().any(|content| content.embedded.is_some());
+        if self.classifier.scope.send.is_none() {
+            return SummaryOptions { fingerprint, hashes: false, max_bytes: usize::MAX };
+        }
+        let context = contents.iter().map(|content| content.context_bytes.min(MAX_CONTEXT_BYTES)).max().unwrap_or(0);
+        let overhead = self.overhead(MAX_TOPIC_NAME_BYTES, MAX_TOPIC_NAME_BYTES) + context;
+        let smallest_limit = self.classifier.topics.values().filter_map(TopicInfo::max_message_bytes).min();
+        let max_bytes = smallest_limit.map_or(usize::MAX, |limit| (limit as usize).saturating_sub(overhead));
+        SummaryOptions { fingerprint, hashes: true, max_bytes }
+    }
+
+    /// An upper bound on the bytes that a replay adds to a record, given the lengths of two topic names.
+    fn overhead(&self, source_len: usize, origin_len: usize) -> usize {
+        let scope = self.classifier.scope;
+        let replay_len = scope.send.map_or(0, |send| send.replay.len());
+        prepare::max_overhead([scope.dead_letter_topic.len(), source_len, origin_len, replay_len])
+    }
+}

@@ -1,0 +1,137 @@
+//! The inputs and errors of a scan.
+
+use super::select::ParseSelectionError;
+use crate::api::SourceStatus;
+use crate::kafka::TopicPartition;
+use crate::kafka::admin::{Admin, AdminError, BrokerError, TopicLookup};
+use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::reader::ReadError;
+use crate::kafka::settings::Settings;
+use crate::kafka::share_groups::ShareOffsets;
+use crate::ledger::LedgerError;
+use crate::queue::Queue;
+use crate::queue::format::Format;
+use crate::queue::settlement::SettlementRule;
+use crate::schemas::{PayloadError, Payloads};
+use crate::time::Millis;
+
+#[derive(Debug, thiserror::Error)]
+pub enum ScanError {
+    #[error(transparent)]
+    Admin(#[from] AdminError),
+    #[error(transparent)]
+    ReadTopic(#[from] ReadError),
+    #[error(transparent)]
+    ReadLedger(#[from] LedgerError),
+    #[error(transparent)]
+    InvalidSelection(#[from] ParseSelectionError),
+    #[error("cannot load the schemas that the filters need: {0}")]
+    LoadSchemas(#[from] PayloadError),
+    #[error("cannot load the schemas that the edit needs: {0}")]
+    LoadEditSchemas(#[source] PayloadError),
+    #[error("dead-letter topic {topic} was not found ({lookup:?}); check the conditions of the queue")]
+    DeadLetterTopicNotFound { topic: String, lookup: Option<TopicLookup> },
+    #[error("cannot read the offsets of {partition}: {error}")]
+    ReadOffsets { partition: TopicPartition, error: BrokerError },
+    #[error("the brokers returned no offsets for {partition}")]
+    MissingOffsets { partition: TopicPartition },
+    #[error(
+        "the dead letters name more than {topics} source topics or {partitions} partitions, and may be forged. Narrow the selection in a new preview: selection.sourceTopics (--source-topic), sourcePartitions or limit"
+    )]
+    TooManySources { topics: usize, partitions: usize },
+    #[error(
+        "counting the open messages would take more than {mebibytes} MiB of memory. Replay or dismiss some, or shorten the dead-letter topic's retention"
+    )]
+    TooManyToCount { mebibytes: usize },
+    #[error(
+        "selection.remainderOf names {0}, but the ledger has no replay of this queue with that name or UID. Check the name in the log of replays; one that never started has no remainder"
+    )]
+    ReplayNotFound(String),
+    #[error("cannot read the configs of group {group}: {error}. Grant DescribeConfigs on the group")]
+    ReadConfigs { group: String, error: BrokerError },
+}
+
+/// The queue to scan, and how to interpret its dead letters.
+pub struct Scope<'a> {
+    pub admin: &'a Admin,
+    pub settings: &'a Settings,
+    pub dead_letter_topic: &'a str,
+    pub group: &'a str,
+    pub format: &'a Format,
+    pub settlement: &'a SettlementRule,
+    /// The group's committed offsets, if the scan is to find the messages that it has not passed.
+    pub committed: Option<&'a ShareOffsets>,
+    pub payloads: &'a Payloads,
+    /// The recorded IDs of the source topics.
+    pub sources: &'a [SourceStatus],
+    /// When those IDs were last seen to be current, if that is known.
+    pub sources_checked_at: Option<Millis>,
+    /// The source topics that the user declares were not recreated.
+    pub trusted_sources: &'a [String],
+    /// Set if the scan is for a replay, so that records are checked against their target.
+    pub send: Option<SendOptions<'a>>,
+    pub skipped: PreviewSkips,
+}
+
+/// How a replay would send the selected messages.
+#[derive(Clone, Copy)]
+pub struct SendOptions<'a> {
+    /// `<namespace>/<name>` of the DLQReplay.
+    pub replay: &'a str,
+    /// The target topic, or `None` to send each message back to its source.
+    pub target: Option<&'a str>,
+    pub forwards_error_headers: bool,
+}
+
+/// Dead letters that a preview skipped for a reason that may no longer be visible. Its replay must skip them too, or it
+/// would select more than the preview showed.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct PreviewSkips {
+    /// Another replay was about to send these, and may have turned out not to.
+    pub in_doubt: PartitionSets,
+    /// These have no message, which cannot be seen once retention has passed their source offset.
+    pub phantoms: PartitionSets,
+}
+
+impl<'a> Scope<'a> {
+    /// A scope for reading the queue without sending anything.
+    pub fn new(queue: &'a Queue) -> Self {
+        Self {
+            admin: &queue.admin,
+            settings: &queue.settings,
+            dead_letter_topic: &queue.dead_letter_topic,
+            group: &queue.group,
+            format: &queue.format,
+            settlement: &queue.settlement,
+            committed: None,
+            payloads: &queue.payloads,
+            sources: &queue.sources,
+            sources_checked_at: queue.sources_checked_at,
+            trusted_sources: &[],
+            send: None,
+            skipped: PreviewSkips::default(),
+        }
+    }
+
+    /// Reads the group's position in each of its partitions.
+    pub async fn group_offsets(&self) -> Result<ShareOffsets, ScanError> {
+        Ok(self.settlement.offsets(self.admin, self.group).await?)
+    }
+
+    /// The target topic, if it is not each message's source.
+    pub fn target(&self) -> Option<&'a str> {
+        self.send?.target
+    }
+}
+
+impl ScanError {
+    /// Whether Kafka did not respond, as opposed to responding with an error.
+    pub fn is_unreachable(&self) -> bool {
+        match self {
+            Self::Admin(error) => error.is_unreachable(),
+            Self::ReadTopic(error) => error.is_unreachable(),
+            Self::ReadLedger(error) => error.is_unreachable(),
+            _ => false,
+        }
+    }
+}

@@ -1,0 +1,215 @@
+//! Loads the schemas that decoding needs, from a schema registry or from ConfigMaps. `queue.payloads` is the entry point.
+
+mod cache;
+mod config_map;
+mod error;
+mod health;
+mod metrics;
+mod registry;
+mod store;
+
+pub use error::{PayloadError, RegistryError};
+pub use health::SchemaHealth;
+pub use metrics::RegistryMetrics;
+pub use store::SchemaStore;
+
+use self::cache::Lookup;
+use self::registry::RegistryClient;
+use crate::api::{self, PayloadSpec, QueueResource, RecordPart};
+use crate::kafka::record::{Headers, Record};
+use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt, stream};
+use redrive_payload::{Decoder, IdType, Part, Schema, SchemaError, SchemaId, Schemas, Settings};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::OnceCell;
+use tokio::time::Instant;
+
+const MAX_CONCURRENT_LOOKUPS: usize = 8;
+/// The timeout for all lookups of one batch. It is below a query's timeout, so that the query can report the cause.
+const BATCH_TIMEOUT: Duration = Duration::from_secs(15);
+/// The estimated memory that the schemas of one batch may take.
+const MAX_BATCH_BYTES: usize = 64 << 20;
+
+/// The parts of a record that name its schemas. Set the key or the value to `None` if it will not be decoded.
+#[derive(Clone, Copy)]
+pub struct RecordRef<'a> {
+    /// The topic that the producer wrote the record to, also for a payload that is embedded in a dead letter.
+    pub topic: &'a str,
+    pub key: Option<&'a [u8]>,
+    pub value: Option<&'a [u8]>,
+    pub headers: &'a Headers,
+}
+
+impl<'a> RecordRef<'a> {
+    pub fn new(topic: &'a str, record: &'a Record) -> Self {
+        Self { topic, key: record.key.as_deref(), value: record.value.as_deref(), headers: &record.headers }
+    }
+
+    fn part(&self, part: Part) -> Option<&'a [u8]> {
+        match part {
+            Part::Key => self.key,
+            Part::Value => self.value,
+        }
+    }
+}
+
+/// Loads one queue's schemas. It is cheap to clone, and does no I/O until it is asked for a decoder. The default is the handle
+/// of a queue without `spec.payload`.
+#[derive(Clone, Default)]
+pub struct Payloads(Option<Arc<Loader>>);
+
+impl Payloads {
+    pub fn new(store: &SchemaStore, dlq: &dyn QueueResource) -> Self {
+        Self(dlq.payload().map(|spec| {
+            Arc::new(Loader {
+                store: store.clone(),
+                namespace: dlq.queue_namespace().into(),
+                registry: OnceCell::new(),
+                local: vec![OnceCell::new(); spec.schemas.len()],
+                spec: spec.clone(),
+            })
+        }))
+    }
+
+    /// Returns a decoder for these records, for anything that selects by payload. It fails if a schema could not be loaded,
+    /// because an outage must not change what is selected. An ID that the registry does not have is not a failure.
+    pub fn decoder<'a>(
+        &self,
+        records: impl IntoIterator<Item = RecordRef<'a>>,
+    ) -> BoxFuture<'a, Result<Decoder, PayloadError>> {
+        self.load(records).map(|(decoder, failure)| failure.map_or(Ok(decoder), Err)).boxed()
+    }
+
+    /// Like [`Self::decoder`], for a scan that does not keep its records: loads the registry schemas with these IDs, and the local
+    /// schemas for these parts of these topics.
+    pub async fn decoder_with(
+        &self,
+        topics: &BTreeSet<String>,
+        parts: &[Part],
+        ids: BTreeSet<SchemaId>,
+    ) -> Result<Decoder, PayloadError> {
+        let Some(loader) = &self.0 else { return Ok(Decoder::default()) };
+        let mut schemas = Schemas::default();
+        let is_used = |topic: &str, part| topics.contains(topic) && parts.contains(&part);
+        let local_failure = loader.add_local(&is_used, &mut schemas).boxed().await;
+        let failure = local_failure.or(loader.add_registered(ids, &mut schemas).boxed().await);
+        failure.map_or_else(|| Ok(Decoder::new(loader.settings(), schemas)), Err)
+    }
+
+    /// Returns a decoder with the schemas that could be loaded, and the first failure.
+    pub fn load<'a>(
+        &self,
+        records: impl IntoIterator<Item = RecordRef<'a>>,
+    ) -> BoxFuture<'a, (Decoder, Option<PayloadError>)> {
+        let Some(loader) = self.0.clone() else { return std::future::ready((Decoder::default(), None)).boxed() };
+        let records: Vec<_> = records.into_iter().collect();
+        async move { loader.load(&records).await }.boxed()
+    }
+}
+
+/// Reads each Secret and ConfigMap only once, so that all batches of a scan are decoded alike.
+struct Loader {
+    store: SchemaStore,
+    namespace: String,
+    spec: PayloadSpec,
+    registry: OnceCell<Arc<RegistryClient>>,
+    /// One for each of `spec.schemas`.
+    local: Vec<OnceCell<Schema>>,
+}
+
+impl Loader {
+    /// Returns a decoder with all the schemas that could be loaded, and the first failure.
+    async fn load(&self, records: &[RecordRef<'_>]) -> (Decoder, Option<PayloadError>) {
+        let mut schemas = Schemas::default();
+        let is_used =
+            |topic: &str, part| records.iter().any(|record| record.topic == topic && record.part(part).is_some());
+        let local_failure = self.add_local(&is_used, &mut schemas).await;
+        let settings = self.settings();
+        let ids = needed_ids(&Decoder::new(settings, schemas.clone()), records);
+        let registry_failure = self.add_registered(ids, &mut schemas).await;
+        (Decoder::new(settings, schemas), local_failure.or(registry_failure))
+    }
+
+    fn settings(&self) -> Settings {
+        Settings { registry: self.spec.schema_registry.as_ref().map(|spec| id_type(spec.id_type)) }
+    }
+
+    async fn add_local(
+        &self,
+        is_used: &(dyn Fn(&str, Part) -> bool + Sync),
+        schemas: &mut Schemas,
+    ) -> Option<PayloadError> {
+        let mut failure = None;
+        for (spec, cell) in self.spec.schemas.iter().zip(&self.local) {
+            let part = match spec.part {
+                RecordPart::Key => Part::Key,
+                RecordPart::Value => Part::Value,
+            };
+            if !is_used(&spec.topic, part) {
+                continue;
+            }
+            match cell.get_or_try_init(|| self.store.local_schema(&self.namespace, spec)).await {
+                Ok(schema) => schemas.insert_local(&spec.topic, part, schema.clone()),
+                Err(error) => failure = failure.or(Some(error)),
+            }
+        }
+        failure
+    }
+
+    async fn add_registered(&self, ids: BTreeSet<SchemaId>, schemas: &mut Schemas) -> Option<PayloadError> {
+        let spec = self.spec.schema_registry.as_ref()?;
+        if ids.is_empty() {
+            return None;
+        }
+        let registry = &self.registry.get_or_try_init(|| self.store.registry(&self.namespace, spec)).await;
+        let deadline = Instant::now() + BATCH_TIMEOUT;
+        let look_up = |id| async move {
+            match registry {
+                Ok(registry) => (id, self.store.registered_schema(registry, id, deadline).await),
+                Err(error) => (id, Err(error.clone())),
+            }
+        };
+        let mut lookups = stream::iter(ids).map(look_up).buffer_unordered(MAX_CONCURRENT_LOOKUPS);
+        let mut failure = None;
+        let mut total_bytes = 0;
+        while let Some((id, lookup)) = lookups.next().await {
+            total_bytes += lookup.as_ref().map_or(0, Lookup::size);
+            if total_bytes > MAX_BATCH_BYTES {
+                return Some(PayloadError::TooManySchemas);
+            }
+            match lookup {
+                Ok(Lookup::Found { schema, .. }) => schemas.insert(id, Ok(schema)),
+                Ok(Lookup::Invalid(error)) => schemas.insert(id, Err(error)),
+                Ok(Lookup::Missing) => schemas.insert_missing(id),
+                Err(error) => {
+                    schemas.insert(id, Err(SchemaError::new(error.cause())));
+                    failure = failure.or(Some(error));
+                }
+            }
+        }
+        failure
+    }
+}
+
+fn id_type(id_type: api::IdType) -> IdType {
+    match id_type {
+        api::IdType::Auto => IdType::Confluent,
+        api::IdType::ContentId => IdType::ContentId,
+        api::IdType::GlobalId => IdType::GlobalId,
+    }
+}
+
+fn needed_ids(decoder: &Decoder, records: &[RecordRef<'_>]) -> BTreeSet<SchemaId> {
+    let mut ids = BTreeSet::new();
+    let mut headers = Vec::new();
+    for record in records {
+        headers.clear();
+        headers.extend(record.headers.iter().map(|header| (header.key, header.value)));
+        for part in [Part::Key, Part::Value] {
+            ids.extend(record.part(part).and_then(|bytes| decoder.needed_schema(record.topic, part, bytes, &headers)));
+        }
+    }
+    ids
+}

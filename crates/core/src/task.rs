@@ -1,0 +1,78 @@
+//! Spawns tasks so that a panic is never lost.
+
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use tokio_util::task::AbortOnDropHandle;
+use tracing::Instrument;
+
+/// A part of the caller's work that runs in parallel to it. Awaiting the task resumes its panic in the caller, so the panic reaches
+/// the reconcile or replay that the work belongs to, which reports it. Dropping the task aborts it.
+///
+/// ```
+/// # #[tokio::main] async fn main() {
+/// let task = redrive_core::task::spawn(async { 6 * 7 });
+/// assert_eq!(task.await, 42);
+/// # }
+/// ```
+#[must_use = "dropping a task aborts it"]
+pub struct Task<T>(AbortOnDropHandle<T>);
+
+/// Runs `work` in the caller's span.
+pub fn spawn<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> Task<T> {
+    Task(AbortOnDropHandle::new(tokio::spawn(work.in_current_span())))
+}
+
+/// Runs `work` on a thread of its own, where it can't delay other tasks.
+pub fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Task<T> {
+    Task(AbortOnDropHandle::new(tokio::task::spawn_blocking(work)))
+}
+
+impl<T> Task<T> {
+    /// Lets the task run to its end without a caller. Only the process's panic hook then reports a panic.
+    pub fn detach(self) {
+        drop(self.0.detach());
+    }
+
+    pub fn is_finished(&self) -> bool {
+        self.0.is_finished()
+    }
+}
+
+impl<T> Future for Task<T> {
+    type Output = T;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
+        match ready!(Pin::new(&mut self.0).poll(context)).map_err(tokio::task::JoinError::try_into_panic) {
+            Ok(output) => Poll::Ready(output),
+            Err(Ok(panic)) => std::panic::resume_unwind(panic),
+            // Only a runtime that is shutting down cancels the task, and it is about to drop the caller too.
+            Err(Err(_)) => Poll::Pending,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::sync::oneshot;
+
+    #[tokio::test]
+    #[should_panic(expected = "in the inner task")]
+    async fn panic_reaches_the_outermost_caller() {
+        spawn(async { spawn_blocking(|| panic!("in the inner task")).await }).await
+    }
+
+    #[tokio::test]
+    async fn drop_aborts_unless_detached() {
+        for is_detached in [false, true] {
+            let (done, finished) = oneshot::channel();
+            let task = spawn(async move { done.send(()) });
+            if is_detached {
+                task.detach()
+            } else {
+                drop(task)
+            }
+            assert_eq!(finished.await.is_ok(), is_detached);
+        }
+    }
+}

@@ -1,0 +1,18 @@
+//! The wall clock, for timestamps, and the boot clock, for deadlines.
+
+use rustix::time::{ClockId, clock_gettime};
+use std::time::Duration;
+
+/// Milliseconds, as a duration or as a time since the Unix epoch.
+pub type Millis = i64;
+
+/// Returns the wall-clock time, for record timestamps.
+pub fn now() -> Millis {
+    jiff::Timestamp::now().as_millisecond()
+}
+
+/// Time since boot, including time the machine was suspended (CLOCK_BOOTTIME).
+pub fn boot_time() -> Duration {
+    let now = clock_gettime(ClockId::Boottime);
+    Duration::new(now.tv_sec.unsigned_abs(), u32::try_from(now.tv_nsec).unwrap_or(0))
+}

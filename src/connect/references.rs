@@ -1,0 +1,61 @@
+//! Gives the core the Secrets and ConfigMaps that a queue's spec names.
+
+use super::{ConnectError, ConnectionResolver};
+use crate::api::{Kafka, SchemaRegistry};
+use crate::kafka::settings::Settings;
+use crate::runtime::object;
+use futures::future::BoxFuture;
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::{Api, Client};
+use redrive_core::queue::resolver::{Files, RegistrySettings, ResolveError, Resolver};
+
+pub struct KubeResolver {
+    pub client: Client,
+    pub connections: ConnectionResolver,
+}
+
+impl Resolver for KubeResolver {
+    fn last_resolved(&self, namespace: &str, kafka: &Kafka) -> Option<Settings> {
+        self.connections.last_resolved(namespace, kafka)
+    }
+
+    fn registry<'a>(
+        &'a self,
+        namespace: &'a str,
+        registry: &'a SchemaRegistry,
+    ) -> BoxFuture<'a, Result<RegistrySettings, ResolveError>> {
+        Box::pin(async move { Ok(self.connections.resolve_registry(&self.client, namespace, registry).await?) })
+    }
+
+    fn config_map<'a>(
+        &'a self,
+        namespace: &'a str,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Option<Files>, ResolveError>> {
+        Box::pin(async move {
+            match object::get(&Api::namespaced(self.client.clone(), namespace), name).await {
+                Ok(config_map) => Ok(config_map.map(files)),
+                Err(error) => {
+                    Err(ConnectError::from_get_error("spec.payload.schemas", format!("ConfigMap {name}"), error).into())
+                }
+            }
+        })
+    }
+}
+
+/// `kubectl create configmap` puts a file in `data` or `binaryData` depending on whether it is valid UTF-8, which says nothing
+/// about its format.
+fn files(config_map: ConfigMap) -> Files {
+    let text = config_map.data.into_iter().flatten().map(|(key, text)| (key, text.into_bytes()));
+    let binary = config_map.binary_data.into_iter().flatten().map(|(key, bytes)| (key, bytes.0));
+    text.chain(binary).collect()
+}
+
+impl From<ConnectError> for ResolveError {
+    fn from(error: ConnectError) -> Self {
+        match error {
+            ConnectError::ApiServerUnavailable { .. } => Self::Unavailable(error.to_string()),
+            _ => Self::Invalid(error.to_string()),
+        }
+    }
+}

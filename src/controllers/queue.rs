@@ -1,0 +1,47 @@
+//! The controllers of the two kinds of queue, and the service that counts the open messages of both.
+
+mod common;
+mod consumer;
+mod share;
+
+use self::common::observe::CountService;
+use super::context::Context;
+use super::runner::Runner;
+use crate::api::QueueKind;
+use redrive_core::task;
+use std::sync::Arc;
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+
+/// Runs until `shutdown`, then finishes the reconciles in flight.
+pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
+    let (outdated_sender, mut outdated) = mpsc::unbounded_channel();
+    let counts = CountService::new(outdated_sender);
+
+    let share_runner = Runner::new(&context);
+    let share_queues = share_runner.objects();
+    context.metrics.watch_queues(share_queues.stores.clone());
+    let share = share::controller::Controller::new(context.clone(), share_queues.clone(), counts.clone());
+    let share = task::spawn(share_runner.run(Arc::new(share), shutdown.clone()));
+
+    let consumer_runner = Runner::new(&context);
+    let consumer_queues = consumer_runner.objects();
+    context.metrics.watch_consumer_queues(consumer_queues.stores.clone());
+    let consumer = consumer::controller::Controller::new(context.clone(), consumer_queues.clone(), counts.clone());
+    let consumer = task::spawn(consumer_runner.run(Arc::new(consumer), shutdown));
+
+    let enqueue_outdated = async {
+        while let Some(queue) = outdated.recv().await {
+            match queue.kind {
+                QueueKind::ShareGroupDLQ => share_queues.enqueue_named(&queue.namespace, &queue.name),
+                QueueKind::ConsumerGroupDLQ => consumer_queues.enqueue_named(&queue.namespace, &queue.name),
+            }
+        }
+    };
+    // The polls keep running during the last reconciles, which may be waiting for a lock that one holds.
+    tokio::select! {
+        _ = futures::future::join(share, consumer) => {}
+        () = counts.poll(&context) => {}
+        () = enqueue_outdated => {}
+    }
+}

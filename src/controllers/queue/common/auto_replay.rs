@@ -1,0 +1,160 @@
+//! Automatic replay: creates a DLQReplay when a queue's messages are due, as a CronJob creates Jobs.
+//!
+//! This is the last stage of a reconcile before the status is written. This file observes and applies; the modules are pure.
+
+mod decision;
+pub mod events;
+mod manifest;
+mod message;
+mod runs;
+mod schedule;
+#[cfg(test)]
+mod tests;
+
+use self::decision::{Decision, Inputs};
+use self::runs::ReplaySummary;
+use super::observe::snapshot::OpenCount;
+use super::plan::StatusUpdate;
+use crate::api::{AutoReplayState, AutoReplayStatus, DLQReplay, QueueKind, QueueResource};
+use crate::controllers::context::Context;
+use crate::kafka::admin::{Admin, AdminError};
+use crate::runtime::FIELD_MANAGER;
+use kube::Api;
+use kube::api::{DeleteParams, Patch, PatchParams, PostParams};
+use redrive_core::time::now;
+use serde_json::json;
+use std::time::Duration;
+
+/// How often a queue is reconciled while its automatic replay runs, and the shortest interval at which it polls for failures.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Whether the queue has automatic replay, or had it until now. Other queues skip this stage.
+pub fn applies_to(object: &dyn QueueResource) -> bool {
+    object.auto_replay().is_some() || previous_status(object).is_some()
+}
+
+/// Returns how often to check for new dead letters. A delay below the resync interval would otherwise have no effect.
+pub fn resync_interval(object: &dyn QueueResource, resync: Duration) -> Duration {
+    let Some(policy) = &object.auto_replay() else { return resync };
+    Duration::from_millis(policy.delay.as_millis().unsigned_abs()).max(POLL_INTERVAL).min(resync)
+}
+
+/// Starts, cancels and deletes automatic replays. Returns the new `status.autoReplay`, and when to reconcile again.
+pub async fn reconcile(
+    context: &Context,
+    object: &dyn QueueResource,
+    count: Option<&OpenCount>,
+    is_ready: bool,
+) -> (StatusUpdate<Box<AutoReplayStatus>>, Option<Duration>) {
+    let api = context.namespaced::<DLQReplay>(object.queue_namespace());
+    let kind = object.queue_kind();
+    let has_work = decision::has_work(object, count);
+    let replays = match if has_work { read_replays(context, &api, object).await } else { Ok(Vec::new()) } {
+        Ok(replays) => replays,
+        Err(error) => {
+            log_error(context, kind, "read the last automatic replay", &error);
+            return (StatusUpdate::Keep, Some(POLL_INTERVAL));
+        }
+    };
+    let has_consumer = if has_work && is_ready { has_consumer(context, object).await } else { None };
+    let decision = decision::decide(&Inputs { object, count, replays: &replays, is_ready, has_consumer, now: now() });
+    if !context.leadership.is_held() {
+        return (StatusUpdate::Keep, None);
+    }
+    let status = apply(context, kind, &api, decision).await;
+    let requeue = status.as_ref().and_then(requeue_delay);
+    (status.map_or(StatusUpdate::Clear, |status| StatusUpdate::Set(Box::new(status))), requeue)
+}
+
+fn previous_status(object: &dyn QueueResource) -> Option<&AutoReplayStatus> {
+    object.queue_status()?.auto_replay.as_deref()
+}
+
+/// Returns the queue's replays and dismissals. Only the API server can tell a deleted run from one that is not cached yet.
+async fn read_replays(
+    context: &Context,
+    api: &Api<DLQReplay>,
+    object: &dyn QueueResource,
+) -> kube::Result<Vec<ReplaySummary>> {
+    let queue = object.dlq_ref();
+    let mut replays = context.replays.of_queue(object.queue_namespace(), &queue, ReplaySummary::new);
+    if let Some(run) = previous_status(object).and_then(runs::unfinished)
+        && replays.iter().all(|replay| replay.name != run.name)
+        && let Some(replay) = api.get_opt(&run.name).await?
+        && replay.spec.dlq_ref == queue
+    {
+        replays.extend(ReplaySummary::new(&replay));
+    }
+    replays.sort_by(|a, b| (a.run, &a.name).cmp(&(b.run, &b.name)));
+    Ok(replays)
+}
+
+/// Returns `None` if the group cannot be described.
+async fn has_consumer(context: &Context, object: &dyn QueueResource) -> Option<bool> {
+    let settings = context.connections.last_resolved(object.queue_namespace(), object.kafka())?;
+    let admin = context.clusters.admin(&settings);
+    let kind = object.queue_kind();
+    let has_members = has_members(&admin, kind, object.group_id()).await;
+    has_members.inspect_err(|error| log_error(context, kind, "describe the group", error)).ok()
+}
+
+async fn has_members(admin: &Admin, kind: QueueKind, id: &str) -> Result<bool, AdminError> {
+    if kind == QueueKind::ShareGroupDLQ {
+        return Ok(admin.share_group(id).await?.is_some_and(|group| !group.members.is_empty()));
+    }
+    let Some(group) = admin.groups().await?.into_iter().find(|group| group.id == id) else { return Ok(false) };
+    // The members of a streams group cannot be counted. Without any, the first step stops the replay.
+    Ok(admin.group_size(id, group.kind).await? != Some(0))
+}
+
+/// Returns the status to report. The next reconcile retries whatever fails.
+async fn apply(
+    context: &Context,
+    kind: QueueKind,
+    api: &Api<DLQReplay>,
+    decision: Decision,
+) -> Option<AutoReplayStatus> {
+    let cancel = Patch::Merge(json!({"spec": {"cancel": true}}));
+    let params = PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
+    for name in &decision.cancel {
+        if let Err(error) = api.patch(name, &params, &cancel).await {
+            log_unless_gone(context, kind, "cancel an automatic replay", &error);
+        }
+    }
+    for name in &decision.delete {
+        if let Err(error) = api.delete(name, &DeleteParams::default()).await {
+            log_unless_gone(context, kind, "delete an old automatic replay", &error);
+        }
+    }
+    let status = decision.status?;
+    let Some(replay) = decision.create else { return Some(status) };
+    let params = PostParams { field_manager: Some(FIELD_MANAGER.into()), ..PostParams::default() };
+    match api.create(&params, &replay).await {
+        Ok(_) => Some(decision::after_creation(status, &replay)),
+        // An earlier reconcile created it. The numbered name keeps a stale cache from starting two runs.
+        Err(kube::Error::Api(response)) if response.code == 409 => Some(decision::after_creation(status, &replay)),
+        Err(error) => {
+            log_error(context, kind, "create an automatic replay", &error);
+            Some(decision::after_failed_creation(status, &error.to_string()))
+        }
+    }
+}
+
+fn requeue_delay(status: &AutoReplayStatus) -> Option<Duration> {
+    if status.state == AutoReplayState::Running {
+        return Some(POLL_INTERVAL);
+    }
+    let millis_left = status.next_run_time.as_ref()?.0.as_millisecond() - now();
+    Some(Duration::from_millis(u64::try_from(millis_left).unwrap_or(0) + 1))
+}
+
+fn log_unless_gone(context: &Context, kind: QueueKind, action: &str, error: &kube::Error) {
+    if !matches!(error, kube::Error::Api(response) if response.is_not_found()) {
+        log_error(context, kind, action, error);
+    }
+}
+
+fn log_error(context: &Context, kind: QueueKind, action: &str, error: &impl std::fmt::Display) {
+    tracing::warn!(%error, "cannot {action}");
+    context.metrics.failed(kind.singular(), "AutoReplay");
+}

@@ -1,0 +1,206 @@
+use super::decision::{Decision, Inputs, after_creation, decide, has_work};
+use super::runs::{End, ReplaySummary};
+use crate::api::outcome::Reason;
+use crate::api::{AutoReplayState as State, AutoReplayStatus, OnUnsendable, ShareGroupDLQ};
+use crate::controllers::queue::common::observe::snapshot::{OpenCount, OpenSummary};
+use crate::controllers::queue::common::plan::to_time;
+use kube::ResourceExt;
+use redrive_core::backlog::{AttemptGroup, Attempts};
+use redrive_core::time::Millis;
+use serde_json::json;
+
+const MINUTE: Millis = 60_000;
+
+/// A healthy queue with the default policy, whose messages failed at time 0.
+struct Case {
+    object: ShareGroupDLQ,
+    summary: OpenSummary,
+    is_provisional: bool,
+    replays: Vec<ReplaySummary>,
+    is_ready: bool,
+    has_consumer: Option<bool>,
+    now: Millis,
+}
+
+impl Case {
+    /// `groups` holds attempts and numbers of messages.
+    fn new(groups: &[(u32, u64)]) -> Self {
+        let object = json!({
+            "metadata": {"name": "orders", "namespace": "shop", "uid": "uid", "generation": 1},
+            "spec": {"kafka": {"bootstrapServers": "kafka:9092"}, "groupId": "orders", "autoReplay": {}},
+            "status": {"observedGeneration": 1},
+        });
+        let group =
+            |&(attempts, messages)| AttemptGroup { attempts, messages, waiting_since: 0, oldest_failure: Some(0) };
+        let attempts = Attempts { groups: groups.iter().map(group).collect(), ..Attempts::default() };
+        let count = groups.iter().map(|(_, messages)| messages).sum();
+        Self {
+            object: serde_json::from_value(object).expect("a queue"),
+            summary: OpenSummary { count, attempts, newest_failure: Some(0), ..OpenSummary::default() },
+            is_provisional: false,
+            replays: Vec::new(),
+            is_ready: true,
+            has_consumer: Some(true),
+            now: 30 * MINUTE,
+        }
+    }
+
+    fn count(&self) -> OpenCount {
+        OpenCount::Counted { summary: self.summary.clone(), is_provisional: self.is_provisional }
+    }
+
+    /// Decides, and keeps the new status and any new replay for the next call.
+    fn reconcile(&mut self) -> (AutoReplayStatus, Decision) {
+        let Self { is_ready, has_consumer, now, .. } = *self;
+        let count = Some(&self.count());
+        let decision =
+            decide(&Inputs { object: &self.object, count, replays: &self.replays, is_ready, has_consumer, now });
+        let mut status = decision.status.clone();
+        if let Some(replay) = &decision.create {
+            status = status.map(|status| after_creation(status, replay));
+            self.replays.extend(ReplaySummary::new(replay));
+        }
+        let stored = self.object.status.get_or_insert_default();
+        stored.auto_replay = status.clone().map(Box::new);
+        stored.observed_generation = self.object.metadata.generation;
+        (status.unwrap_or_default(), decision)
+    }
+
+    /// Starts the next run as soon as it is due, and ends it at once.
+    fn run(&mut self, reason: Reason, settled: i64) -> AutoReplayStatus {
+        if let Some(next) = self.reconcile().0.next_run_time {
+            self.now = next.0.as_millisecond();
+            self.reconcile();
+        }
+        let problem = (reason == Reason::Blocked).then(|| "OtherReaders".into());
+        let end = End { at: to_time(self.now).expect("a time"), reason, settled, problem };
+        assert!(self.replays.last_mut().expect("a run").end.replace(end).is_none(), "a run was started");
+        self.reconcile().0
+    }
+}
+
+fn user_replay() -> ReplaySummary {
+    ReplaySummary { name: "fix".into(), ..ReplaySummary::default() }
+}
+
+#[test]
+fn run_selects_one_attempt_and_overrides_nothing() {
+    let mut case = Case::new(&[(2, 7), (3, 1)]);
+    case.summary.attempts.lost = vec![(0, "4-6".into())];
+    let replay = case.reconcile().1.create.expect("a run");
+    let expected = json!({
+        "causes": ["DeliveryLimit"], "minAttempts": 2, "maxAttempts": 3, "deadLettered": {"until": "1970-01-01T00:26:00Z"},
+        "excludeOffsets": [{"partition": 0, "ranges": "4-6"}], "includeReplayed": false,
+    });
+    assert_eq!((replay.name_any().as_str(), json!(replay.spec.selection)), ("orders-auto-1", expected));
+    assert_eq!(
+        (replay.spec.on_unsendable, replay.spec.canary.max_returned.to_string()),
+        (OnUnsendable::Fail, "100%".into())
+    );
+    let (status, decision) = case.reconcile();
+    assert_eq!((status.state, decision.create), (State::Running, None), "one run at a time");
+}
+
+#[test]
+fn each_obstacle_prevents_a_run() {
+    type Obstacle = fn(&mut Case);
+    let obstacles: [(Obstacle, State); 9] = [
+        (|case| case.object.spec.suspend = true, State::Suspended),
+        (|case| case.is_ready = false, State::QueueNotReady),
+        (|case| case.has_consumer = None, State::QueueNotReady),
+        (|case| case.has_consumer = Some(false), State::NoConsumer),
+        (|case| case.is_provisional = true, State::Counting),
+        (|case| case.now = MINUTE / 2, State::Scheduled),
+        (|case| case.summary.newest_failure = Some(case.now), State::StillFailing),
+        (|case| case.replays.push(user_replay()), State::WaitingForReplay),
+        (
+            |case| case.replays.push(ReplaySummary { is_paused: true, has_started: true, ..user_replay() }),
+            State::ReplayPaused,
+        ),
+    ];
+    for (add, expected) in obstacles {
+        let mut case = Case::new(&[(0, 10)]);
+        add(&mut case);
+        let (status, decision) = case.reconcile();
+        assert_eq!((status.state, decision.create), (expected, None));
+    }
+}
+
+#[test]
+fn open_messages_are_split_by_who_must_act() {
+    let mut case = Case::new(&[(1, 10), (5, 2), (7, 1)]);
+    case.summary = OpenSummary { count: 20, pending: 17, unconfirmed: 2, lost: 2, ..case.summary };
+    let (status, _) = case.reconcile();
+    assert_eq!((status.waiting, status.parked, status.outside_selection), (10, 3, 4));
+    assert_eq!(status.oldest_manual_time, to_time(0));
+    assert_eq!(Case::new(&[(1, 10)]).reconcile().0.oldest_manual_time, None);
+
+    let mut parked = Case::new(&[(5, 2)]);
+    assert!(!has_work(&parked.object, Some(&parked.count())));
+    assert_eq!(parked.reconcile().0.state, State::Idle);
+}
+
+#[test]
+fn backoff_grows_until_a_message_is_delivered() {
+    let mut case = Case::new(&[(0, 100)]);
+    let mut wait_after = |reason, settled| {
+        let status = case.run(reason, settled);
+        (status.next_run_time.expect("a next run").0.as_millisecond() - case.now) / MINUTE
+    };
+    let stopped: Vec<_> = (0..7).map(|_| wait_after(Reason::MessagesReturned, 0)).collect();
+    assert_eq!(stopped, [2, 4, 8, 16, 32, 60, 60]);
+    assert_eq!(wait_after(Reason::WithinTolerance, 0), 60);
+    assert_eq!(wait_after(Reason::WithinTolerance, 1), 0);
+}
+
+#[test]
+fn block_outlasts_a_retry_and_a_new_spec_retries_at_once() {
+    let mut case = Case::new(&[(0, 10)]);
+    let status = case.run(Reason::Blocked, 0);
+    assert_eq!((status.state, status.blocked_by.as_deref()), (State::Blocked, Some("OtherReaders")));
+    case.now += 10 * MINUTE;
+    let (status, _) = case.reconcile();
+    assert!(status.state == State::Running && status.is_blocked());
+    case.run(Reason::Blocked, 0);
+    case.now += 5000;
+    case.object.metadata.generation = Some(2);
+    let (status, decision) = case.reconcile();
+    assert!(decision.create.is_some() && !status.is_blocked());
+}
+
+#[test]
+fn running_replay_yields() {
+    let changes: [fn(&mut Case); 3] = [
+        |case| case.object.spec.suspend = true,
+        |case| case.object.spec.auto_replay = None,
+        |case| case.replays.insert(0, user_replay()),
+    ];
+    for change in changes {
+        let mut case = Case::new(&[(0, 10)]);
+        case.reconcile();
+        assert!(case.reconcile().1.cancel.is_empty());
+        change(&mut case);
+        assert_eq!(case.reconcile().1.cancel, ["orders-auto-1"]);
+    }
+}
+
+#[test]
+fn deleted_run_backs_off_and_unrecorded_run_is_adopted() {
+    let mut case = Case::new(&[(0, 10)]);
+    case.reconcile();
+    case.object.status.get_or_insert_default().auto_replay = None;
+    let (status, decision) = case.reconcile();
+    assert_eq!((status.last_run.map(|run| run.number), decision.create), (Some(1), None));
+    case.replays.clear();
+    assert_eq!(case.reconcile().0.state, State::BackingOff);
+}
+
+#[test]
+fn old_runs_are_deleted_unless_watched() {
+    let mut case = Case::new(&[(0, 10)]);
+    for _ in 0..6 {
+        case.run(Reason::AllSettled, 1);
+    }
+    case.replays[1].is_watched = true;
+    assert_eq!(case.reconcile().1.delete, ["orders-auto-3", "orders-auto-1"]);
+}

@@ -1,0 +1,116 @@
+//! Reads the backlog, the open count, the source topics and the health of the schemas.
+
+mod arrivals;
+pub mod backlog;
+pub mod count_inputs;
+mod count_state;
+pub mod ledger_cache;
+mod ledger_poll;
+pub mod open_counts;
+pub mod snapshot;
+pub mod sources;
+
+use self::arrivals::Arrivals;
+use self::count_inputs::{CountInputs, Retention};
+use self::ledger_cache::{LedgerCache, LedgerView};
+use self::open_counts::{OpenCounts, QueueName};
+use self::snapshot::{OpenCount, OpenSummary, QueueState};
+use crate::api::QueueResource;
+use crate::controllers::context::Context;
+use crate::kafka::settings::Settings;
+use redrive_core::queue::Queue;
+use redrive_core::schemas::SchemaHealth;
+use std::collections::BTreeMap;
+use tokio::sync::mpsc;
+
+/// Counts the open messages of all queues. Clones share their state.
+#[derive(Clone)]
+pub struct CountService {
+    pub ledgers: LedgerCache,
+    pub open_counts: OpenCounts,
+    arrivals: Arrivals,
+}
+
+impl CountService {
+    /// A queue is sent to `outdated` when it needs a reconcile.
+    pub fn new(outdated: mpsc::UnboundedSender<QueueName>) -> Self {
+        let arrivals = Arrivals::new(outdated.clone());
+        Self { ledgers: LedgerCache::default(), open_counts: OpenCounts::new(outdated), arrivals }
+    }
+
+    /// Notices new dead letters and ledger entries between resyncs. Runs until it is dropped.
+    pub async fn poll(&self, context: &Context) {
+        tokio::join!(self.arrivals.poll(context), self.poll_ledgers(context));
+    }
+
+    /// Returns `None` if the topic is missing or the ledger is unreadable. The status then only omits the open count.
+    pub async fn ledger_view(
+        &self,
+        context: &Context,
+        object: &dyn QueueResource,
+        settings: &Settings,
+        kafka: &QueueState<'_>,
+    ) -> Option<LedgerView> {
+        let Some(topic) = kafka.topic.found() else {
+            self.forget(object);
+            return None;
+        };
+        let admin = context.clusters.admin(settings);
+        let view = self.ledgers.view(settings, &admin, &context.config.ledger_topic, topic.id).await;
+        if let Err(error) = &view {
+            tracing::warn!(topic = topic.name, %error, "cannot count the open dead letters");
+            context.metrics.failed(object.queue_kind().singular(), "ReadLedger");
+        }
+        view.ok()
+    }
+
+    pub async fn count(
+        &self,
+        context: &Context,
+        object: &dyn QueueResource,
+        settings: Settings,
+        kafka: &QueueState<'_>,
+        view: &LedgerView,
+    ) -> OpenCount {
+        let (Some(stats), Some(topic)) = (kafka.backlog, kafka.topic.found()) else { return OpenCount::Unknown };
+        let name = QueueName {
+            kind: object.queue_kind(),
+            namespace: object.queue_namespace().into(),
+            name: object.queue_name().into(),
+            group: object.group_id().into(),
+        };
+        self.arrivals.record(name.clone(), &settings, &topic.name, &stats.spans);
+        if stats.messages == 0 {
+            self.forget(object);
+            return OpenCount::Counted { summary: OpenSummary::default(), is_provisional: false };
+        }
+        let count = async {
+            let Some(mut queue) = Queue::resolve(object, topic.name.clone(), settings, context.services()) else {
+                return OpenCount::Counting;
+            };
+            queue.cluster_id = kafka.cluster_id.into();
+            let inputs = CountInputs {
+                spans: stats.spans.clone(),
+                ledger_id: view.ledger_id,
+                ledger_revision: view.revision,
+                auto_replay: queue.auto_replay.clone(),
+                format: queue.format.clone(),
+                retention: Retention::new(kafka.topic_configs),
+                recorded_sources: queue.sources.clone(),
+                source_ids: kafka.source_ids.clone(),
+                needed_sources: BTreeMap::new(),
+            };
+            self.open_counts.get(context, name, queue, topic.id, inputs).await
+        };
+        Box::pin(count).await
+    }
+
+    pub fn forget(&self, object: &dyn QueueResource) {
+        self.open_counts.forget(object.queue_kind(), object.queue_namespace(), object.queue_name());
+    }
+}
+
+pub async fn schema_health(context: &Context, object: &dyn QueueResource) -> SchemaHealth {
+    let Some(spec) = object.payload() else { return SchemaHealth::default() };
+    Box::pin(context.schemas.health(object.queue_namespace(), spec)).await
+}

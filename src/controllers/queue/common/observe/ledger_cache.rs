@@ -1,0 +1,176 @@
+//! Caches each cluster's ledger, which shows which queues need a new count and which topics Redrive owns.
+
+use super::snapshot::Ownership;
+use crate::kafka::TopicId;
+use crate::kafka::admin::Admin;
+use crate::kafka::settings::Settings;
+use crate::ledger::{Entry, Ledger, LedgerError, LedgerSpec, LedgerSummary, Owned};
+use redrive_core::idle_cache::IdleCache;
+use std::sync::Arc;
+use tokio::time::{Duration, Instant};
+
+/// Reconciles within this time share one read of the ledger.
+const CACHE_TTL: Duration = Duration::from_millis(500);
+/// The delay before retrying a write that Kafka rejected, so that idle objects do not retry on every reconcile.
+const REJECTED_RETRY_DELAY: Duration = Duration::from_secs(600);
+/// The delay before retrying a write that got no response. It is short because unrecorded ownership is lost with the object.
+const UNREACHABLE_RETRY_DELAY: Duration = Duration::from_secs(15);
+
+/// The ledger's data on one dead-letter topic.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LedgerView {
+    /// `None` if there is no ledger.
+    pub ledger_id: Option<TopicId>,
+    /// Rises whenever an entry may have closed or reopened a message.
+    pub revision: i64,
+    pub ownership: Ownership,
+}
+
+#[derive(Default)]
+struct CacheEntry {
+    ledger: Option<Ledger>,
+    summary: LedgerSummary,
+    last_refresh: Option<Refresh>,
+    /// No write is attempted before this time.
+    retry_after: Option<Instant>,
+}
+
+struct Refresh {
+    ended: Instant,
+    duration: Duration,
+    failure: Option<Arc<LedgerError>>,
+}
+
+impl Refresh {
+    /// A failure is cached for as long as the attempt took. Otherwise each object would wait for its own timeout.
+    fn is_fresh(&self) -> bool {
+        let ttl = if self.failure.is_some() { self.duration.max(CACHE_TTL) } else { CACHE_TTL };
+        self.ended.elapsed() < ttl
+    }
+}
+
+type Slot = Arc<tokio::sync::Mutex<CacheEntry>>;
+
+/// The cached ledgers of all clusters. Clones share the cache.
+#[derive(Clone, Default)]
+pub struct LedgerCache {
+    slots: IdleCache<Settings, Slot>,
+}
+
+impl LedgerCache {
+    /// Returns the ledger's data on topic `dlq`. The ledger is read incrementally, once for all objects.
+    pub async fn view(
+        &self,
+        settings: &Settings,
+        admin: &Admin,
+        ledger: &str,
+        dlq: TopicId,
+    ) -> Result<LedgerView, Arc<LedgerError>> {
+        let slot = self.slot(settings);
+        let mut entry = slot.lock().await;
+        Box::pin(entry.refresh(settings, admin, ledger)).await?;
+        let ledger_id = entry.ledger.as_ref().map(|ledger| ledger.id);
+        Ok(LedgerView { ledger_id, revision: entry.summary.revision(dlq), ownership: entry.ownership(dlq) })
+    }
+
+    /// Calls `inspect` with the current summary of the whole ledger.
+    pub async fn inspect(
+        &self,
+        settings: &Settings,
+        admin: &Admin,
+        ledger: &str,
+        inspect: impl FnOnce(&LedgerSummary),
+    ) -> Result<(), Arc<LedgerError>> {
+        let slot = self.slot(settings);
+        let mut entry = slot.lock().await;
+        Box::pin(entry.refresh(settings, admin, ledger)).await?;
+        inspect(&entry.summary);
+        Ok(())
+    }
+
+    /// Records that Redrive owns the topic, creating the ledger if needed. Returns the ledger's ID.
+    pub async fn record_ownership(
+        &self,
+        settings: &Settings,
+        admin: &Admin,
+        spec: &LedgerSpec,
+        dlq: TopicId,
+        owned: Owned,
+    ) -> Result<TopicId, LedgerError> {
+        let slot = self.slot(settings);
+        let written = write(&slot, admin, spec, dlq, owned.clone()).await;
+        let mut entry = slot.lock().await;
+        match &written {
+            Ok(_) => entry.summary.set_owned(dlq, owned),
+            Err(error) => {
+                entry.retry_after = Some(
+                    Instant::now()
+                        + if error.is_unreachable() { UNREACHABLE_RETRY_DELAY } else { REJECTED_RETRY_DELAY },
+                );
+            }
+        }
+        written
+    }
+
+    fn slot(&self, settings: &Settings) -> Slot {
+        self.slots.get_or_insert_with(settings.clone(), Slot::default)
+    }
+}
+
+/// Holds the lock only until the ledger exists, so that concurrent entries can share one produce request.
+async fn write(
+    slot: &Slot,
+    admin: &Admin,
+    spec: &LedgerSpec,
+    dlq: TopicId,
+    owned: Owned,
+) -> Result<TopicId, LedgerError> {
+    let ledger = slot.lock().await.ensure(admin, spec).await?;
+    let now = owned.at;
+    let written = admin.append(Entry::Owned(owned).append(&ledger, dlq, now)).await;
+    written.map_err(|source| LedgerError::WriteFailed { topic: ledger.topic, source })?;
+    Ok(ledger.id)
+}
+
+impl CacheEntry {
+    async fn ensure(&mut self, admin: &Admin, spec: &LedgerSpec) -> Result<Ledger, LedgerError> {
+        if let Some(ledger) = &self.ledger {
+            return Ok(ledger.clone());
+        }
+        let ledger = Box::pin(Ledger::ensure(admin, spec)).await?;
+        *self = Self { ledger: Some(ledger.clone()), ..Self::default() };
+        Ok(ledger)
+    }
+
+    /// Reads new ledger entries, unless the last refresh is recent enough.
+    async fn refresh(&mut self, settings: &Settings, admin: &Admin, ledger: &str) -> Result<(), Arc<LedgerError>> {
+        if !self.last_refresh.as_ref().is_some_and(Refresh::is_fresh) {
+            let started_at = Instant::now();
+            let failure = self.catch_up(settings, admin, ledger).await.err().map(Arc::new);
+            self.last_refresh = Some(Refresh { ended: Instant::now(), duration: started_at.elapsed(), failure });
+        }
+        self.last_refresh.as_ref().and_then(|refresh| refresh.failure.clone()).map_or(Ok(()), Err)
+    }
+
+    async fn catch_up(&mut self, settings: &Settings, admin: &Admin, ledger: &str) -> Result<(), LedgerError> {
+        let current = Ledger::find(admin, ledger).await?;
+        let id = |ledger: &Option<Ledger>| ledger.as_ref().map(|ledger| ledger.id);
+        if id(&self.ledger) != id(&current) {
+            *self = Self { retry_after: self.retry_after, ..Self::default() };
+        }
+        self.ledger = current;
+        if let Some(ledger) = &self.ledger {
+            self.summary.catch_up(ledger, admin, settings).await?;
+        }
+        Ok(())
+    }
+
+    fn ownership(&self, dlq: TopicId) -> Ownership {
+        match self.summary.owned(dlq) {
+            Some(owned) if owned.adopted => Ownership::Adopted,
+            Some(_) => Ownership::Created,
+            None if self.retry_after.is_some_and(|until| Instant::now() < until) => Ownership::Unknown,
+            None => Ownership::NotRecorded,
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! Polls the ledgers, so that a queue is reconciled between resyncs when its entries have changed.
+
+use super::CountService;
+use crate::controllers::context::Context;
+use crate::kafka::settings::Settings;
+use crate::ledger::LedgerSummary;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use std::collections::HashSet;
+use std::time::Duration;
+use tokio::time::{MissedTickBehavior, interval};
+
+/// A poll covers all queues of a cluster. Clusters without dead letters are not polled.
+const LEDGER_POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+impl CountService {
+    /// Runs until it is dropped.
+    pub(super) async fn poll_ledgers(&self, context: &Context) {
+        let mut ticks = interval(LEDGER_POLL_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        // Each cluster has its own poll, so that an unreachable one does not delay the others.
+        let mut polls = FuturesUnordered::new();
+        let mut in_flight = HashSet::<String>::new();
+        loop {
+            tokio::select! {
+                Some(cluster_id) = polls.next() => {
+                    in_flight.remove::<String>(&cluster_id);
+                }
+                _ = ticks.tick() => {
+                    for (cluster_id, settings) in self.open_counts.ledgers_to_poll() {
+                        if in_flight.insert(cluster_id.clone()) {
+                            polls.push(self.poll_ledger(context, cluster_id, settings));
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// Returns `cluster_id` when it is done.
+    async fn poll_ledger(&self, context: &Context, cluster_id: String, settings: Settings) -> String {
+        let counts = &self.open_counts;
+        let admin = context.clusters.admin(&settings);
+        let note = |summary: &LedgerSummary| counts.note_revisions(&cluster_id, |dlq| summary.revision(dlq));
+        if let Err(error) = self.ledgers.inspect(&settings, &admin, &context.config.ledger_topic, note).await {
+            // The next reconcile reports the error if it persists.
+            tracing::debug!(cluster_id, %error, "cannot poll the ledger");
+            counts.suspend_polling(&cluster_id);
+        }
+        cluster_id
+    }
+}

@@ -1,0 +1,236 @@
+//! Counts each queue's open messages in the background, and keeps the last result.
+
+use super::count_inputs::{self, CountInputs};
+use super::count_state::CountState;
+use super::snapshot::{OpenCount, OpenSummary};
+use crate::api::QueueKind;
+use crate::controllers::context::Context;
+use crate::kafka::TopicId;
+use crate::kafka::settings::Settings;
+use futures::FutureExt;
+use parking_lot::Mutex;
+use redrive_core::backlog::Backlogs;
+use redrive_core::queue::Queue;
+use redrive_core::scan::scope::ScanError;
+use redrive_core::task::{self, Task};
+use std::collections::HashMap;
+use std::panic::{AssertUnwindSafe, resume_unwind};
+use std::sync::Arc;
+use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::time::{Duration, Instant, sleep_until, timeout};
+
+const MAX_COUNTS: usize = 8;
+/// How long a reconcile waits for a count that it started. A small queue then needs only one status write.
+const COUNT_WAIT: Duration = Duration::from_secs(1);
+/// How long a count may run before other queues get a turn. It doubles with each turn, so that a slow read can finish.
+const FIRST_TURN: Duration = Duration::from_secs(30);
+/// The timeout for reading the sources' log starts. Corrections wait for this read.
+const SOURCES_TIMEOUT: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Debug)]
+pub struct QueueName {
+    pub kind: QueueKind,
+    pub namespace: String,
+    pub name: String,
+    pub group: String,
+}
+
+/// The kind, the namespace and the name.
+pub(super) type QueueKey = (QueueKind, String, String);
+
+impl QueueName {
+    pub(super) fn key(&self) -> QueueKey {
+        (self.kind, self.namespace.clone(), self.name.clone())
+    }
+}
+
+/// Dropping it cancels the count.
+struct RunningCount {
+    _task: Task<()>,
+    /// Delivers the summary, `None` after an error, or the count's panic.
+    result: oneshot::Receiver<std::thread::Result<Option<OpenSummary>>>,
+}
+
+struct QueueCount {
+    name: QueueName,
+    dlq_id: TopicId,
+    state: CountState,
+    running: Option<RunningCount>,
+    /// The newest ledger revision that has led to a reconcile.
+    ledger_revision: i64,
+    /// The cluster ID and the settings with which the ledger was last read. `None` suspends polling.
+    ledger_access: Option<(String, Settings)>,
+}
+
+impl QueueCount {
+    fn new(name: QueueName, dlq_id: TopicId) -> Self {
+        Self { name, dlq_id, state: CountState::default(), running: None, ledger_revision: 0, ledger_access: None }
+    }
+
+    /// A panic of the count resumes here, so that the queue's reconcile reports it.
+    fn collect_result(&mut self) {
+        let Some(Ok(result)) = self.running.as_mut().map(|running| running.result.try_recv()) else { return };
+        self.running = None;
+        match result {
+            Ok(summary) => self.state.finish(summary, Instant::now()),
+            Err(panic) => {
+                self.state.finish(None, Instant::now());
+                resume_unwind(panic);
+            }
+        }
+    }
+
+    fn is_in_cluster(&self, cluster_id: &str) -> bool {
+        self.ledger_access.as_ref().is_some_and(|(id, _)| id == cluster_id)
+    }
+}
+
+/// Has an entry for each queue with dead letters. Clones share them.
+#[derive(Clone)]
+pub struct OpenCounts {
+    entries: Arc<Mutex<HashMap<QueueKey, QueueCount>>>,
+    permits: Arc<Semaphore>,
+    outdated: mpsc::UnboundedSender<QueueName>,
+}
+
+impl OpenCounts {
+    /// A queue is sent to `outdated` when it needs a reconcile, because its count has finished or its ledger has changed.
+    pub fn new(outdated: mpsc::UnboundedSender<QueueName>) -> Self {
+        Self { entries: Arc::default(), permits: Arc::new(Semaphore::new(MAX_COUNTS)), outdated }
+    }
+
+    /// Returns the queue's latest count, and starts a new one if that may be out of date.
+    pub async fn get(
+        &self,
+        context: &Context,
+        name: QueueName,
+        queue: Queue,
+        dlq_id: TopicId,
+        mut inputs: CountInputs,
+    ) -> OpenCount {
+        context.backlogs.keep_alive(&queue);
+        let needed_sources = self.with_entry(&name, dlq_id, |entry| {
+            entry.ledger_revision = inputs.ledger_revision;
+            entry.ledger_access = Some((queue.cluster_id.clone(), queue.settings.clone()));
+            entry.state.needed_sources()
+        });
+        let sources = timeout(SOURCES_TIMEOUT, count_inputs::read_sources(&queue.admin, &needed_sources)).await;
+        let sources = sources.map_err(|elapsed| elapsed.to_string());
+        let sources = sources.and_then(|read| read.map_err(|error| error.to_string()));
+        let are_sources_unknown = sources.is_err();
+        match sources {
+            Ok(sources) => inputs.needed_sources = sources,
+            Err(error) => {
+                tracing::warn!(queue.group, error, "cannot check whether the original records still exist");
+                context.metrics.failed(name.kind.singular(), "ReadDeadLetter");
+            }
+        }
+
+        let can_start_at_once = self.permits.available_permits() > 0;
+        let done = self.with_entry(&name, dlq_id, |entry| {
+            let is_due = entry.state.is_due(&inputs, Instant::now());
+            is_due.then(|| self.start(context, entry, queue, inputs.clone()))
+        });
+        if let Some(done) = done
+            && can_start_at_once
+        {
+            // After a timeout, the count requests another reconcile when it finishes.
+            let _ = timeout(COUNT_WAIT, done).await;
+        }
+        let mut count = self.with_entry(&name, dlq_id, |entry| entry.state.report(&inputs, Instant::now()));
+        if let OpenCount::Counted { is_provisional, .. } = &mut count {
+            *is_provisional |= are_sources_unknown;
+        }
+        count
+    }
+
+    pub fn forget(&self, kind: QueueKind, namespace: &str, name: &str) {
+        self.entries.lock().remove(&(kind, namespace.to_owned(), name.to_owned()));
+    }
+
+    /// Returns settings that can read the ledger, by the ID of each cluster that has dead letters.
+    pub fn ledgers_to_poll(&self) -> HashMap<String, Settings> {
+        let mut ledgers = HashMap::new();
+        for (cluster_id, settings) in self.entries.lock().values().filter_map(|entry| entry.ledger_access.as_ref()) {
+            if !ledgers.contains_key(cluster_id) {
+                ledgers.insert(cluster_id.clone(), settings.clone());
+            }
+        }
+        ledgers
+    }
+
+    /// Requests a reconcile of each of the cluster's queues that has new ledger entries.
+    pub fn note_revisions(&self, cluster_id: &str, revision_of: impl Fn(TopicId) -> i64) {
+        for entry in self.entries.lock().values_mut().filter(|entry| entry.is_in_cluster(cluster_id)) {
+            let revision = revision_of(entry.dlq_id);
+            if revision > entry.ledger_revision {
+                entry.ledger_revision = revision;
+                // A closed channel means that the controller has shut down.
+                let _ = self.outdated.send(entry.name.clone());
+            }
+        }
+    }
+
+    /// Stops polling a cluster's ledger until a reconcile has read it again.
+    pub fn suspend_polling(&self, cluster_id: &str) {
+        for entry in self.entries.lock().values_mut().filter(|entry| entry.is_in_cluster(cluster_id)) {
+            entry.ledger_access = None;
+        }
+    }
+
+    /// Runs `update` on the queue's entry. The entry is reset if the queue has another topic or group now.
+    fn with_entry<T>(&self, name: &QueueName, dlq_id: TopicId, update: impl FnOnce(&mut QueueCount) -> T) -> T {
+        let mut entries = self.entries.lock();
+        let entry = entries.entry(name.key()).or_insert_with(|| QueueCount::new(name.clone(), dlq_id));
+        if entry.dlq_id != dlq_id || entry.name.group != name.group {
+            *entry = QueueCount::new(name.clone(), dlq_id);
+        }
+        entry.collect_result();
+        update(entry)
+    }
+
+    /// Returns a receiver that completes with the count. If it has been dropped by then, the queue is reconciled again.
+    fn start(
+        &self,
+        context: &Context,
+        entry: &mut QueueCount,
+        queue: Queue,
+        inputs: CountInputs,
+    ) -> oneshot::Receiver<()> {
+        let (result_sender, result) = oneshot::channel();
+        let (done_sender, done) = oneshot::channel();
+        let start_at = entry.state.start(inputs, Instant::now());
+        let name = entry.name.clone();
+        let backlogs = context.backlogs.clone();
+        let metrics = context.metrics.clone();
+        let controller = name.kind.singular();
+        let permits = self.permits.clone();
+        let outdated = self.outdated.clone();
+        let task = task::spawn(async move {
+            sleep_until(start_at).await;
+            let counted = AssertUnwindSafe(count_in_turns(&backlogs, &queue, &permits)).catch_unwind().await;
+            if let Ok(Err(error)) = &counted {
+                tracing::warn!(queue.group, %error, "cannot count the open messages");
+                metrics.failed(controller, "ReadDeadLetter");
+            }
+            if result_sender.send(counted.map(Result::ok)).is_ok() && done_sender.send(()).is_err() {
+                // A closed channel means that the controller has shut down.
+                let _ = outdated.send(name);
+            }
+        });
+        entry.running = Some(RunningCount { _task: task, result });
+        done
+    }
+}
+
+async fn count_in_turns(backlogs: &Backlogs, queue: &Queue, permits: &Semaphore) -> Result<OpenSummary, ScanError> {
+    let mut turn = FIRST_TURN;
+    loop {
+        let _permit = permits.acquire().await;
+        // The future is boxed so that the counts that wait for a permit stay small.
+        if let Ok(counted) = timeout(turn, Box::pin(backlogs.count(queue))).await {
+            return counted.map(|open| OpenSummary::new(&open));
+        }
+        turn = turn.saturating_mul(2);
+    }
+}

@@ -1,0 +1,97 @@
+//! The observed state that both kinds of queue have. This module does no I/O.
+
+use crate::kafka::admin::{Configs, TopicLookup};
+use crate::kafka::{Span, TopicId};
+use redrive_core::backlog::{Attempts, Deadline, OpenMessages};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A view of one controller's observation of Kafka.
+#[derive(Clone, Copy, Debug)]
+pub struct QueueState<'a> {
+    pub cluster_id: &'a str,
+    /// The ledger topic's ID, if the topic exists.
+    pub ledger: Option<TopicId>,
+    /// The ledger topic's name, if ACLs hide whether it exists.
+    pub hidden_ledger: Option<&'a str>,
+    pub topic_name: &'a str,
+    pub topic: &'a TopicLookup,
+    /// `None` if they cannot be read.
+    pub topic_configs: Option<&'a Configs>,
+    pub sources: &'a BTreeSet<String>,
+    pub source_configs: &'a BTreeMap<String, Configs>,
+    pub source_ids: &'a BTreeMap<String, TopicId>,
+    /// `None` if the offsets of any partition are unavailable.
+    pub backlog: Option<&'a BacklogStats>,
+}
+
+/// The ownership of a dead-letter topic according to the ledger.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Ownership {
+    /// The ledger is unreadable or a write to it failed recently, so only the status shows ownership.
+    #[default]
+    Unknown,
+    NotRecorded,
+    Created,
+    Adopted,
+}
+
+/// The size and age of the dead-letter topic's backlog.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct BacklogStats {
+    pub messages: i64,
+    /// The offset range of each partition, from log start to log end.
+    pub spans: Vec<Span>,
+    pub open: OpenCount,
+    /// This and the next timestamp are in milliseconds since the epoch.
+    pub oldest: Option<i64>,
+    pub newest: Option<i64>,
+    /// The number of dead letters written in the last hour.
+    pub last_hour: Option<i64>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum OpenCount {
+    /// The ledger is unreadable, or the topic is not a dead-letter topic.
+    #[default]
+    Unknown,
+    /// This process has not finished a count yet.
+    Counting,
+    Counted {
+        summary: OpenSummary,
+        is_provisional: bool,
+    },
+}
+
+/// [`OpenMessages`] without its sets of messages, which are too large to keep for every queue.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OpenSummary {
+    pub count: u64,
+    pub pending: u64,
+    pub unconfirmed: u64,
+    pub lost: u64,
+    pub oldest_failure: Option<i64>,
+    pub newest_failure: Option<i64>,
+    pub attempts: Attempts,
+    pub deadline: Option<Deadline>,
+    pub size_limited_topic: Option<String>,
+    pub needed_sources: BTreeSet<String>,
+    pub first_unreadable: Option<String>,
+}
+
+impl OpenSummary {
+    pub fn new(open: &OpenMessages) -> Self {
+        Self {
+            count: open.count,
+            pending: open.pending,
+            unconfirmed: open.unconfirmed,
+            lost: open.lost,
+            oldest_failure: open.oldest_failure,
+            newest_failure: open.newest_failure,
+            attempts: open.attempts.clone(),
+            deadline: open.deadline.clone(),
+            size_limited_topic: open.size_limited_topic.clone(),
+            needed_sources: open.needed_sources.clone(),
+            first_unreadable: open.first_unreadable.clone(),
+        }
+    }
+}

@@ -1,0 +1,205 @@
+//! Reads the current state from Kafka. All decisions are left to `plan`.
+
+use super::KIND;
+use crate::api::{ConsumerGroupDLQ, QueueResource};
+use crate::connect::ConnectError;
+use crate::controllers::context::Context;
+use crate::controllers::queue::common::observe::snapshot::{BacklogStats, QueueState};
+use crate::controllers::queue::common::observe::sources::{source_configs, source_ids};
+use crate::controllers::queue::common::observe::{CountService, backlog, schema_health};
+use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, TopicLookup};
+use crate::kafka::reader::ReadError;
+use crate::kafka::settings::Settings;
+use crate::kafka::share_groups::GroupKind;
+use crate::kafka::{TopicId, config};
+use redrive_core::cache::Cache;
+use redrive_core::queue::samples::{SampleCache, Samples};
+use redrive_core::scan::topics::TIMESTAMP_TYPE;
+use redrive_core::schemas::SchemaHealth;
+use redrive_core::time::{Millis, now};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+const TOPIC_CONFIGS: [&str; 5] =
+    [config::CLEANUP, config::RETENTION, config::RETENTION_BYTES, config::MAX_MESSAGE, TIMESTAMP_TYPE];
+
+/// The caches that all objects share.
+pub struct Caches {
+    pub counts: CountService,
+    clusters: Cache<Settings, Result<Arc<ClusterInfo>, AdminError>>,
+    samples: SampleCache,
+}
+
+impl Caches {
+    pub fn new(counts: CountService) -> Self {
+        Self { counts, clusters: Cache::default(), samples: SampleCache::default() }
+    }
+}
+
+/// Everything a plan is made from, besides the object itself.
+pub struct Observed {
+    pub kafka: Result<Box<KafkaState>, ObserveError>,
+    pub schemas: SchemaHealth,
+    /// When the last observation of Kafka began that found no source topic recreated.
+    pub last_observed_at: Option<Millis>,
+    pub now: Millis,
+}
+
+pub enum ObserveError {
+    NotConnected(ConnectError),
+    Failed(AdminError),
+    /// The spec names the ledger, so nothing was read.
+    NamesLedger {
+        ledger: String,
+    },
+}
+
+#[derive(Clone, Default)]
+pub struct ClusterInfo {
+    pub id: String,
+    pub groups: BTreeMap<String, GroupKind>,
+    /// The ledger topic's ID, if the topic exists.
+    pub ledger: Option<TopicId>,
+    /// The ledger topic's name, if ACLs hide whether it exists.
+    pub hidden_ledger: Option<String>,
+    /// The warning to show if credentials are sent in clear text.
+    pub cleartext_warning: Option<String>,
+}
+
+/// The state of the topic, the group and their cluster.
+pub struct KafkaState {
+    pub cluster: Arc<ClusterInfo>,
+    pub topic_name: String,
+    pub topic: TopicLookup,
+    /// `None` if they cannot be read.
+    pub topic_configs: Option<Configs>,
+    pub backlog: Option<BacklogStats>,
+    pub samples: Result<Samples, ReadError>,
+    /// The authorization error, if ACLs hide the group's offsets.
+    pub group_error: Option<AdminError>,
+    /// Whether the group has offsets on the dead-letter topic.
+    pub reads_topic: bool,
+    /// The declared source topics, or else those on which the group has offsets.
+    pub sources: BTreeSet<String>,
+    pub source_configs: BTreeMap<String, Configs>,
+    pub source_ids: BTreeMap<String, TopicId>,
+}
+
+impl KafkaState {
+    /// Whether the topic holds the group's input. A format without coordinates accepts any record as a dead letter.
+    pub fn is_source_topic(&self) -> bool {
+        self.reads_topic && self.samples.as_ref().is_ok_and(Samples::all_lack_coordinates)
+    }
+
+    pub fn state(&self) -> QueueState<'_> {
+        QueueState {
+            cluster_id: &self.cluster.id,
+            ledger: self.cluster.ledger,
+            hidden_ledger: self.cluster.hidden_ledger.as_deref(),
+            topic_name: &self.topic_name,
+            topic: &self.topic,
+            topic_configs: self.topic_configs.as_ref(),
+            sources: &self.sources,
+            source_configs: &self.source_configs,
+            source_ids: &self.source_ids,
+            backlog: self.backlog.as_ref(),
+        }
+    }
+}
+
+pub async fn observe(context: &Context, caches: &Caches, object: &ConsumerGroupDLQ) -> Observed {
+    let last_observed_at = context.observations.last_unchanged_at(object);
+    let started_at = now();
+    let (kafka, schemas) = tokio::join!(observe_kafka(context, caches, object), schema_health(context, object));
+    if let Ok(kafka) = &kafka {
+        context.observations.record(object, &kafka.source_ids, started_at);
+    }
+    Observed { kafka, schemas, last_observed_at, now: now() }
+}
+
+async fn observe_kafka(
+    context: &Context,
+    caches: &Caches,
+    object: &ConsumerGroupDLQ,
+) -> Result<Box<KafkaState>, ObserveError> {
+    let spec = &object.spec;
+    let ledger = &context.config.ledger_topic;
+    let retry_topics = spec.retry_topics.iter().map(|retry| &retry.name);
+    if retry_topics.chain(&spec.source_topics).chain([&spec.topic.name]).any(|topic| topic == ledger) {
+        return Err(ObserveError::NamesLedger { ledger: ledger.clone() });
+    }
+    let settings = context.connections.resolve(&context.client, object.queue_namespace(), &spec.kafka).await;
+    let settings = settings.map_err(ObserveError::NotConnected)?;
+    let admin = context.clusters.admin(&settings);
+    let cluster = caches.clusters.get_or_fetch(settings.clone(), read_cluster(&settings, &admin, ledger)).await;
+    let cluster = cluster.map_err(ObserveError::Failed)?;
+    let mut kafka = Box::new(read_kafka_state(context, &admin, cluster, object).await.map_err(ObserveError::Failed)?);
+    if let (Some(topic), Some(stats)) = (kafka.topic.found(), &kafka.backlog) {
+        kafka.samples = Box::pin(caches.samples.get(&settings, object, topic.id, &stats.spans)).await;
+    }
+    // A mistyped name may lead to a large topic of ordinary records, which must not be scanned.
+    if kafka.is_source_topic() || !kafka.samples.as_ref().is_ok_and(|samples| samples.mismatch().is_none()) {
+        caches.counts.forget(object);
+    } else if let Some(view) = caches.counts.ledger_view(context, object, &settings, &kafka.state()).await {
+        let open = caches.counts.count(context, object, settings, &kafka.state(), &view).await;
+        if let Some(stats) = &mut kafka.backlog {
+            stats.open = open;
+        }
+    }
+    Ok(kafka)
+}
+
+async fn read_cluster(settings: &Settings, admin: &Admin, ledger: &str) -> Result<Arc<ClusterInfo>, AdminError> {
+    let (id, groups, lookup) = tokio::try_join!(admin.cluster_id(), admin.groups(), admin.topic(ledger))?;
+    Ok(Arc::new(ClusterInfo {
+        id,
+        groups: groups.into_iter().map(|group| (group.id, group.kind)).collect(),
+        ledger: lookup.found().map(|topic| topic.id),
+        hidden_ledger: (lookup == TopicLookup::NotAuthorized).then(|| ledger.to_owned()),
+        cleartext_warning: settings.cleartext_warning(),
+    }))
+}
+
+async fn read_kafka_state(
+    context: &Context,
+    admin: &Admin,
+    cluster: Arc<ClusterInfo>,
+    object: &ConsumerGroupDLQ,
+) -> Result<KafkaState, AdminError> {
+    let spec = &object.spec;
+    let topic_name = spec.topic.name.clone();
+    let (topic, committed) = tokio::join!(admin.topic(&topic_name), admin.batched_committed_offsets(&spec.group_id));
+    let topic = topic?;
+    let (committed, group_error) = match committed {
+        Err(error) if error.is_not_authorized() => (BTreeMap::new(), Some(error)),
+        committed => (committed?, None),
+    };
+    let reads_topic = committed.keys().any(|partition| partition.topic == topic_name);
+    let mut sources: BTreeSet<_> = spec.source_topics.iter().cloned().collect();
+    if sources.is_empty() {
+        sources.extend(committed.into_keys().map(|partition| partition.topic).filter(|topic| *topic != topic_name));
+    }
+    let (source_configs, source_ids) = tokio::try_join!(source_configs(admin, &sources), source_ids(admin, &sources))?;
+    let (topic_configs, backlog) = match topic.found() {
+        Some(topic) => {
+            let configs = admin.topic_config(&topic.name, ConfigNames::only(TOPIC_CONFIGS));
+            let (configs, backlog) = tokio::try_join!(configs, backlog::read(admin, &context.metrics, KIND, topic))?;
+            (configs.ok(), backlog)
+        }
+        None => (None, None),
+    };
+    let samples = Ok(Samples::default());
+    Ok(KafkaState {
+        cluster,
+        topic_name,
+        topic,
+        topic_configs,
+        backlog,
+        samples,
+        group_error,
+        reads_topic,
+        sources,
+        source_configs,
+        source_ids,
+    })
+}

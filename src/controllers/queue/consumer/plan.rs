@@ -1,0 +1,225 @@
+//! All of the controller's rules. They turn an object and the observed state into a status, without I/O or a clock.
+
+#[cfg(test)]
+mod tests;
+mod warnings;
+
+use super::KIND;
+use super::observe::{KafkaState, ObserveError, Observed};
+use crate::api::{
+    AutoReplayStatus, Backlog, BrokerStatus, ConsumerGroupDLQ, ConsumerGroupDLQStatus, DlqReason as Reason,
+    SourceStatus, Time, TopicStatus,
+};
+use crate::controllers::queue::common::observe::snapshot::OpenCount;
+use crate::controllers::queue::common::plan::checks::{Check, Checks};
+use crate::controllers::queue::common::plan::identity::{accepted_ledger, check_cluster_id};
+use crate::controllers::queue::common::plan::{StatusUpdate, backlog, schemas, source_ids};
+use crate::controllers::queue::common::status::set_conditions;
+use crate::kafka::admin::{TopicLookup, required_acl};
+use crate::kafka::share_groups::GroupKind;
+use crate::kafka::{ErrorKind, topic_id_text};
+use redrive_core::queue::format::Format;
+use redrive_core::queue::samples::Writer;
+use redrive_core::scan::topics::TIMESTAMP_TYPE;
+
+/// The status to report.
+#[derive(Debug)]
+pub struct Plan {
+    pub checks: Checks,
+    broker: StatusUpdate<BrokerStatus>,
+    topic: StatusUpdate<TopicStatus>,
+    backlog: StatusUpdate<Backlog>,
+    /// `None` keeps the current value.
+    sources: Option<Vec<SourceStatus>>,
+    /// The count behind `backlog`. It is set only for a queue with automatic replay, whose stage then fills in `auto_replay`.
+    pub count: Option<Box<OpenCount>>,
+    pub auto_replay: StatusUpdate<Box<AutoReplayStatus>>,
+    /// Whether Kafka could not be observed, so that the reconcile is retried with backoff.
+    pub is_retry: bool,
+}
+
+impl Plan {
+    pub fn status(&self, object: &ConsumerGroupDLQ, now: &Time) -> ConsumerGroupDLQStatus {
+        let mut status = object.status.clone().unwrap_or_default();
+        set_conditions(&mut status, &self.checks, object.metadata.generation, now);
+        status.broker = self.broker.apply(status.broker);
+        status.topic = self.topic.apply(status.topic);
+        status.backlog = self.backlog.apply(status.backlog);
+        status.auto_replay = self.auto_replay.apply(status.auto_replay);
+        status.sources = self.sources.clone().unwrap_or(status.sources);
+        status
+    }
+}
+
+pub fn plan(object: &ConsumerGroupDLQ, observed: &Observed) -> Plan {
+    let retry = |check| Plan { is_retry: true, ..unobserved(object, check) };
+    let mut plan = match &observed.kafka {
+        Ok(kafka) => plan_with_state(object, observed, kafka),
+        Err(ObserveError::NotConnected(error)) => retry(Check::connect_error(error)),
+        Err(ObserveError::Failed(error)) => retry(Check::kafka_error(error)),
+        Err(ObserveError::NamesLedger { ledger }) => {
+            let message = format!("{ledger} is Redrive's ledger. Name only the application's own topics in the spec");
+            // Without a topic in the status, no query or replay can use the queue.
+            Plan { topic: StatusUpdate::Clear, ..unobserved(object, Check::stalled(Reason::InvalidTopicName, message)) }
+        }
+    };
+    plan.checks.schemas = schemas::check(object, &observed.schemas);
+    plan
+}
+
+/// Returns a plan that changes only the conditions.
+fn unobserved(object: &ConsumerGroupDLQ, cause: Check) -> Plan {
+    Plan {
+        checks: Checks::without_kafka(cause, KIND, object.spec.suspend),
+        broker: StatusUpdate::Keep,
+        topic: StatusUpdate::Keep,
+        backlog: StatusUpdate::Keep,
+        sources: None,
+        count: None,
+        auto_replay: StatusUpdate::Keep,
+        is_retry: false,
+    }
+}
+
+fn plan_with_state(object: &ConsumerGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Plan {
+    let state = kafka.state();
+    if let Some(changed) = check_cluster_id(object, &state) {
+        return unobserved(object, changed);
+    }
+    let topic = check_topic(object, kafka);
+    // Without a topic in the status, queries and replays report the cause instead of finding nothing.
+    let (topic_status, backlog) = match topic.reason {
+        Reason::FormatMismatch | Reason::SameAsSource => (StatusUpdate::Clear, StatusUpdate::Clear),
+        _ => (topic_status(&kafka.topic), backlog_status(object, kafka, observed.now)),
+    };
+    let checks = Checks {
+        kind: KIND,
+        supported: Check::passed(Reason::Supported, "Kafka is reachable"),
+        topic,
+        group: check_group(object, kafka),
+        schemas: None,
+        conflict: None,
+        warnings: warnings::collect(object, observed, kafka, backlog::after(object, &backlog)),
+        suspended: object.spec.suspend,
+        summary: format!("reading the dead letters of {} in {}", object.spec.group_id, kafka.topic_name),
+    };
+    let broker = BrokerStatus {
+        cluster_id: Some(kafka.cluster.id.clone()),
+        ledger_topic_id: accepted_ledger(object, &state).map(topic_id_text),
+        ..BrokerStatus::default()
+    };
+    Plan {
+        checks,
+        broker: StatusUpdate::Set(broker),
+        topic: topic_status,
+        backlog,
+        sources: Some(source_ids::status(object, &state, observed.last_observed_at, observed.now)),
+        count: backlog::count_for_auto_replay(object, &state),
+        auto_replay: StatusUpdate::Keep,
+        is_retry: false,
+    }
+}
+
+fn check_topic(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
+    let name = &kafka.topic_name;
+    match &kafka.topic {
+        TopicLookup::Found(_) if kafka.is_source_topic() => Check::stalled(
+            Reason::SameAsSource,
+            format!(
+                "group {} reads {name}, and its records have no dead-letter headers, so it is a source topic. Create a new \
+                 ConsumerGroupDLQ with the dead-letter topic in spec.topic.name",
+                object.spec.group_id
+            ),
+        ),
+        TopicLookup::Found(_) => check_format(object, kafka),
+        TopicLookup::Missing => Check::progressing(
+            Reason::TopicMissing,
+            format!(
+                "topic {name} does not exist. Create it, or wait until the application does. If spec.topic.name is mistyped, \
+                 create a new ConsumerGroupDLQ"
+            ),
+        ),
+        TopicLookup::NotAuthorized => Check::stalled(
+            Reason::NotAuthorized,
+            format!(
+                "the operator is not allowed to describe topic {name}. It needs {}",
+                required_acl("Read", "topic", name)
+            ),
+        ),
+        TopicLookup::Invalid => Check::stalled(
+            Reason::InvalidTopicName,
+            format!("Kafka rejects the topic name {name}. Create a new ConsumerGroupDLQ with another spec.topic.name"),
+        ),
+    }
+}
+
+fn check_format(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
+    let name = &kafka.topic_name;
+    let format = object.spec.format;
+    let samples = match &kafka.samples {
+        Ok(samples) => samples,
+        Err(error) if error.kind() == ErrorKind::Denied => {
+            return Check::stalled(Reason::NotAuthorized, error.to_string());
+        }
+        Err(error) => return Check::progressing(Reason::KafkaRefused, format!("{error}. Redrive will retry")),
+    };
+    let Some((cause, writer)) = samples.mismatch() else {
+        return Check::passed(Reason::Exists, format!("topic {name} exists"));
+    };
+    let remedy = match writer {
+        Some(Writer::Application(found)) if object.spec.custom.is_some() => {
+            format!("They have format {found}. Remove spec.custom, and set spec.format: {found}")
+        }
+        Some(Writer::Application(found)) => format!("They have format {found}. Set spec.format: {found}"),
+        Some(Writer::Broker) => "Brokers wrote them for a share group. Use a ShareGroupDLQ instead".into(),
+        None => "They have no other known format either. Check spec.topic.name, or describe their headers with format: Custom".into(),
+    };
+    Check::stalled(
+        Reason::FormatMismatch,
+        format!("the oldest and newest records in {name} do not have format {format} ({cause}). {remedy}"),
+    )
+}
+
+fn check_group(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
+    let group = &object.spec.group_id;
+    if let Some(error) = &kafka.group_error {
+        return Check::stalled(Reason::NotAuthorized, error.to_string());
+    }
+    if kafka.cluster.groups.get(group) == Some(&GroupKind::Share) {
+        return Check::stalled(
+            Reason::NotAConsumerGroup,
+            format!("{group} is a share group. Use a ShareGroupDLQ instead"),
+        );
+    }
+    Check::passed(Reason::Ready, "")
+}
+
+fn topic_status(topic: &TopicLookup) -> StatusUpdate<TopicStatus> {
+    match topic {
+        TopicLookup::Found(topic) => {
+            let replicas = topic.partitions.iter().map(|partition| partition.replicas.len()).min();
+            StatusUpdate::Set(TopicStatus {
+                name: topic.name.clone(),
+                id: Some(topic_id_text(topic.id)),
+                partitions: topic.partitions.len().try_into().ok(),
+                replication_factor: replicas.and_then(|count| count.try_into().ok()),
+                ..TopicStatus::default()
+            })
+        }
+        TopicLookup::Missing | TopicLookup::Invalid => StatusUpdate::Clear,
+        TopicLookup::NotAuthorized => StatusUpdate::Keep,
+    }
+}
+
+/// If dead letters have the timestamps of their originals, nothing shows how many failed in the last hour.
+fn backlog_status(object: &ConsumerGroupDLQ, kafka: &KafkaState, now: i64) -> StatusUpdate<Backlog> {
+    let mut update = backlog::status(object, &kafka.state(), now);
+    let timestamp_type = kafka.topic_configs.as_ref().and_then(|configs| configs.value(TIMESTAMP_TYPE));
+    if let StatusUpdate::Set(backlog) = &mut update
+        && Format::of_application(&object.spec).keeps_timestamp(timestamp_type)
+    {
+        backlog.original_timestamps = true;
+        backlog.last_hour = None;
+    }
+    update
+}

@@ -1,0 +1,133 @@
+use super::super::observe::ClusterInfo;
+use super::*;
+use crate::api::{DeadLetterFormat, conditions};
+use crate::controllers::queue::common::observe::snapshot::{BacklogStats, OpenSummary};
+use crate::kafka::admin::{ConfigChange, Configs, Operations, Topic};
+use crate::kafka::{TopicId, config};
+use redrive_core::queue::samples::{Sample, Samples};
+use serde_json::json;
+use std::sync::Arc;
+
+fn configs(name: &str, value: &str) -> Configs {
+    Configs::default().with_changes(&[ConfigChange::set(name, value)])
+}
+
+fn mismatch(writer: Option<Writer>) -> Sample {
+    Sample::Mismatch { cause: "header is missing".into(), writer }
+}
+
+/// Returns the status of a healthy queue after `change`.
+fn status(format: &str, samples: Vec<Sample>, change: impl FnOnce(&mut KafkaState)) -> ConsumerGroupDLQStatus {
+    let spec = json!({"kafka": {"bootstrapServers": "kafka:9092"}, "groupId": "billing", "topic": {"name": "orders-dlt"}, "format": format});
+    let object = serde_json::from_value(json!({"metadata": {"name": "billing"}, "spec": spec})).expect("an object");
+    let groups = ["billing", "audit"].map(|id| (id.to_owned(), GroupKind::Classic)).into();
+    let topic = Topic {
+        name: "orders-dlt".into(),
+        id: TopicId::from_u128(1),
+        partitions: vec![],
+        operations: Operations::default(),
+    };
+    let open = OpenCount::Counted { summary: OpenSummary::default(), is_provisional: false };
+    let mut kafka = KafkaState {
+        cluster: Arc::new(ClusterInfo { id: "c1".into(), groups, ..ClusterInfo::default() }),
+        topic_name: topic.name.clone(),
+        topic: TopicLookup::Found(topic),
+        topic_configs: Some(configs(config::MAX_MESSAGE, "1000")),
+        backlog: Some(BacklogStats { messages: 3, last_hour: Some(3), open, ..BacklogStats::default() }),
+        samples: Ok(Samples(samples)),
+        group_error: None,
+        reads_topic: false,
+        sources: ["orders".to_owned()].into(),
+        source_configs: [("orders".to_owned(), configs(config::MAX_MESSAGE, "1000"))].into(),
+        source_ids: Default::default(),
+    };
+    change(&mut kafka);
+    let observed = Observed { kafka: Ok(Box::new(kafka)), schemas: Default::default(), last_observed_at: None, now: 0 };
+    plan(&object, &observed).status(&object, &Time(jiff::Timestamp::UNIX_EPOCH))
+}
+
+fn reasons(status: &ConsumerGroupDLQStatus) -> [&str; 2] {
+    [conditions::READY, conditions::DEGRADED]
+        .map(|type_| &*conditions::find(&status.conditions, type_).expect("a condition").reason)
+}
+
+fn message<'s>(status: &'s ConsumerGroupDLQStatus, type_: &str) -> &'s str {
+    &conditions::find(&status.conditions, type_).expect("a condition").message
+}
+
+#[test]
+fn each_problem_has_its_reason() {
+    type Change = fn(&mut KafkaState);
+    let table: [(Change, [&str; 2]); 8] = [
+        (|_| {}, ["Ready", "NoWarnings"]),
+        (|kafka| kafka.topic = TopicLookup::Missing, ["TopicMissing", "NoWarnings"]),
+        (|kafka| kafka.topic = TopicLookup::NotAuthorized, ["NotAuthorized", "NoWarnings"]),
+        (|kafka| kafka.topic_configs = None, ["Ready", "NotAuthorized"]),
+        (|kafka| kafka.topic_configs = Some(configs(config::CLEANUP, "compact")), ["Ready", "CompactedTopic"]),
+        (|kafka| kafka.topic_configs = Some(configs(config::MAX_MESSAGE, "999")), ["Ready", "MessageSizeBelowSource"]),
+        (|kafka| Arc::make_mut(&mut kafka.cluster).groups.clear(), ["GroupNotSeen", "GroupNotSeen"]),
+        (
+            |kafka| Arc::make_mut(&mut kafka.cluster).groups = [("billing".into(), GroupKind::Share)].into(),
+            ["NotAConsumerGroup", "NoWarnings"],
+        ),
+    ];
+    for (change, expected) in table {
+        let status = status("Spring", vec![Sample::Own], change);
+        assert_eq!(reasons(&status), expected);
+        assert_eq!(conditions::find(&status.conditions, conditions::GROUP_CONFIGURED), None);
+    }
+}
+
+#[test]
+fn mismatch_names_the_format_that_fits() {
+    let found = mismatch(Some(Writer::Application(DeadLetterFormat::SmallRye)));
+    let wrong = status("Spring", vec![mismatch(None), found.clone()], |_| {});
+    assert_eq!((reasons(&wrong)[0], &wrong.backlog, &wrong.topic), ("FormatMismatch", &None, &None));
+    assert!(message(&wrong, conditions::READY).ends_with("spec.format: SmallRye"));
+    assert_eq!(reasons(&status("Spring", vec![found, Sample::Own], |_| {}))[0], "Ready");
+}
+
+#[test]
+fn unreadable_record_among_dead_letters_is_a_warning() {
+    let summary = OpenSummary { first_unreadable: Some("0@7: header is missing".into()), ..OpenSummary::default() };
+    let open = OpenCount::Counted { summary, is_provisional: false };
+    let status = status("Spring", vec![Sample::Own], |kafka| {
+        kafka.backlog = Some(BacklogStats { open, ..BacklogStats::default() })
+    });
+    assert_eq!(reasons(&status), ["Ready", "FormatMismatch"]);
+    assert!(message(&status, conditions::DEGRADED).contains("0@7"));
+}
+
+#[test]
+fn source_topic_is_not_taken_for_dead_letters_without_headers() {
+    let reason = |sample| reasons(&status("Connect", vec![sample], |kafka| kafka.reads_topic = true))[0].to_owned();
+    assert_eq!([Sample::WithoutCoordinates, Sample::Own].map(reason), ["SameAsSource", "Ready"]);
+}
+
+#[test]
+fn other_owner_is_named_only_if_it_is_a_listed_group() {
+    for (owner, is_named) in [("audit", true), ("card 4111", false)] {
+        let status = status("Spring", vec![Sample::OtherOwner(format!("{owner:?}"))], |_| {});
+        assert_eq!(reasons(&status), ["Ready", "OtherOwner"]);
+        assert_eq!(message(&status, conditions::DEGRADED).contains(owner), is_named);
+    }
+}
+
+#[test]
+fn missing_coordinates_warn_until_the_newest_record_has_them() {
+    let reason = |samples| reasons(&status("Connect", samples, |_| {}))[1].to_owned();
+    assert_eq!(reason(vec![Sample::WithoutCoordinates]), "CoordinatesMissing");
+    assert_eq!(reason(vec![Sample::Own, Sample::WithoutCoordinates]), "NoWarnings");
+}
+
+#[test]
+fn original_timestamps_are_not_shown_as_failures() {
+    let times = |format, timestamp_type| {
+        let status =
+            status(format, vec![], |kafka| kafka.topic_configs = Some(configs(TIMESTAMP_TYPE, timestamp_type)));
+        status.backlog.map(|backlog| (backlog.original_timestamps, backlog.last_hour))
+    };
+    assert_eq!(times("Connect", "CreateTime"), Some((true, None)));
+    assert_eq!(times("Connect", "LogAppendTime"), Some((false, Some(3))));
+    assert_eq!(times("Spring", "CreateTime"), Some((false, Some(3))));
+}

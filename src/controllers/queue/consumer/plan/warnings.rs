@@ -1,0 +1,159 @@
+//! Collects warnings: problems that leave the object Ready but may lose dead letters or surprise a user.
+
+use crate::api::{Backlog, ConsumerGroupDLQ, DeadLetterFormat, DlqReason as Reason};
+use crate::controllers::queue::common::observe::snapshot::OpenCount;
+use crate::controllers::queue::common::plan::checks::Warning;
+use crate::controllers::queue::common::plan::identity::{ledger_hidden, ledger_lost};
+use crate::controllers::queue::common::plan::{expiry, schemas};
+use crate::controllers::queue::consumer::observe::{KafkaState, Observed};
+use crate::kafka::config;
+use redrive_core::queue::samples::Sample;
+use redrive_core::typos::is_likely_typo;
+
+/// Keeps the warning within the length of a condition's message.
+const MAX_GROUP_BYTES: usize = 249;
+
+/// Returns the warnings, most severe first. The first one provides the reason of the Degraded condition.
+pub fn collect(
+    object: &ConsumerGroupDLQ,
+    observed: &Observed,
+    kafka: &KafkaState,
+    backlog: Option<&Backlog>,
+) -> Vec<Warning> {
+    let state = kafka.state();
+    let cleartext = kafka.cluster.cleartext_warning.clone();
+    let warnings = [
+        group_not_seen(object, kafka),
+        ledger_lost(object, &state),
+        ledger_hidden(&state),
+        configs_hidden(kafka),
+        other_owner(object, kafka, backlog),
+        unreadable_records(object, kafka),
+        compacted(kafka),
+        backlog.and_then(|backlog| expiry::expires_soon(object, &state, backlog, observed.now)),
+        cleartext.map(|message| Warning { reason: Reason::CredentialsInClearText, message }),
+        schemas::cleartext_credentials(object),
+        size_below_source(kafka),
+        backlog.and_then(|backlog| expiry::messages_lost(object, backlog)),
+        coordinates_missing(object, kafka),
+        schemas::unavailable(object, &observed.schemas),
+    ];
+    warnings.into_iter().flatten().collect()
+}
+
+fn samples(kafka: &KafkaState) -> &[Sample] {
+    kafka.samples.as_ref().map_or(&[], |samples| &samples.0)
+}
+
+fn group_not_seen(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
+    let group = &object.spec.group_id;
+    if kafka.cluster.groups.contains_key(group) || kafka.group_error.is_some() {
+        return None;
+    }
+    let listed = kafka.cluster.groups.keys().filter(|other| other.len() <= MAX_GROUP_BYTES);
+    let similar =
+        listed.filter(|other| is_likely_typo(group, other)).min_by_key(|other| other.len().abs_diff(group.len()));
+    let suggestion =
+        sampled_owner(kafka).or(similar).map(|other| format!(" Did you mean {other:?}?")).unwrap_or_default();
+    let message = format!(
+        "Kafka lists no group {group:?}, so no replay can start.{suggestion} If spec.groupId is mistyped, create a new \
+         ConsumerGroupDLQ. If it is correct, start the application"
+    );
+    Some(Warning { reason: Reason::GroupNotSeen, message })
+}
+
+/// Returns a listed group that sampled dead letters name as their owner. Other names are never shown, because a wrong mapping
+/// can take them from a header with payload data.
+fn sampled_owner(kafka: &KafkaState) -> Option<&String> {
+    samples(kafka).iter().find_map(|sample| {
+        let Sample::OtherOwner(quoted) = sample else { return None };
+        let name = quoted.trim_matches('"');
+        let listed = |id: &str| Some(kafka.cluster.groups.get_key_value(id)?.0);
+        listed(name).or_else(|| listed(&format!("connect-{name}")))
+    })
+}
+
+/// Sharing a topic is normal, so this warns only if the queue seems to have no dead letters of its own.
+fn other_owner(object: &ConsumerGroupDLQ, kafka: &KafkaState, backlog: Option<&Backlog>) -> Option<Warning> {
+    let samples = samples(kafka);
+    let are_all_foreign = !samples.is_empty() && samples.iter().all(|sample| matches!(sample, Sample::OtherOwner(_)));
+    if !are_all_foreign || backlog?.not_replayed? > 0 {
+        return None;
+    }
+    let owner = sampled_owner(kafka).map_or("another group or connector".into(), |group| format!("group {group:?}"));
+    let field = if object.spec.format == DeadLetterFormat::Connect {
+        "spec.groupId and spec.connector"
+    } else {
+        "spec.groupId"
+    };
+    let message = format!(
+        "the oldest and newest dead letters in {} belong to {owner}, so this queue does not count them. Unless the topic is \
+         shared, check {field}",
+        kafka.topic_name
+    );
+    Some(Warning { reason: Reason::OtherOwner, message })
+}
+
+/// Such records may stand for failed messages, which no other number or list includes.
+fn unreadable_records(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
+    let OpenCount::Counted { summary, .. } = &kafka.backlog.as_ref()?.open else { return None };
+    let message = format!(
+        "some records in {} do not have format {}, so they are not counted, listed or replayed (for example {}). If another \
+         application writes them, give it its own topic",
+        kafka.topic_name,
+        object.spec.format,
+        summary.first_unreadable.as_ref()?
+    );
+    Some(Warning { reason: Reason::FormatMismatch, message })
+}
+
+fn coordinates_missing(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
+    // Only the newest record counts, so that the warning ends once the headers are turned on.
+    let is_missing =
+        object.spec.format == DeadLetterFormat::Connect && *samples(kafka).first()? == Sample::WithoutCoordinates;
+    is_missing.then(|| Warning {
+        reason: Reason::CoordinatesMissing,
+        message: "the newest dead letter does not say where it came from or why it failed, so replaying it needs a target topic. Set \
+                  errors.deadletterqueue.context.headers.enable=true on the connector"
+            .into(),
+    })
+}
+
+fn configs_hidden(kafka: &KafkaState) -> Option<Warning> {
+    (kafka.topic.found().is_some() && kafka.topic_configs.is_none()).then(|| Warning {
+        reason: Reason::NotAuthorized,
+        message: format!(
+            "the configs of {} cannot be read, so it is unknown when its dead letters expire. Grant the operator \
+             DescribeConfigs on the topic",
+            kafka.topic_name
+        ),
+    })
+}
+
+fn compacted(kafka: &KafkaState) -> Option<Warning> {
+    config::compacts(kafka.topic_configs.as_ref()?.value(config::CLEANUP)?).then(|| Warning {
+        reason: Reason::CompactedTopic,
+        message: format!(
+            "{} is compacted, so Kafka keeps only the last dead letter of each key, and rejects those without a key. Set \
+             {}=delete on the topic",
+            kafka.topic_name,
+            config::CLEANUP
+        ),
+    })
+}
+
+/// Equal limits are Kafka's default, so they raise no warning even though a stack trace makes a record larger.
+fn size_below_source(kafka: &KafkaState) -> Option<Warning> {
+    let name = config::MAX_MESSAGE;
+    let limit = kafka.topic_configs.as_ref()?.number(name)?;
+    let limits = kafka.source_configs.iter().filter_map(|(topic, configs)| Some((configs.number(name)?, topic)));
+    let (largest, source) = limits.max()?;
+    (limit < largest).then(|| Warning {
+        reason: Reason::MessageSizeBelowSource,
+        message: format!(
+            "{name} of {} is {limit}, below that of {source} ({largest}), so the application cannot dead-letter its largest \
+             messages. Raise it, and leave room for a stack trace",
+            kafka.topic_name
+        ),
+    })
+}

@@ -1,0 +1,278 @@
+//! Reconciles each ShareGroupDLQ when its spec changes, and at least once per resync interval.
+
+mod finalizer;
+mod object_state;
+
+use self::object_state::ObjectStates;
+use super::apply::{self, Applied};
+use super::observe::object_index::{Guarded, ObjectIndex};
+use super::observe::snapshot::{KafkaObservation, Observed, RecentActivity};
+use super::observe::{self, Caches};
+use super::plan::{self, Plan, Requeue};
+use super::{CONTROLLER, status};
+use crate::api::{QueueKind, ShareGroupDLQ, ShareGroupDLQStatus};
+use crate::controllers::context::Context;
+use crate::controllers::error::ReconcileError;
+use crate::controllers::queue::common::observe::CountService;
+use crate::controllers::queue::common::status::write_internal_error;
+use crate::controllers::queue::common::{auto_replay, until_next_resync};
+use crate::controllers::runner::{Objects, Reconciler};
+use crate::controllers::supervisor::Supervised;
+use crate::runtime::Outcome;
+use kube::Resource;
+use kube::core::DeserializeGuard;
+use kube::runtime::controller::Action;
+use kube::runtime::reflector::ObjectRef;
+use kube::runtime::watcher::Event;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+/// The limit on new specs being applied at once. With thousands of topics a broker takes milliseconds per change, so more
+/// would only queue up there, get retried, and look like drift.
+const MAX_NEW_SPECS: usize = 400;
+/// The runner is throttled while more than this many new specs are in flight.
+const THROTTLE_THRESHOLD: usize = 50;
+const MAX_STATUS_WRITES: usize = 32;
+
+/// The delay before checking that a change is visible in Kafka.
+const SHORT_REQUEUE: Duration = Duration::from_millis(300);
+
+/// How long busy brokers may take to make a change visible.
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(8);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub struct Controller {
+    context: Arc<Context>,
+    objects: Arc<Objects<Guarded>>,
+    caches: Caches,
+    states: ObjectStates,
+    new_spec_permits: Semaphore,
+    status_write_permits: Semaphore,
+    /// The start time, to which all resyncs are aligned.
+    started_at: Instant,
+    index: ObjectIndex,
+}
+
+impl Supervised for Guarded {
+    const CONTROLLER: &'static str = CONTROLLER;
+
+    async fn write_internal_error(&self, context: &Context) -> kube::Result<()> {
+        write_internal_error::<ShareGroupDLQ>(context, self).await
+    }
+}
+
+impl Reconciler for Controller {
+    type Object = Guarded;
+
+    /// The limit is high because Kafka requests are batched together. Rarely used futures are boxed, or every reconcile would
+    /// reserve memory for them.
+    const MAX_RECONCILES: u16 = 1000;
+    const IGNORES_STATUS: bool = true;
+    const IS_OPTIONAL: bool = false;
+
+    async fn reconcile(&self, object: &Guarded) -> Result<Action, ReconcileError> {
+        match &object.0 {
+            Ok(queue) => self.reconcile_queue(queue).await,
+            Err(error) => Box::pin(self.handle_unparsable(object, error)).await,
+        }
+    }
+
+    /// Updates the index and enqueues other objects for the same group. They take over when this one is deleted, and they
+    /// need to see changes to its `deletionPolicy`.
+    fn on_event(&self, watch: usize, event: &Event<Guarded>) {
+        self.index.update(watch, event);
+        match event {
+            Event::Apply(guarded @ DeserializeGuard(Ok(queue))) => {
+                self.states.record_watch_event(queue);
+                if has_new_spec(queue) {
+                    self.enqueue_others(guarded, &queue.spec.group_id);
+                }
+            }
+            Event::Delete(guarded @ DeserializeGuard(Ok(queue))) => self.enqueue_others(guarded, &queue.spec.group_id),
+            _ => {}
+        }
+    }
+
+    fn forget(&self, namespace: &str, name: &str) {
+        self.states.forget(namespace, name);
+        self.caches.counts.open_counts.forget(QueueKind::ShareGroupDLQ, namespace, name);
+    }
+
+    fn is_busy(&self) -> bool {
+        MAX_NEW_SPECS - self.new_spec_permits.available_permits() > THROTTLE_THRESHOLD
+    }
+}
+
+impl Controller {
+    pub fn new(context: Arc<Context>, objects: Arc<Objects<Guarded>>, counts: CountService) -> Self {
+        Self {
+            context,
+            caches: Caches::new(counts),
+            states: ObjectStates::default(),
+            new_spec_permits: Semaphore::new(MAX_NEW_SPECS),
+            status_write_permits: Semaphore::new(MAX_STATUS_WRITES),
+            started_at: Instant::now(),
+            index: ObjectIndex::new(objects.stores.clone()),
+            objects,
+        }
+    }
+
+    fn enqueue_others(&self, object: &Guarded, group: &str) {
+        let this = ObjectRef::from_obj(object);
+        for key in self.index.in_group(group) {
+            let (watch, other) = &*key;
+            if *other != this {
+                self.objects.enqueue(*watch, other.clone());
+            }
+        }
+    }
+
+    async fn reconcile_queue(&self, object: &ShareGroupDLQ) -> Result<Action, ReconcileError> {
+        self.index.wait_until_synced().await;
+        if object.meta().deletion_timestamp.is_some() {
+            return Box::pin(self.delete(object)).await;
+        }
+        if !self.sync_finalizer(object).await? {
+            return Ok(Action::await_change());
+        }
+        let latest = self.states.latest(object);
+        let current = latest.as_deref().unwrap_or(object);
+        let permit = if has_new_spec(current) { self.new_spec_permits.acquire().await.ok() } else { None };
+        let (mut plan, mut applied) = self.reconcile_once(current).await?;
+        let has_changed = applied.completed > 0;
+        let mut updated = None;
+        if plan.requeue == Requeue::Soon && has_changed && applied.failure.is_none() {
+            // Report the change and its outcome in one status write. When many objects are created at once, the API server
+            // is the bottleneck.
+            let updated = updated.insert(Box::new(current.with_status(status::build(current, &plan, &applied))));
+            (plan, applied) = self.reconcile_after_change(updated, &plan).await?;
+        }
+        drop(permit);
+        let mut next_run = None;
+        if auto_replay::applies_to(current) {
+            let is_ready = plan.checks.ready().is_true();
+            (plan.auto_replay, next_run) =
+                Box::pin(auto_replay::reconcile(&self.context, current, plan.count.as_deref(), is_ready)).await;
+        }
+        let object = updated.as_deref().unwrap_or(current);
+        let written = self.report(object, current.status.as_ref(), &plan, &applied).await?;
+        if has_changed && !written && Box::pin(self.is_gone(object)).await? {
+            let deleted = object.with_status(status::build(object, &plan, &applied));
+            return Box::pin(self.clean_up_after_deletion(deleted)).await;
+        }
+        self.context.metrics.reconciled(CONTROLLER, outcome(&plan, &applied, written));
+        Ok(Action::requeue(self.requeue_delay(object, &plan, &applied, next_run)))
+    }
+
+    /// Waits for the `previous` plan's changes to become visible, so that they are not repeated or reported as pending.
+    async fn reconcile_after_change(
+        &self,
+        object: &ShareGroupDLQ,
+        previous: &Plan,
+    ) -> Result<(Plan, Applied), ReconcileError> {
+        let started_at = Instant::now();
+        let mut delay = SHORT_REQUEUE;
+        loop {
+            tokio::time::sleep(delay).await;
+            let plan = plan::plan(object, &self.observe(object).await);
+            let is_propagating =
+                plan.requeue == Requeue::Soon && (plan.actions.is_empty() || plan.actions == previous.actions);
+            if !is_propagating || started_at.elapsed() > PROPAGATION_TIMEOUT {
+                let applied = self.apply(object, &plan).await?;
+                return Ok((plan, applied));
+            }
+            delay += SHORT_REQUEUE;
+        }
+    }
+
+    /// Observes, plans and applies.
+    async fn reconcile_once(&self, object: &ShareGroupDLQ) -> Result<(Plan, Applied), ReconcileError> {
+        let observed = self.observe(object).await;
+        let plan = plan::plan(object, &observed);
+        let applied = self.apply(object, &plan).await?;
+        Ok((plan, applied))
+    }
+
+    async fn observe(&self, object: &ShareGroupDLQ) -> Observed {
+        let last_observed_at = self.context.observations.last_unchanged_at(object);
+        let recent = RecentActivity { last_observed_at, ..self.states.recent(object) };
+        let started_at = jiff::Timestamp::now();
+        let observed = observe::observe(&self.context, &self.caches, object, &self.index, recent).await;
+        if let KafkaObservation::Reached(kafka) = &observed.kafka {
+            self.context.observations.record(object, &kafka.source_ids, started_at.as_millisecond());
+        }
+        observed
+    }
+
+    async fn apply(&self, object: &ShareGroupDLQ, plan: &Plan) -> Result<Applied, ReconcileError> {
+        let applied = apply::apply(&self.context, &self.caches, object, plan).await;
+        self.states.record_applied(object, plan, &applied);
+        if applied.stopped || !self.context.leadership.is_held() {
+            return Err(ReconcileError::LeaseLost);
+        }
+        Ok(applied)
+    }
+
+    /// Returns whether the status was written. `current` is the status that the API server has.
+    async fn report(
+        &self,
+        object: &ShareGroupDLQ,
+        current: Option<&ShareGroupDLQStatus>,
+        plan: &Plan,
+        applied: &Applied,
+    ) -> Result<bool, ReconcileError> {
+        let _events_guard = self.context.events.delay_for_status_write();
+        let _permit = self.status_write_permits.acquire().await;
+        // A process that lost the lease must not overwrite the new leader's status.
+        if !self.context.leadership.is_held() {
+            return Err(ReconcileError::LeaseLost);
+        }
+        match timeout(STATUS_TIMEOUT, Box::pin(status::report(&self.context, object, current, plan, applied))).await {
+            Ok(Ok(Some(written))) => {
+                self.states.record_status_write(&written);
+                Ok(true)
+            }
+            Ok(Ok(None)) => Ok(false),
+            // The object was deleted or recreated. The watch will deliver that event.
+            Ok(Err(kube::Error::Api(status))) if status.is_not_found() || status.is_conflict() => Ok(false),
+            Ok(Err(error)) => Err(ReconcileError::StatusWriteFailed(Box::new(error))),
+            Err(_) => Err(ReconcileError::ApiTimeout),
+        }
+    }
+
+    /// `next_run` is when automatic replay needs the next reconcile.
+    fn requeue_delay(
+        &self,
+        object: &ShareGroupDLQ,
+        plan: &Plan,
+        applied: &Applied,
+        next_run: Option<Duration>,
+    ) -> Duration {
+        if applied.failure.is_some() || plan.requeue == Requeue::BackOff {
+            return self.objects.backoff.next_delay(object);
+        }
+        let interval = auto_replay::resync_interval(object, self.context.config.resync());
+        let resync = until_next_resync(interval, self.started_at.elapsed()).min(next_run.unwrap_or(interval));
+        if plan.requeue == Requeue::AwaitExternal {
+            return self.objects.backoff.next_delay(object).min(resync);
+        }
+        self.objects.backoff.reset(object);
+        match plan.requeue {
+            Requeue::Soon => SHORT_REQUEUE,
+            _ => resync,
+        }
+    }
+}
+
+fn has_new_spec(object: &ShareGroupDLQ) -> bool {
+    object.metadata.generation != object.status.as_ref().and_then(|status| status.observed_generation)
+}
+
+fn outcome(plan: &Plan, applied: &Applied, written: bool) -> Outcome {
+    if applied.failure.is_some() || plan.requeue == Requeue::BackOff {
+        return Outcome::Failed;
+    }
+    if written || applied.completed > 0 { Outcome::Changed } else { Outcome::Unchanged }
+}

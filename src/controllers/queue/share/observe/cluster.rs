@@ -1,0 +1,197 @@
+//! Reads cluster-wide Kafka state once and shares it among all ShareGroupDLQs on that cluster.
+
+use super::dlq_routes::{self, Route};
+use crate::kafka::TopicId;
+use crate::kafka::admin::{Admin, AdminError, TopicLookup};
+use crate::kafka::settings::Settings;
+use crate::kafka::share_groups::GroupKind;
+use crate::ledger::LedgerSpec;
+use redrive_core::idle_cache::IdleCache;
+use redrive_core::queue::internal_topics::{UncreatableTopic, uncreatable_topics};
+use redrive_core::queue::loss::{BrokerAcls, BrokerSettings, broker_settings};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// Reconciles within this time share one result. It is shorter than the minimum resync interval.
+const CACHE_TTL: Duration = Duration::from_millis(500);
+
+/// Listing all share groups and ACLs is expensive, and only warnings depend on them.
+const INVENTORY_TTL: Duration = Duration::from_secs(10);
+
+/// Limits how long the internal-topic check can block all objects. Unlike the other reads, it may need the Kafka controller.
+const INTERNAL_TOPICS_TIMEOUT: Duration = Duration::from_secs(3);
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct ClusterInfo {
+    pub id: String,
+    /// The finalized level of the feature `share.version`.
+    pub share_version: i16,
+    pub max_share_version: i16,
+    pub brokers: BTreeMap<i32, BrokerSettings>,
+    /// All groups of any type.
+    pub groups: HashMap<String, GroupKind>,
+    /// The ledger topic's ID, if the topic exists.
+    pub ledger: Option<TopicId>,
+    /// The ledger topic's name, if ACLs hide whether it exists.
+    pub hidden_ledger: Option<String>,
+    /// The warning to show if credentials are sent in clear text.
+    pub cleartext_warning: Option<String>,
+    pub inventory: ClusterInventory,
+}
+
+/// The cluster's other groups, internal topics and ACLs. It is at most a few seconds old.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ClusterInventory {
+    /// The dead-letter route of every share group.
+    pub routes: Arc<Vec<Route>>,
+    /// The share groups that have no dead-letter topic.
+    pub without_dlq: Arc<BTreeSet<String>>,
+    pub uncreatable_topics: Vec<UncreatableTopic>,
+    pub broker_acls: Arc<BrokerAcls>,
+}
+
+type ReadResult = Result<Arc<ClusterInfo>, Arc<AdminError>>;
+type Slot = Arc<tokio::sync::Mutex<CacheEntry>>;
+
+#[derive(Default)]
+struct CacheEntry {
+    /// The last result and its expiry time.
+    info: Option<(Instant, ReadResult)>,
+    /// The last inventory and when it was read.
+    inventory: Option<(Instant, ClusterInventory)>,
+}
+
+/// Caches [`ClusterInfo`] for every cluster in use. Clones share the cache.
+#[derive(Clone, Default)]
+pub struct ClusterCache {
+    slots: IdleCache<Settings, Slot>,
+    /// Cluster IDs are kept outside the slots so that they stay available during a refresh or an outage.
+    ids: IdleCache<Settings, String>,
+}
+
+impl ClusterCache {
+    /// Failures are cached too, so an unreachable cluster costs one timeout rather than one per object.
+    pub async fn get(&self, settings: &Settings, admin: &Admin, ledger: &LedgerSpec) -> ReadResult {
+        let slot = self.slot(settings);
+        let mut slot = slot.lock().await;
+        if let Some((expires_at, result)) = &slot.info
+            && Instant::now() < *expires_at
+        {
+            return result.clone();
+        }
+        let started_at = Instant::now();
+        let result = Box::pin(read(settings, admin, ledger, &mut slot.inventory)).await.map(Arc::new).map_err(Arc::new);
+        if let Ok(info) = &result {
+            self.ids.insert(settings.clone(), info.id.clone());
+        }
+        slot.info = Some((Instant::now() + ttl(&result, started_at.elapsed()), result.clone()));
+        result
+    }
+
+    /// Adds a ledger that was created after the cached result was read.
+    pub async fn set_ledger(&self, settings: &Settings, ledger: TopicId) {
+        let slot = self.slot(settings);
+        let mut slot = slot.lock().await;
+        if let Some((_, Ok(info))) = &mut slot.info
+            && info.ledger.is_none()
+        {
+            Arc::make_mut(info).ledger = Some(ledger);
+        }
+    }
+
+    /// Returns the ID of the cluster behind these settings, if it was ever reached.
+    pub fn cluster_id(&self, settings: &Settings) -> Option<String> {
+        self.ids.get(settings)
+    }
+
+    fn slot(&self, settings: &Settings) -> Slot {
+        self.slots.get_or_insert_with(settings.clone(), Slot::default)
+    }
+}
+
+/// A failure is cached for as long as the attempt took. Otherwise each wave of reconciles would wait for its own timeout.
+fn ttl(result: &ReadResult, duration: Duration) -> Duration {
+    if result.is_err() { duration.max(CACHE_TTL) } else { CACHE_TTL }
+}
+
+async fn read(
+    settings: &Settings,
+    admin: &Admin,
+    ledger: &LedgerSpec,
+    inventory: &mut Option<(Instant, ClusterInventory)>,
+) -> Result<ClusterInfo, AdminError> {
+    let cluster = admin.cluster().await?;
+    let brokers = broker_settings(admin).await?;
+    let groups = admin.groups().await?.into_iter().map(|group| (group.id, group.kind)).collect();
+    let inventory = match inventory {
+        Some((read_at, cached)) if read_at.elapsed() < INVENTORY_TTL => cached.clone(),
+        _ => {
+            let previous = inventory.as_ref().map(|(_, cached)| cached);
+            let fresh = read_inventory(admin, ledger, &groups, previous).await?;
+            inventory.insert((Instant::now(), fresh)).1.clone()
+        }
+    };
+    let lookup = admin.topic(&ledger.topic).await?;
+    let hidden_ledger = (lookup == TopicLookup::NotAuthorized).then(|| ledger.topic.clone());
+    let ledger = lookup.found().map(|topic| topic.id);
+    Ok(ClusterInfo {
+        id: cluster.id,
+        share_version: cluster.share_version,
+        max_share_version: cluster.max_share_version,
+        brokers,
+        groups,
+        ledger,
+        hidden_ledger,
+        cleartext_warning: settings.cleartext_warning(),
+        inventory,
+    })
+}
+
+async fn read_inventory(
+    admin: &Admin,
+    ledger: &LedgerSpec,
+    groups: &HashMap<String, GroupKind>,
+    previous: Option<&ClusterInventory>,
+) -> Result<ClusterInventory, AdminError> {
+    let (routes, without_dlq) = dlq_routes::read(admin, groups).await?;
+    let previous_acls = || previous.map(|previous| previous.broker_acls.clone()).unwrap_or_default();
+    let broker_acls = BrokerAcls::read(admin).await.map_or_else(previous_acls, Arc::new);
+    let uncreatable_topics =
+        uncreatable_topics(&admin.with_timeout(INTERNAL_TOPICS_TIMEOUT), ledger).await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot check whether Kafka can create the topics that replays need");
+            previous.map(|previous| previous.uncreatable_topics.clone()).unwrap_or_default()
+        });
+    Ok(ClusterInventory {
+        routes: Arc::new(routes),
+        without_dlq: Arc::new(without_dlq),
+        uncreatable_topics,
+        broker_acls,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controllers::queue::share::plan::fixtures::kafka;
+
+    #[test]
+    fn failure_is_cached_for_as_long_as_it_took() {
+        let unreachable =
+            Err(Arc::new(AdminError::Unreachable { address: "kafka:9092".into(), reason: "silence".into() }));
+        let long = Duration::from_secs(10);
+        let short = Duration::from_millis(1);
+        assert_eq!((ttl(&unreachable, long), ttl(&unreachable, short)), (long, CACHE_TTL));
+        assert_eq!(ttl(&Ok(kafka().cluster), long), CACHE_TTL);
+    }
+
+    #[tokio::test]
+    async fn cluster_id_is_available_during_refresh() {
+        let cache = ClusterCache::default();
+        let settings = Settings::plaintext("kafka:9092");
+        cache.ids.insert(settings.clone(), "c1".into());
+        let slot = cache.slot(&settings);
+        let _guard = slot.lock().await;
+        assert_eq!(cache.cluster_id(&settings).as_deref(), Some("c1"));
+    }
+}
