@@ -3,24 +3,23 @@
 
 mod api;
 mod args;
-mod commands;
 mod dashboard;
 mod failure;
-mod format;
 mod signals;
+mod terminal;
+mod views;
 
 use args::Cli;
-use commands::Exit;
 use failure::Failure;
-use format::terminal::{Page, Stream};
 use std::process::ExitCode;
+use terminal::{Exit, Page, Stream};
 
 /// Parses the command line and runs the command.
 pub async fn run() -> ExitCode {
-    let exit = match commands::complete::requested_words() {
-        Some(words) => commands::complete::complete(&words).await,
+    let exit = match terminal::complete::requested_words() {
+        Some(words) => terminal::complete::complete(&words).await,
         None => match Cli::from_command_line() {
-            Ok(cli) => commands::run(cli).await,
+            Ok(cli) => terminal::run(cli).await,
             Err(error) => report_usage(&error),
         },
     };

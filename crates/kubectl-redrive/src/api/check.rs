@@ -3,7 +3,7 @@
 use super::{Cluster, Permission, QueueView, Scope, call};
 use crate::args::{QUEUE_KINDS, TypedName};
 use crate::failure::{Failure, FailureKind};
-use crate::format::text::plural;
+use crate::views::text::plural;
 use k8s_openapi::api::apps::v1::Deployment;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};

@@ -4,7 +4,7 @@ use super::lookup::AmbiguousNames;
 use super::{connect, status};
 use crate::args::ConnectionFlags;
 use crate::failure::{Failure, FailureKind};
-use crate::format::text::{closest_match, sanitize, shell_quote};
+use crate::views::text::{closest_match, sanitize, shell_quote};
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::{ListParams, PostParams, WatchEvent, WatchParams};

@@ -3,8 +3,8 @@
 use super::{Cluster, Permission, status};
 use crate::args::{OffsetRange, by_partition};
 use crate::failure::Failure;
-use crate::format::payload::{Part, position};
-use crate::format::text::{ago, sanitize};
+use crate::views::payload::{Part, position};
+use crate::views::text::{ago, sanitize};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{
     Content, Decoded, Draft, Message, MessageAnswer, MessageQuestion, MessageState, MessagesQuestion, NewValue, Order,

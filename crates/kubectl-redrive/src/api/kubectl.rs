@@ -6,7 +6,7 @@ mod platform;
 
 use crate::args::ConnectionFlags;
 use crate::failure::Failure;
-use crate::format::terminal::Stream;
+use crate::terminal::Stream;
 use kube::Client;
 use serde_json::Value;
 use std::env;

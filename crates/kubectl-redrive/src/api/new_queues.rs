@@ -8,7 +8,7 @@ mod tests;
 
 use super::QueueView;
 use crate::args::CreateArgs;
-use crate::format::text::is_unsafe_char;
+use crate::views::text::is_unsafe_char;
 use names::Names;
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoveredGroup};
 use redrive_api::{DeadLetterFormat, Kafka, PayloadSpec, Provisioner, QueueKind};

@@ -4,7 +4,7 @@ use super::new_queues::Template;
 use super::{AutoReplayView, OpenSummary, QueueId, object_json, qualified_name, status};
 use crate::args::resolve_dead_letter_topic;
 use crate::failure::Failure;
-use crate::format::text::sentence;
+use crate::views::text::sentence;
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::dlq_query::OpenCount;

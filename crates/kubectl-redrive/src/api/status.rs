@@ -1,7 +1,7 @@
 //! Reads the status of a DLQReplay. No I/O.
 
 use crate::failure::Failure;
-use crate::format::text::shell_quote;
+use crate::views::text::shell_quote;
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::{self, Reason};

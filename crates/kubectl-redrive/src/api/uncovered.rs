@@ -3,7 +3,7 @@
 use super::QueueView;
 use super::new_queues::{NewQueue, Planner};
 use crate::args::CreateArgs;
-use crate::format::text::{number, plural};
+use crate::views::text::{number, plural};
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoveredGroup};
 use redrive_api::{BrokerStatus, QueueKind};
 use std::collections::{BTreeMap, BTreeSet};

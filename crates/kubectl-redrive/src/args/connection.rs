@@ -1,7 +1,7 @@
 //! Connection flags and kubeconfig loading, following kubectl's rules.
 
 use crate::failure::Failure;
-use crate::format::text::shell_quote;
+use crate::views::text::shell_quote;
 use clap::Args;
 use kube::Config;
 use kube::config::{KubeConfigOptions, Kubeconfig};

@@ -2,7 +2,7 @@
 
 use super::{Address, Overrides, QueueArg, ScriptFlags, distinct};
 use crate::failure::Failure;
-use crate::format::text::sentence;
+use crate::views::text::sentence;
 use clap::Args;
 use redrive_api::{Edit, MAX_EDIT_ITEMS, NewHeader};
 use redrive_payload::FilterError;

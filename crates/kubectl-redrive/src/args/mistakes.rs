@@ -1,7 +1,7 @@
 //! Points to the right command after mistakes that come from kubectl's habits. No I/O.
 
 use super::Cli;
-use crate::format::text::shell_quote;
+use crate::views::text::shell_quote;
 use clap::CommandFactory;
 use clap::error::{ContextKind, ErrorKind};
 

@@ -1,7 +1,7 @@
 //! The arguments of `why`.
 
 use super::{Filters, QueueArg};
-use crate::format::text::shell_quote;
+use crate::views::text::shell_quote;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 

@@ -8,7 +8,7 @@ use super::view::{self, Pager, Tone};
 use crate::api::{Cluster, QueueId, status};
 use crate::args::TypedName;
 use crate::failure::Failure;
-use crate::format::summary;
+use crate::views::summary;
 use askama::Template;
 use futures::{StreamExt, stream};
 use jiff::Timestamp;

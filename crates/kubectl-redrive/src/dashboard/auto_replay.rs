@@ -3,7 +3,7 @@
 use super::params::Params;
 use super::view::{self, Tone};
 use crate::api::{AutoReplayView, QueueView};
-use crate::format::auto_replay;
+use crate::views::auto_replay;
 use jiff::Timestamp;
 use redrive_api::AutoReplayState as State;
 

@@ -3,7 +3,7 @@
 use super::params::Params;
 use super::view;
 use crate::args::Filters;
-use crate::format::{application, text};
+use crate::views::{application, text};
 use redrive_api::dlq_query::Group;
 
 pub const MAX_CAUSES: usize = 20;

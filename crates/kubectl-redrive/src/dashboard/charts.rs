@@ -1,7 +1,7 @@
 //! Inline SVG charts. Sizes are attributes, because the Content-Security-Policy forbids inline styles.
 
 use super::view::Tone;
-use crate::format::text;
+use crate::views::text;
 use askama::Template;
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::TrendPoint;

@@ -3,8 +3,8 @@
 use super::params::Params;
 use super::{actions, headline, view};
 use crate::api::{QueueId, Successor, status};
-use crate::format::text::number;
-use crate::format::uncertain;
+use crate::views::text::number;
+use crate::views::uncertain;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
 use redrive_api::{Action, DLQReplay, Diagnosis, Tolerance};

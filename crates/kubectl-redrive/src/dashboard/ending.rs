@@ -8,7 +8,7 @@ use super::params::Params;
 use super::{headline, queue, view};
 use crate::api::{OpenSummary, Permission, QueueId, QueueView, Scope, Successor, status, successor};
 use crate::failure::{Failure, FailureKind, unless_forbidden};
-use crate::format::{open, summary, text};
+use crate::views::{open, summary, text};
 use askama::Template;
 use kube::ResourceExt;
 use redrive_api::dlq_query::{GroupsAnswer, GroupsQuestion, OpenCount};

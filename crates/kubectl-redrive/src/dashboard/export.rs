@@ -4,7 +4,7 @@
 use super::context::RequestContext;
 use super::{actions, flags};
 use crate::failure::{Failure, FailureKind};
-use crate::format::{json_lines, payload, text};
+use crate::views::{json_lines, payload, text};
 use axum::response::{IntoResponse, Response};
 use redrive_api::dlq_query::{ExportQuestion, ExportedMessage, MessageAnswer, MessageQuestion, QueryPager};
 

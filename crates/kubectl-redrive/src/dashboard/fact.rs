@@ -2,7 +2,7 @@
 
 use super::{health, view};
 use crate::api::{OpenSummary, QueueView};
-use crate::format::text;
+use crate::views::text;
 use jiff::Timestamp;
 
 /// A value with its explanation.

@@ -6,7 +6,7 @@ use super::params::Params;
 use super::syntax::Code;
 use super::view;
 use crate::failure::{Failure, FailureKind};
-use crate::format::{application, text};
+use crate::views::{application, text};
 use askama::Template;
 use jiff::SignedDuration;
 use redrive_api::dlq_query::{ExceptionGroup, Finding, Outage, WhyAnswer};

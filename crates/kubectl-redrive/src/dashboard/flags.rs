@@ -4,7 +4,7 @@ use super::params::Params;
 use super::view;
 use crate::args::{EditFlags, Filters, Overrides, StepFlags, TargetFlags, time};
 use crate::failure::Failure;
-use crate::format::text::shell_quote;
+use crate::views::text::shell_quote;
 use clap::{Arg, Args, Command};
 use jiff::{Timestamp, civil};
 use redrive_api::Selection;

@@ -9,7 +9,7 @@ use super::timeline::{Series, Timeline, Window};
 use super::{export, flags, view};
 use crate::api::{OpenSummary, Permission, QueueView, Scope, status};
 use crate::failure::{Failure, unless_forbidden};
-use crate::format::{open, summary, text, uncertain};
+use crate::views::{open, summary, text, uncertain};
 use askama::Template;
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Bucket, GroupsAnswer, GroupsQuestion};

@@ -2,8 +2,8 @@
 
 use super::view::{self, Tone};
 use crate::api::{diagnose, status};
-use crate::format::summary;
-use crate::format::text::{duration, number};
+use crate::views::summary;
+use crate::views::text::{duration, number};
 use jiff::Timestamp;
 use redrive_api::{Action, DLQReplay, Diagnosis, Progress, SettlementStrength, Step, outcome::Reason};
 

@@ -2,7 +2,7 @@
 
 use super::view::{self, Tone};
 use crate::api::{AutoReplayView, QueueView, status};
-use crate::format::{auto_replay, open, summary};
+use crate::views::{auto_replay, open, summary};
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::DLQReplay;
 

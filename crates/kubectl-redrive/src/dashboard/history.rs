@@ -1,7 +1,7 @@
 //! The events in the life of one message. No I/O.
 
 use super::view;
-use crate::format::text::valid_time;
+use crate::views::text::valid_time;
 use redrive_api::dlq_query::{Attempt, MessageAnswer};
 
 /// Returns the time and description of each event, oldest first.

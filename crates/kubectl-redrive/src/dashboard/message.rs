@@ -9,8 +9,8 @@ use super::{columns, history, messages, replace, view};
 use crate::api::{Permission, QueueView};
 use crate::args::{Address, OffsetRange};
 use crate::failure::{Failure, FailureKind};
-use crate::format::payload::{self, Part};
-use crate::format::{application, uncertain};
+use crate::views::payload::{self, Part};
+use crate::views::{application, uncertain};
 use askama::Template;
 use axum::response::{IntoResponse, Response};
 use redrive_api::dlq_query::{

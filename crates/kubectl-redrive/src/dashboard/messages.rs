@@ -7,8 +7,8 @@ use super::syntax::Code;
 use super::{columns, flags, view};
 use crate::api::{Permission, QueueId};
 use crate::failure::Failure;
-use crate::format::payload::{self, Part};
-use crate::format::{application, text};
+use crate::views::payload::{self, Part};
+use crate::views::{application, text};
 use askama::Template;
 use redrive_api::dlq_query::{
     Content, Message, MessageState, MessagesAnswer, MessagesQuestion, Order, Origin, QueryPager,

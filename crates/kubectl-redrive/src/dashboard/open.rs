@@ -5,7 +5,7 @@ use super::auto_replay::parked_params;
 use super::params::Params;
 use super::view;
 use crate::api::{OpenSummary, QueueView};
-use crate::format::{open, text};
+use crate::views::{open, text};
 use askama::Template;
 
 #[derive(Template)]

@@ -6,7 +6,7 @@ use super::operator;
 use super::params::Params;
 use crate::args::{QUEUE_KINDS, short_name};
 use crate::failure::{Failure, FailureKind};
-use crate::format::text;
+use crate::views::text;
 use askama::Template;
 use axum::Extension;
 use axum::extract::Request;

@@ -8,7 +8,7 @@ use super::{actions, events, messages, view};
 use crate::api::{Permission, QueueView, status};
 use crate::args::OffsetRange;
 use crate::failure::{Failure, unless_forbidden};
-use crate::format::{open, settlement, text, uncertain};
+use crate::views::{open, settlement, text, uncertain};
 use askama::Template;
 use jiff::SignedDuration;
 use redrive_api::dlq_query::GroupsQuestion;

@@ -2,7 +2,7 @@
 
 use super::view;
 use crate::api::status::{self, Subtype};
-use crate::format::text;
+use crate::views::text;
 use redrive_api::{DLQReplaySpec, KeyHash, Preview, Problem, ProblemType};
 use std::collections::BTreeSet;
 

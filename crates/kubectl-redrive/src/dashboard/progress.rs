@@ -3,7 +3,7 @@
 use super::charts::Bar;
 use super::view::Tone;
 use crate::api::status;
-use crate::format::text::number;
+use crate::views::text::number;
 use redrive_api::{Action, DLQReplay, Step, StepVerdict};
 
 const MAX_PAST_STEPS: usize = 7;

@@ -12,7 +12,7 @@ use super::view::{self, Pager, Tone};
 use super::{events, queue};
 use crate::api::{Freshness, OpenSummary, QueueView, status};
 use crate::failure::Failure;
-use crate::format::text;
+use crate::views::text;
 use askama::Template;
 use jiff::Timestamp;
 use redrive_api::{DLQReplay, clip};

@@ -141,7 +141,7 @@ fn class(token: &str) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::format::payload;
+    use crate::views::payload;
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 

@@ -5,7 +5,7 @@ mod window;
 pub use window::Window;
 
 use super::params::Params;
-use crate::format::text;
+use crate::views::text;
 use askama::Template;
 use jiff::Timestamp;
 use redrive_api::Period;

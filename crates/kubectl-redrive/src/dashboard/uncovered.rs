@@ -2,7 +2,7 @@
 
 use crate::api::{Cluster, QueueView, Uncovered};
 use crate::failure::Failure;
-use crate::format::yaml;
+use crate::views::yaml;
 
 pub struct UncoveredSection {
     pub headline: String,

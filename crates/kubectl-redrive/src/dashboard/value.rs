@@ -2,8 +2,8 @@
 
 use super::params::Params;
 use super::syntax::{self, Code, Line};
-use crate::format::payload::{self, Part};
-use crate::format::text;
+use crate::views::payload::{self, Part};
+use crate::views::text;
 use askama::Template;
 use redrive_api::dlq_query::Content;
 use redrive_payload::filter::{Path, Root, Step};

@@ -2,7 +2,7 @@
 
 use super::params::Params;
 use crate::api::{QueueId, status};
-use crate::format::{edit, text};
+use crate::views::{edit, text};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::{Reason, Stage};

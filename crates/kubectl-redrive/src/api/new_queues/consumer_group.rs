@@ -1,7 +1,7 @@
 //! Plans the queues of a consumer group, which has one for each dead-letter topic.
 
 use super::{Names, Plan, Planner, Settings, check_group, check_group_id, full_name, new_group_warning};
-use crate::format::text::shell_quote;
+use crate::views::text::shell_quote;
 use redrive_api::dlq_query::{DiscoveredGroup, DiscoveredTopic, TopicContent};
 use redrive_api::{DeadLetterFormat, QueueKind};
 use serde_json::json;

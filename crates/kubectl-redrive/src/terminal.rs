@@ -1,0 +1,230 @@
+//! The commands. Each calls the [`Cluster`] and prints the result as a [`Page`] or as structured data.
+
+mod advice;
+mod auto_replay;
+mod check;
+pub mod complete;
+mod control;
+mod create;
+mod diffs;
+mod edit;
+mod empty_columns;
+mod ending;
+mod export;
+mod filter_notes;
+mod flags;
+mod follow;
+mod header_hint;
+mod hints;
+mod log;
+mod lost;
+mod message;
+mod messages;
+mod output;
+mod page;
+mod preview;
+mod progress;
+mod queues;
+mod remedies;
+mod replay;
+mod sample;
+mod show;
+mod stale;
+mod stream;
+mod table;
+mod why;
+
+pub use page::{Page, Tone};
+pub use stream::{LiveView, Stream};
+use stream::{can_prompt, confirm};
+use table::{Column, Table};
+
+use crate::api::{Cluster, Control, Liveness, Scope, connect, status};
+use crate::args::{Cli, Command, ConnectionFlags, Output};
+use crate::dashboard;
+use crate::failure::Failure;
+use crate::views::text::number;
+use output::Printer;
+use redrive_api::dlq_query::{QueryPager, Question};
+use redrive_api::outcome::{Reason, Stage};
+use redrive_api::{DLQReplay, DlqRef};
+use std::cell::Cell;
+use std::time::{Duration, Instant};
+
+/// How long the result of a liveness check is reused.
+const LIVENESS_TTL: Duration = Duration::from_secs(20);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Exit {
+    Success = 0,
+    Error = 1,
+    Returned = 2,
+    StillRunning = 3,
+    NeedsUser = 4,
+    Incomplete = 5,
+}
+
+impl Exit {
+    fn for_replay(replay: &DLQReplay) -> Self {
+        match status::reason(replay).map(Reason::stage) {
+            _ if status::has_stopped_with_returns(replay) => Self::Returned,
+            Some(Stage::Succeeded) => Self::Success,
+            _ if status::is_finished(replay) => Self::Incomplete,
+            // Right after a start, the status still describes the preview.
+            Some(Stage::Resting) if status::is_observed(replay) && !is_resuming_or_canceling(replay) => Self::NeedsUser,
+            _ => Self::StillRunning,
+        }
+    }
+}
+
+fn is_resuming_or_canceling(replay: &DLQReplay) -> bool {
+    replay.spec.cancel || (status::is_running(replay) && !replay.spec.suspend)
+}
+
+/// The state shared by all commands that use a cluster.
+struct Session {
+    connection: ConnectionFlags,
+    cluster: Cluster,
+    scope: Scope,
+    printer: Printer,
+    last_liveness: Cell<Option<(Instant, Liveness)>>,
+}
+
+pub async fn run(cli: Cli) -> Result<Exit, Failure> {
+    let Cli { connection, all_namespaces, output, no_headers, command } = cli;
+    let command = command.unwrap_or(Command::Queues);
+    let printer = Printer { output, no_headers };
+    validate_global_flags(&command, all_namespaces, printer)?;
+    let scope = if all_namespaces { Scope::AllNamespaces } else { Scope::Namespace };
+    // The future is lazy, so commands that do not await it never connect.
+    let session = Session::open(&connection, scope, printer);
+    match command {
+        Command::Queues => queues::list(&session.await?).await,
+        Command::Create(args) => create::create(&session.await?, &args).await,
+        Command::Show(queue) => show::show(&session.await?, &queue.name).await,
+        Command::Why(args) => why::why(&session.await?, &args).await,
+        Command::Messages(args) => messages::list(&session.await?, &args).await,
+        Command::Message(args) => message::show(&session.await?, &args).await,
+        Command::Export(args) => export::export(&session.await?, &args).await,
+        Command::Preview(args) => replay::preview(&session.await?, &args).await,
+        Command::Replay { args, script } => replay::replay(&session.await?, &args, script).await,
+        Command::Start(args) => replay::start(&session.await?, &args).await,
+        Command::Rest(args) => replay::rest(&session.await?, &args).await,
+        Command::Edit(args) => edit::edit(&session.await?, &args).await,
+        Command::Dismiss(args) => replay::dismiss(&session.await?, &args).await,
+        Command::Status(args) => follow::status(&session.await?, &args).await,
+        Command::Pause(replay) => control::control(&session.await?, &replay.name, Control::Pause).await,
+        Command::Resume(replay) => control::control(&session.await?, &replay.name, Control::Resume).await,
+        Command::Rate { replay, per_second } => {
+            control::control(&session.await?, &replay.name, Control::Rate(per_second)).await
+        }
+        Command::Cancel(replay) => control::control(&session.await?, &replay.name, Control::Cancel).await,
+        Command::Log { queue, limit } => log::log(&session.await?, queue.as_ref(), limit).await,
+        Command::Check { queue } => check::check(&session.await?, queue.as_ref()).await,
+        Command::Report { file } => check::report(&session.await?, file).await,
+        Command::Version { client } => check::version(printer, (!client).then_some(&connection)).await,
+        Command::Completion => complete::script(),
+        Command::Dashboard(options) => dashboard::run(&connection, options).await.map(|()| Exit::Success),
+    }
+}
+
+fn validate_global_flags(command: &Command, all_namespaces: bool, printer: Printer) -> Result<(), Failure> {
+    use Command::*;
+    let Printer { output, no_headers } = printer;
+    if no_headers && !matches!(command, Queues | Messages(_) | Log { .. }) {
+        return Err(Failure::new("Only the commands queues, messages and log support --no-headers."));
+    }
+    if all_namespaces && !matches!(command, Queues | Log { queue: None, .. } | Report { .. } | Dashboard(_)) {
+        return Err(Failure::new("This command does not support -A. Specify the namespace with -n."));
+    }
+    if output == Some(Output::Name) && matches!(command, Why(_) | Check { .. } | Version { .. }) {
+        return Err(Failure::new("This command does not support -o name. Use -o json or -o yaml."));
+    }
+    match (command, output) {
+        (Export(_), Some(Output::Yaml | Output::Wide | Output::Name)) => {
+            Err(Failure::new("An export is JSON Lines or CSV. Use -o jsonl or -o csv."))
+        }
+        (Export(_), _) => Ok(()),
+        (_, Some(Output::Jsonl | Output::Csv)) => {
+            Err(Failure::new("Only the export command supports -o jsonl and -o csv. Use it, or -o json."))
+        }
+        _ => Ok(()),
+    }
+}
+
+impl Session {
+    async fn open(connection: &ConnectionFlags, scope: Scope, printer: Printer) -> Result<Self, Failure> {
+        // Pinning the context makes a reconnect reach the same cluster, even if the user switches contexts meanwhile.
+        let pinned = ConnectionFlags { context: connect::context_name(connection).await, ..connection.clone() };
+        Ok(Self {
+            cluster: Cluster::connect(connection).await?,
+            connection: pinned,
+            scope,
+            printer,
+            last_liveness: Cell::new(None),
+        })
+    }
+
+    /// Returns a warning if the replay has had no update for `idle` and the operator may be down.
+    async fn stale_warning(&self, cluster: &Cluster, replay: &DLQReplay, idle: Duration) -> Option<String> {
+        if !stale::is_quiet(replay, idle) {
+            return None;
+        }
+        let liveness = match self.last_liveness.get() {
+            Some((checked, liveness)) if checked.elapsed() < LIVENESS_TTL => liveness,
+            _ => {
+                let liveness = cluster.liveness().await;
+                self.last_liveness.set(Some((Instant::now(), liveness)));
+                liveness
+            }
+        };
+        stale::warning(cluster, replay, liveness)
+    }
+
+    /// Runs a query and returns its result and continuation cursor. Shows scan progress on a terminal.
+    async fn query<Q: Question>(&self, queue: &DlqRef, question: Q) -> Result<(Q::Answer, Option<String>), Failure> {
+        let mut pager = QueryPager::new(queue.clone(), question);
+        let mut live = LiveView::on(Stream::Err);
+        // The result is still useful if stderr cannot be written.
+        let mut note = |text: &str| drop(live.show(Page::new().text(text)));
+        let with_flags = |failure: Failure| failure.kind.with_message(flags::instead_of_fields(&failure.message));
+        while self.cluster.query_page(&mut pager, &mut note).await.map_err(with_flags)? {
+            if Stream::Err.can_redraw() && pager.remaining > 0 {
+                note(&format!("Scanned {} of {}.", number(pager.scanned), number(pager.scanned + pager.remaining)));
+            }
+        }
+        live.clear()?;
+        Ok((pager.answer.ok_or_else(|| self.cluster.operator_timeout())?, pager.cursor))
+    }
+}
+
+/// Adapts a message of the operator to this command line.
+fn operator_text(cluster: &Cluster, message: &str) -> String {
+    cluster.with_connection_flags(&flags::instead_of_fields(message))
+}
+
+/// Formats an optional table cell.
+fn or_dash(text: Option<impl Into<String>>) -> String {
+    text.map_or_else(|| "-".into(), Into::into)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::fixtures::replay;
+    use serde_json::json;
+
+    #[test]
+    fn exit_code_follows_the_outcome() {
+        for (reason, returned, expected) in [
+            ("WithinTolerance", 3, Exit::Success),
+            ("Settling", 3, Exit::StillRunning),
+            ("MessagesReturned", 3, Exit::Returned),
+            ("Unconfirmed", 0, Exit::Incomplete),
+            ("Expired", 0, Exit::Incomplete),
+        ] {
+            let replay = replay("a", json!({}), reason, json!({"returned": returned}));
+            assert_eq!(Exit::for_replay(&replay), expected, "{reason}");
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! The `check`, `version` and `report` commands.
+
+use super::{Exit, Printer, Session};
+use crate::api::Cluster;
+use crate::api::check::{Finding, VERSION, Verdict};
+use crate::args::{ConnectionFlags, TypedName};
+use crate::failure::Failure;
+use crate::terminal::{Page, Tone};
+use jiff::Timestamp;
+use serde_json::json;
+use std::{fs::File, io::Write, path::PathBuf};
+
+pub async fn check(session: &Session, queue: Option<&TypedName>) -> Result<Exit, Failure> {
+    print(session.printer, &session.cluster.check(queue).await?)
+}
+
+/// Prints the plugin version even if the cluster is unreachable.
+pub async fn version(printer: Printer, connection: Option<&ConnectionFlags>) -> Result<Exit, Failure> {
+    let plugin = Verdict::Ok.finding("plugin", VERSION);
+    let Some(connection) = connection else { return print(printer, &[plugin]) };
+    let all = async { Cluster::connect(connection).await?.versions().await };
+    print(
+        printer,
+        &all.await.unwrap_or_else(|failure| vec![plugin, Verdict::Failed.finding("cluster", failure.message)]),
+    )
+}
+
+fn print(printer: Printer, findings: &[Finding]) -> Result<Exit, Failure> {
+    let mut page = Page::new();
+    let width = findings.iter().map(|finding| finding.label().len()).max().unwrap_or(0);
+    for finding in findings {
+        let (tone, verdict) = match finding.verdict {
+            Verdict::Ok => (Tone::Plain, "ok"),
+            Verdict::Denied => (Tone::Warning, "no"),
+            Verdict::Unknown => (Tone::Warning, "?"),
+            Verdict::Failed => (Tone::Bad, "FAIL"),
+        };
+        page.colored(tone, format!("{:<width$}   {verdict:<4} {}", finding.label(), finding.message).trim_end());
+    }
+    printer.print(&page, &json!({"items": findings}), [])?;
+    Ok(if findings.iter().any(|finding| finding.verdict == Verdict::Failed) { Exit::Error } else { Exit::Success })
+}
+
+pub async fn report(session: &Session, file: Option<PathBuf>) -> Result<Exit, Failure> {
+    let path = file.unwrap_or_else(|| Timestamp::now().strftime("redrive-report-%Y%m%d-%H%M%S.zip").to_string().into());
+    let name = path.display().to_string();
+    let (zip, missing) = session.cluster.report(session.scope).await?;
+    let written = File::create_new(&path).and_then(|mut file| file.write_all(&zip));
+    written.map_err(|error| Failure::new(format!("Could not write {name}: {error}. Specify another file.")))?;
+    let mut page = Page::new();
+    for omission in &missing {
+        page.colored(Tone::Warning, format!("Skipped {omission}"));
+    }
+    page.text(format!("Wrote {name}. It contains no Secrets or message contents."));
+    page.text("It does contain broker, topic, group and user names. Review it before you share it.");
+    session.printer.print(&page, &json!({"file": name, "missing": missing}), [name.clone()])?;
+    Ok(Exit::Success)
+}

@@ -1,0 +1,115 @@
+//! The `pause`, `resume`, `rate` and `cancel` commands. Each reports success only after the operator confirms the
+//! change.
+
+use super::{Exit, Session, progress};
+use crate::api::{Cluster, Control, OPERATOR_TIMEOUT, Scope, status};
+use crate::args::TypedName;
+use crate::failure::{Failure, FailureKind};
+use crate::terminal::{Page, Tone};
+use crate::views::summary;
+use crate::views::text::plural;
+use kube::ResourceExt;
+use redrive_api::{Action, DLQReplay};
+use std::time::Instant;
+
+pub async fn control(session: &Session, name: &TypedName, control: Control) -> Result<Exit, Failure> {
+    let cluster = &session.cluster;
+    let mut replay = cluster.control(&find(cluster, name).await?, control).await?;
+    let started = Instant::now();
+    while !is_confirmed(&replay, control) && started.elapsed() < OPERATOR_TIMEOUT {
+        replay = cluster.wait_for_change(&replay).await?;
+    }
+    let page = if status::is_finished(&replay) {
+        progress::report(session, &replay, false).await
+    } else {
+        page(cluster, &replay, control)
+    };
+    session.printer.print_object(&page, &replay)?;
+    Ok(if is_confirmed(&replay, control) { Exit::Success } else { Exit::StillRunning })
+}
+
+/// Finds a replay by name. A queue name selects the queue's running replay, or else its latest one.
+pub async fn find(cluster: &Cluster, name: &TypedName) -> Result<DLQReplay, Failure> {
+    find_among(cluster, name, |_| true).await
+}
+
+/// Like [`find`], but a queue name selects only among replays that match `is_candidate`.
+pub async fn find_among(
+    cluster: &Cluster,
+    typed: &TypedName,
+    is_candidate: fn(&DLQReplay) -> bool,
+) -> Result<DLQReplay, Failure> {
+    let queue = if typed.kind.is_some() {
+        cluster.find_queue(typed).await?
+    } else {
+        let not_found = match cluster.replay(&typed.name).await {
+            Err(failure) if failure.kind == FailureKind::NotFound => failure,
+            result => return ensure_unambiguous(cluster, result?, &typed.name).await,
+        };
+        let relevant = |failure: Failure| if failure.kind == FailureKind::Ambiguous { failure } else { not_found };
+        cluster.find_queue(typed).await.map_err(relevant)?
+    };
+    let name = queue.id().label();
+    let all = cluster.replays(Scope::Namespace).await?;
+    let replays: Vec<_> = queue.replays(&all).into_iter().filter(|replay| is_candidate(replay)).collect();
+    let running: Vec<_> =
+        replays.iter().filter(|replay| status::is_running(replay)).map(|replay| replay.name_any()).collect();
+    if running.len() > 1 {
+        return Err(Failure::new(format!(
+            "Queue {name} has several unfinished replays. Specify one: {}.",
+            running.join(", ")
+        )));
+    }
+    let latest = replays.first().ok_or_else(|| Failure::new(format!("Queue {name} has no started replay.")))?;
+    Ok((*latest).clone())
+}
+
+/// Rejects an idle replay that shares its queue's name while another replay runs. Otherwise a user who passes the queue
+/// name to stop the running replay would be told that it had stopped.
+async fn ensure_unambiguous(cluster: &Cluster, named: DLQReplay, name: &str) -> Result<DLQReplay, Failure> {
+    if named.spec.dlq_ref.name != name {
+        return Ok(named);
+    }
+    let is_other = |replay: &DLQReplay| {
+        replay.spec.dlq_ref.name == name && replay.name_any() != name && status::is_running(replay)
+    };
+    match cluster.replays(Scope::Namespace).await?.into_iter().find(is_other) {
+        Some(other) if !status::is_running(&named) => Err(Failure::new(format!(
+            "{name} is both a queue and a DLQReplay that is not running. Specify the running replay: {}.",
+            other.name_any()
+        ))),
+        _ => Ok(named),
+    }
+}
+
+fn is_confirmed(replay: &DLQReplay, control: Control) -> bool {
+    match control {
+        Control::Cancel => status::is_finished(replay),
+        Control::Pause => Exit::for_replay(replay) != Exit::StillRunning,
+        Control::Resume | Control::Rate(_) => status::is_observed(replay),
+    }
+}
+
+fn page(cluster: &Cluster, replay: &DLQReplay, control: Control) -> Page {
+    let mut page = Page::new();
+    let name = replay.name_any();
+    let counts = summary::counts(&status::progress(replay));
+    let watch = cluster.command(&format!("status {name} --watch"));
+    match control {
+        _ if !is_confirmed(replay, control) => page.colored(
+            Tone::Warning,
+            format!("The change is saved, but the operator has not confirmed it yet.\n  {watch}"),
+        ),
+        _ if replay.spec.action == Action::Preview => {
+            page.text(format!("{name} is a preview. The change takes effect when it starts."))
+        }
+        Control::Pause => {
+            page.text(format!("{name} is paused: {counts}.\nResume:   {}", cluster.command(&format!("resume {name}"))))
+        }
+        Control::Rate(rate) => {
+            page.text(format!("{name} is limited to {} per second.", plural(rate.into(), "message")))
+        }
+        Control::Resume | Control::Cancel => page.text(format!("{name} is running.\nWatch it:   {watch}")),
+    };
+    page
+}

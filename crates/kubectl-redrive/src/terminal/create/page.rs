@@ -1,0 +1,123 @@
+//! What `create` prints before and after it creates queues. No I/O.
+
+use crate::api::new_queues::{Isolation, NewQueue, Plan, Settings};
+use crate::api::{Cluster, QueueView};
+use crate::args::CreateArgs;
+use crate::terminal::hints;
+use crate::terminal::{Column::*, Page, Table, Tone};
+use crate::views::text::{number, plural};
+
+/// Limits each list of groups and of problems.
+const MAX_LISTED: usize = 10;
+
+pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
+    let mut page = Page::new();
+    if plan.queues.is_empty() {
+        page.text(nothing_to_create(args, plan));
+    } else {
+        page.text(format!("Queues to create in namespace {}:", cluster.namespace)).blank_line();
+        let columns = [Name("QUEUE"), Name("GROUP"), Name("DEAD-LETTER TOPIC"), Name("SETTINGS")];
+        let row = |queue: &NewQueue| [queue.name.clone(), queue.group.clone(), queue.topic.clone(), settings(queue)];
+        page.table(Table::new(columns, plan.queues.iter().map(row), true)).blank_line();
+        add_effects(&mut page, plan);
+    }
+    for warning in &plan.warnings {
+        page.colored(Tone::Warning, warning);
+    }
+    for (group, cause) in &plan.skipped {
+        page.colored(Tone::Warning, format!("No queue for {group}: {cause}"));
+    }
+    if args.all && !plan.covered.is_empty() {
+        page.text(format!("Already covered: {}.", plural(plan.covered.len() as i64, "group")));
+    }
+    if !plan.without_topic.is_empty() {
+        let groups = plural(plan.without_topic.len() as i64, "consumer group");
+        page.text(format!(
+            "No dead-letter topic was found for {groups}: {}. If one writes dead letters:\n  {}",
+            list(&plan.without_topic),
+            cluster.command("create GROUP --dead-letter-topic TOPIC")
+        ));
+    }
+    page
+}
+
+fn nothing_to_create(args: &CreateArgs, plan: &Plan) -> String {
+    match plan.covered.first() {
+        Some((group, queue)) if !args.all => format!(
+            "Group {group} already has the queue {queue}, which stays as it is. To change its settings, use kubectl edit."
+        ),
+        None if plan.skipped.is_empty() && plan.without_topic.is_empty() => {
+            "Kafka lists no groups that this Kafka user may describe. To prepare for a new group, name it.".into()
+        }
+        _ => "There is nothing to create.".into(),
+    }
+}
+
+fn settings(queue: &NewQueue) -> String {
+    match queue.settings {
+        Settings::Consumer(format) => format!("format {format}"),
+        Settings::Share { copy_records, isolation } => {
+            let copies = if copy_records { "copyRecords" } else { "no copies" };
+            if isolation == Isolation::Set { format!("{copies}, read_committed") } else { copies.into() }
+        }
+    }
+}
+
+fn add_effects(page: &mut Page, plan: &Plan) {
+    let share_settings = plan.queues.iter().filter_map(|queue| match queue.settings {
+        Settings::Share { copy_records, isolation } => Some((copy_records, isolation)),
+        Settings::Consumer(_) => None,
+    });
+    let share_settings: Vec<_> = share_settings.collect();
+    if !share_settings.is_empty() {
+        page.text("For a share group, Redrive creates the topic and sends the group's future failures there.");
+    }
+    if share_settings.iter().any(|(copy_records, _)| *copy_records) {
+        page.text(
+            "With copyRecords, a dead letter holds the message's key and value. To omit them, add --no-copy-records.",
+        );
+    }
+    if share_settings.len() < plan.queues.len() {
+        page.text("For a consumer group, Redrive only reads the topic.");
+    }
+    if share_settings.iter().any(|(_, isolation)| *isolation == Isolation::Kept) {
+        page.text(
+            "Existing share groups keep their isolation level. Without read_committed, some consumers stall on a replay. To set it, \
+             which also hides other producers' uncommitted records, add --read-committed.",
+        );
+    }
+}
+
+pub fn outcome(cluster: &Cluster, queues: &[QueueView]) -> Page {
+    let mut page = Page::new();
+    let not_ready: Vec<_> = queues.iter().filter_map(|queue| Some((queue, queue.not_ready_message()?))).collect();
+    for (queue, cause) in not_ready.iter().take(MAX_LISTED) {
+        page.colored(Tone::Bad, format!("{} is not ready: {}", queue.name(), cluster.with_connection_flags(cause)));
+    }
+    let ready = queues.len() - not_ready.len();
+    let tone = if not_ready.is_empty() { Tone::Good } else { Tone::Warning };
+    page.colored(tone, format!("Ready: {} of {}.", number(ready as i64), number(queues.len() as i64)));
+    let warned: Vec<_> = queues.iter().filter_map(|queue| Some((queue.name(), queue.warning()?))).collect();
+    if let [(name, warning), others @ ..] = warned.as_slice() {
+        page.colored(Tone::Warning, format!("{name} has a warning: {}", cluster.with_connection_flags(warning)));
+        if !others.is_empty() {
+            let names: Vec<_> = others.iter().map(|(name, _)| (*name).into()).collect();
+            page.colored(Tone::Warning, format!("Also with warnings: {}.", list(&names)));
+        }
+    }
+    let next = match queues {
+        [queue] => ("Show it", format!("show {}", queue.id())),
+        _ => ("List them", "queues".into()),
+    };
+    hints::add(&mut page, cluster, &[next]);
+    page
+}
+
+fn list(names: &[String]) -> String {
+    match names.split_at_checked(MAX_LISTED) {
+        Some((shown, more)) if !more.is_empty() => {
+            format!("{} and {} more", shown.join(", "), number(more.len() as i64))
+        }
+        _ => names.join(", "),
+    }
+}

@@ -1,0 +1,125 @@
+//! Watches a replay. The replay runs in the operator, so it continues however the watch ends.
+
+use super::{Exit, Session, control, progress};
+use crate::api::{Cluster, status};
+use crate::args::StatusArgs;
+use crate::failure::{Failure, FailureKind};
+use crate::signals::Interrupt;
+use crate::terminal::{LiveView, Page, Tone};
+use jiff::Timestamp;
+use kube::ResourceExt;
+use redrive_api::DLQReplay;
+use std::time::{Duration, Instant};
+use tokio::time::{sleep, timeout};
+
+/// Delay between reconnect attempts. Each attempt may run the user's credential plugin.
+const RETRY_DELAY: Duration = Duration::from_secs(3);
+
+pub async fn status(session: &Session, args: &StatusArgs) -> Result<Exit, Failure> {
+    let replay = control::find(&session.cluster, &args.replay.name).await?;
+    let idle = status::idle_time(&replay, Timestamp::now());
+    if args.watch {
+        follow(session, replay, idle, args.timeout, &Interrupt::listen()).await
+    } else {
+        print_result(session, &replay).await
+    }
+}
+
+/// Watches until the replay finishes or needs a user, the timeout of `seconds` expires, or the user presses Ctrl-C.
+/// `idle` is how long the replay has already gone without an update.
+pub async fn follow(
+    session: &Session,
+    mut replay: DLQReplay,
+    idle: Duration,
+    seconds: Option<i32>,
+    interrupt: &Interrupt,
+) -> Result<Exit, Failure> {
+    let mut live = LiveView::on(session.printer.stream());
+    let timeout_after = seconds.map_or(Duration::MAX, |seconds| Duration::from_secs(seconds.unsigned_abs().into()));
+    match interrupt.race(timeout(timeout_after, watch(session, &mut replay, idle, &mut live))).await {
+        Some(Ok(Err(failure))) if failure.kind == FailureKind::NotFound => {
+            let log = session.cluster.command(&format!("log {}", session.cluster.queue_of(&replay)));
+            let message = format!("{failure} Deleting a replay cancels it.\nSee what it sent:   {log}");
+            session.printer.stream().show(Page::new().text(message))?;
+            Ok(Exit::Incomplete)
+        }
+        Some(Ok(Err(failure))) => Err(Failure::new(format!("{failure}\n{} keeps running.", replay.name_any()))),
+        _ => {
+            live.clear()?;
+            print_result(session, &replay).await
+        }
+    }
+}
+
+pub async fn print_result(session: &Session, replay: &DLQReplay) -> Result<Exit, Failure> {
+    let mut page = progress::report(session, replay, session.printer.stream().can_redraw()).await;
+    if Exit::for_replay(replay) == Exit::StillRunning {
+        let watch = session.cluster.command(&format!("status {} --watch", replay.name_any()));
+        match session.stale_warning(&session.cluster, replay, status::idle_time(replay, Timestamp::now())).await {
+            Some(warning) => page.colored(Tone::Warning, warning).text(format!("Watch it:   {watch}")),
+            None if progress::pending_request(replay).is_some() => page.text(format!("Watch it:   {watch}")),
+            None => page.text(format!("Still running. Watch it:   {watch}")),
+        };
+    }
+    session.printer.print_object(&page, replay)?;
+    Ok(Exit::for_replay(replay))
+}
+
+async fn watch(
+    session: &Session,
+    replay: &mut DLQReplay,
+    mut idle: Duration,
+    live: &mut LiveView,
+) -> Result<(), Failure> {
+    let mut cluster = session.cluster.clone();
+    let mut last_update = Instant::now();
+    let mut last_error: Option<Failure> = None;
+    let mut stale_note = None;
+    while Exit::for_replay(replay) == Exit::StillRunning {
+        let retry_note = last_error.as_ref().map(|failure| format!("Retrying; the replay is not affected. {failure}"));
+        live.show(&live_page(session, replay, retry_note.or(stale_note.clone())))?;
+        // The check can take seconds, so it comes after drawing.
+        if last_error.is_none() {
+            stale_note = session.stale_warning(&cluster, replay, idle + last_update.elapsed()).await;
+        }
+        match poll(session, &mut cluster, replay, last_error.take().is_some()).await {
+            Ok(current) if current.status == replay.status => *replay = current,
+            Ok(current) => {
+                *replay = current;
+                last_update = Instant::now();
+                idle = Duration::ZERO;
+                stale_note = None;
+            }
+            Err(failure) if matches!(failure.kind, FailureKind::Unavailable | FailureKind::Unauthenticated) => {
+                last_error = Some(failure)
+            }
+            Err(failure) => return Err(failure),
+        }
+    }
+    Ok(())
+}
+
+/// Waits for the next change. Reconnects after an error, because the user may have renewed their credentials elsewhere.
+async fn poll(
+    session: &Session,
+    cluster: &mut Cluster,
+    replay: &DLQReplay,
+    reconnect: bool,
+) -> Result<DLQReplay, Failure> {
+    if reconnect {
+        sleep(RETRY_DELAY).await;
+        cluster.client = Cluster::connect(&session.connection).await?.client;
+    }
+    cluster.wait_for_change(replay).await
+}
+
+fn live_page(session: &Session, replay: &DLQReplay, note: Option<String>) -> Page {
+    let cluster = &session.cluster;
+    let can_redraw = session.printer.stream().can_redraw();
+    let mut page = if can_redraw { progress::draw(cluster, replay, true) } else { progress::line(cluster, replay) };
+    page.colored(Tone::Warning, note.unwrap_or_default());
+    if can_redraw {
+        page.text(format!("Ctrl-C leaves it running.   {}", cluster.command(&format!("pause {}", replay.name_any()))));
+    }
+    page
+}

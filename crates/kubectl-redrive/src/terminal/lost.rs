@@ -1,0 +1,77 @@
+//! Reports lost messages, whose original record is gone and whose dead letter has no payload.
+
+use super::hints::{self, Hint};
+use crate::api::{Cluster, OpenSummary, QueueView};
+use crate::terminal::{Page, Tone};
+use crate::views::open;
+use crate::views::text::number;
+use redrive_api::dlq_query::{MessagesQuestion, Order, Origin};
+
+/// Retention takes the oldest originals first, so the lost messages are usually among this many.
+const MAX_INSPECTED: i32 = 500;
+/// Keeps the command short enough to paste.
+const MAX_RANGES: usize = 30;
+
+/// `can_query` is false if an earlier query has already failed and been reported.
+pub async fn add(page: &mut Page, cluster: &Cluster, view: &QueueView, open: &OpenSummary, can_query: bool) {
+    if open.lost == 0 {
+        return;
+    }
+    let queue = view.id();
+    let prevention = if view.lacks_copy_records() { " To prevent this, set the queue's copyRecords." } else { "" };
+    page.blank_line().colored(Tone::Warning, open::lost(open.lost) + prevention);
+    let mut hints: Vec<Hint> = Vec::new();
+    if open.messages > open.lost + open.unconfirmed {
+        hints.push(("Send the others", format!("replay {queue} --skip-unsendable")));
+    }
+    let question = MessagesQuestion {
+        order: Order::Oldest,
+        limit: Some(MAX_INSPECTED),
+        max_value_bytes: Some(0),
+        ..MessagesQuestion::default()
+    };
+    let mut offsets = Vec::new();
+    if can_query {
+        match cluster.query(queue, question).await {
+            Ok(answer) => {
+                let gone = answer.messages.iter().filter(|message| message.origin == Origin::Gone);
+                offsets.extend(gone.map(|message| (message.partition, message.offset)));
+            }
+            Err(failure) => {
+                page.text(format!("Could not list them. {failure}"));
+            }
+        }
+    }
+    let (list, count) = message_list(offsets);
+    if count > 0 {
+        // No filter selects lost messages, and a dismissal without one would take the others too.
+        hints.push(("Dismiss them", format!("dismiss {queue} --message {list}")));
+    }
+    hints::add(page, cluster, &hints);
+    if (1..open.lost).contains(&count) {
+        page.text(format!("That dismisses {} of them. Check again afterward for the others.", number(count)));
+    }
+}
+
+/// Returns a value for `--message`, and the number of messages that it covers.
+fn message_list(mut offsets: Vec<(i32, i64)>) -> (String, i64) {
+    offsets.sort_unstable();
+    let runs: Vec<_> =
+        offsets.chunk_by(|previous, next| *next == (previous.0, previous.1 + 1)).take(MAX_RANGES).collect();
+    let format_run = |run: &&[(i32, i64)]| match run {
+        [(partition, first), .., (_, last)] => format!("{partition}@{first}-{last}"),
+        _ => format!("{}@{}", run[0].0, run[0].1),
+    };
+    (runs.iter().map(format_run).collect::<Vec<_>>().join(","), runs.iter().map(|run| run.len() as i64).sum())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn list_covers_exactly_the_offsets() {
+        assert_eq!(message_list(vec![(1, 3), (0, 1), (0, 2), (0, 0), (1, 5)]), ("0@0-2,1@3,1@5".into(), 5));
+        assert_eq!(message_list((0..100).map(|index| (0, index * 2)).collect()).1, MAX_RANGES as i64);
+    }
+}

@@ -1,0 +1,342 @@
+//! The commands that start a replay or dismissal: preview, confirm, then run exactly what was shown.
+
+use super::{Exit, Session, control, filter_notes, follow, operator_text, preview, sample};
+use crate::api::{Cluster, OPERATOR_TIMEOUT, narrow_remainder, status};
+use crate::args::{DismissArgs, Filters, Overrides, ReplayArgs, RestArgs, ScriptFlags, StartArgs, TypedName};
+use crate::failure::{Failure, FailureKind};
+use crate::signals::Interrupt;
+use crate::terminal::{self, LiveView, Page, Stream, Tone};
+use crate::views::text::{plural, sentence};
+use jiff::Timestamp;
+use kube::ResourceExt;
+use redrive_api::outcome::Reason;
+use redrive_api::{Action, DLQReplay, DLQReplaySpec, DlqRef};
+use std::time::{Duration, Instant};
+
+/// How often to check that the operator is alive while waiting for a preview.
+const PING_INTERVAL: Duration = Duration::from_secs(5);
+
+pub async fn preview(session: &Session, args: &ReplayArgs) -> Result<Exit, Failure> {
+    let cluster = &session.cluster;
+    let created = cluster.create_preview(build_spec(cluster, args).await?).await?;
+    let checked = async {
+        let ready = await_preview(cluster, created.clone()).await?;
+        status::ensure_readers_are_groups(&args.overrides.allow_reader, &ready).map(|()| ready)
+    };
+    let ready = Interrupt::listen().race(checked).await;
+    if !matches!(&ready, Some(Ok(ready)) if preview::startable(ready).is_some()) {
+        discard(cluster, &created).await?;
+    }
+    let Some(ready) = ready.transpose()? else { return report_aborted() };
+    warn_about_delay(cluster, &ready).await?;
+    let listed = if session.printer.is_text() { sample::read(cluster, &ready).await? } else { Vec::new() };
+    let shown = if session.printer.is_text() {
+        filter_notes::with_nearest_paths(cluster, &ready).await?
+    } else {
+        ready.clone()
+    };
+    session.printer.print_object(&preview::with_start_command(cluster, &shown, &listed), &ready)?;
+    Ok(if preview::startable(&ready).is_some_and(|preview| !status::is_blocked(preview)) {
+        Exit::Success
+    } else {
+        Exit::for_replay(&ready)
+    })
+}
+
+pub async fn replay(session: &Session, args: &ReplayArgs, script: ScriptFlags) -> Result<Exit, Failure> {
+    preview_and_start(session, build_spec(&session.cluster, args).await?, Action::Replay, script, None).await
+}
+
+/// Shows a preview that this command has created, and replays it if the user agrees.
+pub async fn confirm_and_replay(session: &Session, created: DLQReplay, script: ScriptFlags) -> Result<Exit, Failure> {
+    let overrides = &Overrides::default();
+    Launch { session, action: Action::Replay, script, token: None, overrides, owns_preview: true, rest_of: None }
+        .run(created)
+        .await
+}
+
+pub async fn dismiss(session: &Session, args: &DismissArgs) -> Result<Exit, Failure> {
+    let mut spec = selection_spec(&session.cluster, &args.queue.name, &args.filters).await?;
+    Overrides { reason: args.reason.clone(), ..Overrides::default() }.apply(&mut spec);
+    preview_and_start(session, spec, Action::Dismiss, args.script, None).await
+}
+
+pub async fn rest(session: &Session, args: &RestArgs) -> Result<Exit, Failure> {
+    let cluster = &session.cluster;
+    let is_replay = |replay: &DLQReplay| replay.spec.action == Action::Replay;
+    let name = &args.replay.name.name;
+    let earlier = match control::find_among(cluster, &args.replay.name, is_replay).await {
+        Err(failure) if failure.kind == FailureKind::NotFound && args.replay.name.kind.is_none() => {
+            let hint = format!("If it was deleted, replay its queue with --remainder-of {name}.");
+            return Err(failure.kind.with_message(format!("{failure}\n{hint}")));
+        }
+        found => found?,
+    };
+    let filters = args.filters.selection(Timestamp::now())?;
+    let spec = cluster.remainder(&earlier).await?;
+    Stream::Err.show(&left_out_of_rest(cluster, &earlier, &args.filters))?;
+    let Some(mut spec) = spec else {
+        let page = nothing_remains(&earlier, false);
+        return session.printer.print_object(&page, &earlier).map(|()| Exit::Success);
+    };
+    let origin = RestOrigin { earlier: &earlier, is_filtered: filters.is_some() };
+    narrow_remainder(&mut spec, filters)?;
+    spec.edit = args.edit.to_edit()?.or(spec.edit);
+    args.steps.apply(&mut spec);
+    args.overrides.apply(&mut spec);
+    preview_and_start(session, spec, earlier.spec.action, args.script, Some(origin)).await
+}
+
+/// Warns about the messages that a user may expect `rest` to send, but that need an explicit flag.
+fn left_out_of_rest(cluster: &Cluster, earlier: &DLQReplay, filters: &Filters) -> Page {
+    let mut page = Page::new();
+    let name = earlier.name_any();
+    if let unconfirmed @ 1.. = status::unconfirmed(earlier)
+        && !filters.unconfirmed
+    {
+        let rest = cluster.command(&format!("rest {name} --unconfirmed"));
+        let count = plural(unconfirmed, "message");
+        page.colored(
+            Tone::Warning,
+            format!("{name} left {count} unconfirmed. This command does NOT send those. If they were not processed:\n  {rest}"),
+        );
+    }
+    if status::has_returned_as_new(earlier) {
+        let status = cluster.command(&format!("status {name}"));
+        page.colored(
+            Tone::Warning,
+            format!("Messages without a known source returned from {name} as new ones. This command does NOT send those. For them, see:\n  {status}"),
+        );
+    }
+    let selection = earlier.spec.selection.clone().unwrap_or_default();
+    if selection.may_resend() && !filters.include_replayed && !filters.unconfirmed {
+        let flag = if selection.unconfirmed { "--unconfirmed" } else { "--include-replayed" };
+        let rest = cluster.command(&format!("rest {name} {flag}"));
+        let warning = format!(
+            "{name} also selected messages that had been sent or dismissed before. This command does NOT send those. To send the ones that it did not reach:\n  {rest}"
+        );
+        page.colored(Tone::Warning, warning);
+    }
+    page
+}
+
+fn nothing_remains(earlier: &DLQReplay, is_filtered: bool) -> Page {
+    let mut page = Page::new();
+    page.text(format!(
+        "{} has no remaining messages{}.",
+        earlier.name_any(),
+        if is_filtered { " that match" } else { "" }
+    ));
+    page
+}
+
+pub async fn start(session: &Session, args: &StartArgs) -> Result<Exit, Failure> {
+    let existing = session.cluster.replay(&args.name).await?;
+    status::ensure_readers_are_groups(&args.overrides.allow_reader, &existing)?;
+    let updated = session.cluster.apply_overrides(&existing, &args.overrides).await?;
+    let launch = Launch {
+        session,
+        action: if args.dismiss { Action::Dismiss } else { Action::Replay },
+        script: ScriptFlags { yes: args.script.yes || args.token.is_some(), ..args.script },
+        token: args.token.as_deref(),
+        overrides: &args.overrides,
+        owns_preview: false,
+        rest_of: None,
+    };
+    launch.run(updated).await
+}
+
+async fn selection_spec(cluster: &Cluster, queue: &TypedName, filters: &Filters) -> Result<DLQReplaySpec, Failure> {
+    let selection = filters.selection(Timestamp::now())?;
+    Ok(DLQReplaySpec { selection, ..cluster.find_queue(queue).await?.preview_spec() })
+}
+
+async fn build_spec(cluster: &Cluster, args: &ReplayArgs) -> Result<DLQReplaySpec, Failure> {
+    let mut spec = selection_spec(cluster, &args.queue.name, &args.filters).await?;
+    spec.target = args.target.target();
+    spec.edit = args.edit.to_edit()?;
+    args.steps.apply(&mut spec);
+    args.overrides.apply(&mut spec);
+    Ok(spec)
+}
+
+async fn preview_and_start(
+    session: &Session,
+    spec: DLQReplaySpec,
+    action: Action,
+    script: ScriptFlags,
+    rest_of: Option<RestOrigin<'_>>,
+) -> Result<Exit, Failure> {
+    let created = session.cluster.create_preview(spec).await?;
+    Launch { session, action, script, token: None, overrides: &Overrides::default(), owns_preview: true, rest_of }
+        .run(created)
+        .await
+}
+
+struct Launch<'a> {
+    session: &'a Session,
+    action: Action,
+    script: ScriptFlags,
+    /// The token of a preview that the user has already reviewed.
+    token: Option<&'a str>,
+    overrides: &'a Overrides,
+    /// Whether this command created the preview. If so, it deletes the preview unless it is started.
+    owns_preview: bool,
+    rest_of: Option<RestOrigin<'a>>,
+}
+
+/// The replay that `rest` continues.
+#[derive(Clone, Copy)]
+struct RestOrigin<'a> {
+    earlier: &'a DLQReplay,
+    is_filtered: bool,
+}
+
+impl RestOrigin<'_> {
+    /// `rest` selects by UID, because a name can be reused, but the user knows the replay by its name.
+    fn name_in_summary(self, ready: &mut DLQReplay) {
+        let preview = ready.status.as_mut().and_then(|status| status.preview.as_mut());
+        if let (Some(preview), Some(uid)) = (preview, self.earlier.uid()) {
+            preview.summary = preview.summary.replace(&uid, &self.earlier.name_any());
+        }
+    }
+}
+
+enum Confirmation {
+    Confirmed { preview: Box<DLQReplay>, token: String },
+    Declined,
+    NotStartable(Exit),
+}
+
+impl Launch<'_> {
+    async fn run(&self, object: DLQReplay) -> Result<Exit, Failure> {
+        let interrupt = Interrupt::listen();
+        let confirmation = interrupt.race(self.confirm(object.clone())).await.unwrap_or(Ok(Confirmation::Declined));
+        if self.owns_preview && !matches!(confirmation, Ok(Confirmation::Confirmed { .. })) {
+            discard(&self.session.cluster, &object).await?;
+        }
+        match confirmation? {
+            Confirmation::Confirmed { preview, token } => self.start(&preview, &token, &interrupt).await,
+            Confirmation::Declined => report_aborted(),
+            Confirmation::NotStartable(exit) => Ok(exit),
+        }
+    }
+
+    async fn confirm(&self, object: DLQReplay) -> Result<Confirmation, Failure> {
+        let Session { cluster, printer, .. } = self.session;
+        // The problems of an older preview may be fixed by now, and the operator checks again before it sends.
+        let stop_if_blocked = !status::is_previewed(&object) && self.action == Action::Replay;
+        let mut ready = await_preview(cluster, object).await?;
+        if self.owns_preview {
+            // The user cannot remove the entries that `rest` inherits.
+            let inherited =
+                self.rest_of.map(|origin| origin.earlier.spec.allow_other_readers.as_slice()).unwrap_or_default();
+            let mut typed = ready.spec.allow_other_readers.clone();
+            typed.retain(|entry| !inherited.contains(entry));
+            status::ensure_readers_are_groups(&typed, &ready)?;
+        }
+        if let Some(origin) = self.rest_of {
+            origin.name_in_summary(&mut ready);
+        }
+        if let Some(RestOrigin { earlier, is_filtered }) = self.rest_of
+            && status::reason(&ready) == Some(Reason::NothingSelected)
+        {
+            let mut page = nothing_remains(earlier, is_filtered);
+            filter_notes::add(&mut page, status::preview(&ready).and_then(|preview| preview.filters.as_ref()));
+            preview::add_others(&mut page, cluster, &ready);
+            return printer.print_object(&page, earlier).map(|()| Confirmation::NotStartable(Exit::Success));
+        }
+        // Keys are payload data, so they stay out of the logs of unattended runs.
+        let listed = if self.script.yes { Vec::new() } else { sample::read(cluster, &ready).await? };
+        let described =
+            if self.script.yes { ready.clone() } else { filter_notes::with_nearest_paths(cluster, &ready).await? };
+        let mut page = preview::describe(cluster, &described, self.action, &listed);
+        let Some(shown) = preview::startable(&ready).filter(|shown| !(stop_if_blocked && status::is_blocked(shown)))
+        else {
+            return printer.print_object(&page, &ready).map(|()| Confirmation::NotStartable(Exit::for_replay(&ready)));
+        };
+        if self.action == Action::Replay && status::is_blocked(shown) {
+            page.text("The operator checks again at the start. If the replay is still blocked, nothing is sent.");
+        }
+        if self.action == Action::Replay {
+            warn_about_delay(cluster, &ready).await?;
+        }
+        // A user who is prompted must see the preview, even if stdout is redirected.
+        let stream = if self.script.yes || Stream::Out.is_terminal() { printer.stream() } else { Stream::Err };
+        stream.show(&page)?;
+        let token = self.token.unwrap_or(&shown.token).to_owned();
+        cluster.dry_run_start(&ready, &token, self.action, self.overrides).await?;
+        let question = preview::confirmation_prompt(&ready.spec, shown, self.action);
+        if !self.script.yes && !terminal::confirm(stream, &question).await? {
+            return Ok(Confirmation::Declined);
+        }
+        stream.show(Page::new().blank_line())?;
+        Ok(Confirmation::Confirmed { preview: ready.into(), token })
+    }
+
+    async fn start(&self, preview: &DLQReplay, token: &str, interrupt: &Interrupt) -> Result<Exit, Failure> {
+        // Ctrl-C does not interrupt this request, or the user would not know whether the replay has started.
+        let started = self.session.cluster.start(preview, token, self.action, self.overrides).await?;
+        if self.script.no_wait {
+            follow::print_result(self.session, &started).await.map(|_| Exit::Success)
+        } else {
+            follow::follow(self.session, started, Duration::ZERO, self.script.timeout, interrupt).await
+        }
+    }
+}
+
+async fn warn_about_delay(cluster: &Cluster, preview: &DLQReplay) -> Result<(), Failure> {
+    let Some(reason) = cluster.delay_warning(&preview.spec.dlq_ref).await? else { return Ok(()) };
+    Stream::Err.show(Page::new().colored(Tone::Warning, format!("Warning: {}", cluster.with_connection_flags(&reason))))
+}
+
+fn report_aborted() -> Result<Exit, Failure> {
+    Stream::Err.show(Page::new().blank_line().text("Nothing was changed.")).map(|()| Exit::Incomplete)
+}
+
+/// Deletes the preview. Another Ctrl-C skips this and leaves the preview to its TTL.
+async fn discard(cluster: &Cluster, preview: &DLQReplay) -> Result<(), Failure> {
+    Interrupt::listen().race(cluster.discard(preview)).await.unwrap_or(Ok(()))
+}
+
+/// Waits for the preview. A slow preview looks the same as a dead operator, so this also pings the operator.
+async fn await_preview(cluster: &Cluster, object: DLQReplay) -> Result<DLQReplay, Failure> {
+    let queue = object.spec.dlq_ref.clone();
+    let mut live = LiveView::on(Stream::Err);
+    if Stream::Err.can_redraw() {
+        live.show(Page::new().text("Preparing the preview."))?;
+    }
+    let ready = tokio::select! {
+        ready = poll_preview(cluster, object, &mut live) => ready,
+        failure = until_operator_timeout(cluster, &queue) => Err(failure),
+    };
+    live.clear().and(ready)
+}
+
+async fn poll_preview(cluster: &Cluster, mut object: DLQReplay, live: &mut LiveView) -> Result<DLQReplay, Failure> {
+    let mut waiting_since = None;
+    while !status::is_previewed(&object) {
+        if matches!(
+            status::reason(&object),
+            Some(Reason::WaitingForDLQ | Reason::DLQNotReady | Reason::KafkaUnreachable)
+        ) {
+            let reason = sentence(&operator_text(cluster, status::message(&object)));
+            if waiting_since.get_or_insert_with(Instant::now).elapsed() > OPERATOR_TIMEOUT {
+                return Err(Failure::new(format!("{reason}\nTimed out. Nothing was changed.")));
+            }
+            live.show(Page::new().text(reason))?;
+        }
+        object = cluster.wait_for_change(&object).await?;
+    }
+    status::ensure_spec_applied(&object)?;
+    Ok(object)
+}
+
+async fn until_operator_timeout(cluster: &Cluster, queue: &DlqRef) -> Failure {
+    loop {
+        tokio::time::sleep(PING_INTERVAL).await;
+        if let Err(failure @ Failure { kind: FailureKind::Unavailable, .. }) = cluster.ping(queue).await {
+            return failure;
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! Lists the messages of a small preview, so that the user sees which ones a command is about to affect.
+
+use super::or_dash;
+use crate::api::{Cluster, status};
+use crate::args::{OffsetRange, by_partition};
+use crate::failure::{Failure, unless_forbidden};
+use crate::terminal::{Column::*, Page, Stream, Table};
+use crate::views::payload::Part;
+use crate::views::{application, text};
+use redrive_api::dlq_query::{Message, MessagesQuestion};
+use redrive_api::{DLQReplay, Preview, SampleMessage, Selection};
+
+const MAX_LISTED: i64 = 10;
+
+fn listed(preview: &Preview) -> &[SampleMessage] {
+    if preview.messages <= MAX_LISTED { &preview.sample } else { &[] }
+}
+
+/// Reads the listed messages for their keys and values, or the samples of an edit for their diffs. A status never contains
+/// either. Returns none if they cannot be read.
+pub async fn read(cluster: &Cluster, replay: &DLQReplay) -> Result<Vec<Message>, Failure> {
+    if status::is_finished(replay) {
+        return Ok(Vec::new());
+    }
+    let messages = if replay.spec.edit.is_some() {
+        cluster.edit_samples(replay).await
+    } else {
+        read_listed(cluster, replay).await
+    };
+    match unless_forbidden(messages) {
+        Ok(messages) => Ok(messages.unwrap_or_default()),
+        Err(failure) => Stream::Err
+            .show(Page::new().text(format!("Could not read the keys and values. {failure}")))
+            .map(|()| Vec::new()),
+    }
+}
+
+async fn read_listed(cluster: &Cluster, replay: &DLQReplay) -> Result<Vec<Message>, Failure> {
+    let samples = status::preview(replay).map(listed).unwrap_or_default();
+    if samples.is_empty() {
+        return Ok(Vec::new());
+    }
+    let range =
+        |sample: &SampleMessage| OffsetRange { partition: sample.partition, first: sample.offset, last: sample.offset };
+    let offsets = by_partition(samples.iter().map(|sample| range(sample).ranges()));
+    let question = MessagesQuestion {
+        selection: Some(Selection { offsets, include_replayed: true, ..Selection::default() }),
+        ..MessagesQuestion::default()
+    };
+    Ok(cluster.query(&replay.spec.dlq_ref, question).await?.messages)
+}
+
+pub fn add(page: &mut Page, preview: &Preview, messages: &[Message]) {
+    let samples = listed(preview);
+    if samples.is_empty() {
+        return;
+    }
+    let row = |sample: &SampleMessage| {
+        let message =
+            messages.iter().find(|message| (message.partition, message.offset) == (sample.partition, sample.offset));
+        [
+            format!("{}@{}", sample.partition, sample.offset),
+            or_dash(sample.origin.as_ref().or(sample.source.as_ref())),
+            if preview.format.is_some() {
+                application::short_class(&sample.message)
+            } else {
+                text::cause(sample.cause)
+            }
+            .into(),
+            or_dash(message.map(|message| Part::key(message).line())),
+            or_dash(message.map(|message| Part::value(message).line())),
+        ]
+    };
+    let [key, value] = [Text("KEY"), Optional("VALUE")].map(|column| column.only_if(!messages.is_empty()));
+    let cause = Optional(if preview.format.is_some() { "EXCEPTION" } else { "CAUSE" });
+    let columns = [Name("MESSAGE"), Name("FROM"), cause, key, value];
+    page.table(Table::new(columns, samples.iter().map(row), false));
+}
