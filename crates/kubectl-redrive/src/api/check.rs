@@ -3,7 +3,7 @@
 use super::{Cluster, Permission, QueueView, Scope, call};
 use crate::args::{QUEUE_KINDS, TypedName};
 use crate::failure::{Failure, FailureKind};
-use crate::views::text::plural;
+use crate::views::text::counted;
 use k8s_openapi::api::apps::v1::Deployment;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
@@ -199,7 +199,7 @@ fn schemas_finding(queue: &QueueView) -> Option<Finding> {
 fn operator_finding(deployment: &Deployment) -> Finding {
     let ready = deployment.status.as_ref().and_then(|status| status.ready_replicas).unwrap_or(0);
     let namespace = deployment.namespace().unwrap_or_default();
-    let pods = plural(ready.into(), "pod");
+    let pods = counted(ready, "pod");
     let image_tag = || {
         let image = deployment.spec.as_ref()?.template.spec.as_ref()?.containers.first()?.image.as_ref()?;
         Some(image.split('@').next()?.rsplit('/').next()?.split_once(':')?.1)

@@ -3,7 +3,7 @@
 use super::QueueView;
 use super::new_queues::{NewQueue, Planner};
 use crate::args::CreateArgs;
-use crate::views::text::{number, plural};
+use crate::views::text::{counted, number};
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoveredGroup};
 use redrive_api::{BrokerStatus, QueueKind};
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,7 +51,7 @@ impl<'q> Uncovered<'q> {
 
     /// Returns a sentence without its period, such as "30 share groups have no queue".
     pub fn headline(&self) -> String {
-        let groups = plural(self.count as i64, "share group");
+        let groups = counted(self.count, "share group");
         let verb = if self.count == 1 { "has" } else { "have" };
         format!("{}{groups} {verb} no queue", if self.is_lower_bound { "At least " } else { "" })
     }

@@ -1,12 +1,11 @@
 //! The ways to name a message on the command line: `0@3`, `dlq.orders-0@3` and `orders-1@81`.
 
+use super::is_topic_name;
 use crate::failure::Failure;
 use redrive_api::{PartitionRanges, Selection, SourceRanges};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
-
-const MAX_TOPIC_LENGTH: usize = 249;
 
 /// Consecutive offsets in one partition: `0@4711` or `0@10-19`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,11 +86,6 @@ impl fmt::Display for Address {
         }
         write!(f, "{}@{}", self.range.partition, self.range.ranges().ranges)
     }
-}
-
-fn is_topic_name(name: &str) -> bool {
-    let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
-    (1..=MAX_TOPIC_LENGTH).contains(&name.len()) && name.chars().all(is_legal)
 }
 
 /// Returns the addresses that name no topic.

@@ -190,7 +190,7 @@ fn period(outage: &Outage, has_original_timestamps: bool) -> String {
 fn basis(answer: &WhyAnswer) -> String {
     let mut basis = String::new();
     if answer.failed > 0 && answer.others > 0 {
-        let neighbors = text::plural(answer.others.cast_signed(), "neighbor");
+        let neighbors = text::counted(answer.others, "neighbor");
         basis = format!("{}, compared with {neighbors} that did not fail.", compared(answer));
     } else if answer.sampled {
         basis = format!("{}.", compared(answer));

@@ -92,7 +92,7 @@ impl Timeline {
             selected: period.map(|period| window.band(period)),
             summary: format!(
                 "{} in this range, at most {} per {}",
-                text::plural(totals.sum::<u64>().cast_signed(), "failure"),
+                text::counted(totals.sum::<u64>().cast_signed(), "failure"),
                 text::number(peak.cast_signed()),
                 window.column_label()
             ),

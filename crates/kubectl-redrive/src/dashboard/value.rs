@@ -87,7 +87,7 @@ impl ValueView {
             missing = missing_paths(&lines, highlights);
         }
         let link = |view| (view != View::Decoded || is_decodable(part)).then(|| params.with("as", view).url(path));
-        let size = text::plural(raw.size as i64, "byte");
+        let size = text::counted(raw.size, "byte");
         let value_path = format!("{path}/value");
         Some(Self {
             view,

@@ -72,7 +72,7 @@ pub fn utc_time(time: Timestamp) -> String {
 }
 
 pub fn messages(count: i64) -> String {
-    text::plural(count, "message")
+    text::counted(count, "message")
 }
 
 pub fn cause(cause: Cause) -> &'static str {

@@ -7,7 +7,7 @@ use crate::args::TypedName;
 use crate::failure::{Failure, FailureKind};
 use crate::terminal::{Page, Tone};
 use crate::views::summary;
-use crate::views::text::plural;
+use crate::views::text::counted;
 use kube::ResourceExt;
 use redrive_api::{Action, DLQReplay};
 use std::time::Instant;
@@ -106,9 +106,7 @@ fn page(cluster: &Cluster, replay: &DLQReplay, control: Control) -> Page {
         Control::Pause => {
             page.text(format!("{name} is paused: {counts}.\nResume:   {}", cluster.command(&format!("resume {name}"))))
         }
-        Control::Rate(rate) => {
-            page.text(format!("{name} is limited to {} per second.", plural(rate.into(), "message")))
-        }
+        Control::Rate(rate) => page.text(format!("{name} is limited to {} per second.", counted(rate, "message"))),
         Control::Resume | Control::Cancel => page.text(format!("{name} is running.\nWatch it:   {watch}")),
     };
     page

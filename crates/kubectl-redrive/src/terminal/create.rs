@@ -11,7 +11,7 @@ use crate::failure::{Failure, FailureKind};
 use crate::signals::Interrupt;
 use crate::terminal::flags;
 use crate::terminal::{self, Page, Stream, Tone};
-use crate::views::text::plural;
+use crate::views::text::counted;
 use crate::views::yaml;
 use redrive_api::QueueKind;
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoverQuestion, DiscoveredGroup, DiscoveredTopic, TopicContent};
@@ -33,7 +33,7 @@ pub async fn create(session: &Session, args: &CreateArgs) -> Result<Exit, Failur
         print_manifests(*printer, &plan.queues)?;
         return Ok(Exit::Success);
     }
-    let question = format!("Create {}?", plural(plan.queues.len() as i64, "queue"));
+    let question = format!("Create {}?", counted(plan.queues.len() as i64, "queue"));
     if !args.yes && !interrupt.race(terminal::confirm(printer.stream(), &question)).await.unwrap_or(Ok(false))? {
         return printer.stream().show(Page::new().text(NOTHING_CREATED)).map(|()| Exit::Incomplete);
     }
@@ -159,7 +159,7 @@ async fn apply(session: &Session, args: &CreateArgs, plan: &Plan, interrupt: &In
         }
     }
     print_manifests(*printer, &plan.queues)?;
-    let created = plural(plan.queues.len() as i64, "queue");
+    let created = counted(plan.queues.len() as i64, "queue");
     let waiting = if args.no_wait { "" } else { " Waiting up to a minute for the operator." };
     printer.stream().show(Page::new().blank_line().text(format!("Created {created}.{waiting}")))?;
     if args.no_wait {

@@ -5,7 +5,7 @@ use crate::api::Cluster;
 use crate::terminal::{Page, Tone};
 use crate::views::edit;
 use crate::views::payload::{Part, position};
-use crate::views::text::{number, plural, sanitize};
+use crate::views::text::{counted, number, sanitize};
 use redrive_api::dlq_query::{EditDiff, Message};
 use redrive_api::{DLQReplaySpec, Preview};
 
@@ -52,7 +52,7 @@ fn add_diff(page: &mut Page, message: &Message, diff: &EditDiff) {
         }
     }
     if diff.omitted > 0 {
-        page.text(format!("  and {}", plural(diff.omitted as i64, "more change")));
+        page.text(format!("  and {}", counted(diff.omitted, "more change")));
     }
 }
 

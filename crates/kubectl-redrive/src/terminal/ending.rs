@@ -5,7 +5,7 @@ use super::hints::{self, Hint};
 use super::{Exit, advice, operator_text};
 use crate::api::{Cluster, Freshness, OpenSummary, Scope, Successor, status, successor};
 use crate::terminal::{Page, Tone};
-use crate::views::text::{self, number, plural};
+use crate::views::text::{self, counted, number};
 use crate::views::{open, settlement, summary};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
@@ -106,7 +106,7 @@ fn headline(cluster: &Cluster, replay: &DLQReplay) -> (Tone, String) {
     let progress = status::progress(replay);
     let watch = replay.status.as_ref().and_then(|status| status.watch.clone()).unwrap_or_default();
     let is_certain = !watch.group_was_empty && watch.doubt.is_none();
-    let sent = plural(progress.sent, "message");
+    let sent = counted(progress.sent, "message");
     match status::reason(replay) {
         Some(Reason::AllSettled) if is_certain && progress.settled == progress.selected => {
             let is_unproven = status::settlement(replay) == Some(SettlementStrength::NoFailureSeen);
@@ -210,7 +210,7 @@ fn add_unconfirmed(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, after
     }
     page.colored(
         Tone::Warning,
-        format!("Unconfirmed: {}. {}", plural(count, "message"), hints::check_unconfirmed(replay.spec.dlq_ref.kind)),
+        format!("Unconfirmed: {}. {}", counted(count, "message"), hints::check_unconfirmed(replay.spec.dlq_ref.kind)),
     );
     if is_tracked {
         let filter = format!(" --remainder-of {}", replay.name_any());
@@ -233,7 +233,7 @@ fn add_open(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, aftermath: &
         // After a list of what is left, "no other messages" would read as if the queue were empty.
         (None, Some(0)) if has_open_messages(&status::progress(replay)) => return,
         (None, Some(others)) => (others, open::others(others)),
-        (Some(_), Some(others)) => (others, format!("When it ended: {} open.", plural(others, "other message"))),
+        (Some(_), Some(others)) => (others, format!("When it ended: {} open.", counted(others, "other message"))),
         // The status may not reflect this replay yet.
         (Some(open), None) => (open.messages, format!("At the last count: {} open in {name}.", number(open.messages))),
         (None, None) => return,

@@ -12,7 +12,7 @@ use crate::terminal::flags;
 use crate::terminal::{Page, Stream, Tone};
 use crate::views::json_lines;
 use crate::views::payload::{self, Part, position};
-use crate::views::text::{number, plural};
+use crate::views::text::{counted, number};
 use jiff::Timestamp;
 use progress::Progress;
 use redrive_api::dlq_query::{
@@ -83,7 +83,7 @@ fn incomplete(exported: i64, failure: &Failure) -> Failure {
     let cause = flags::instead_of_fields(&failure.message);
     failure.kind.with_message(match exported {
         0 => cause,
-        _ => format!("The export is incomplete: it stopped after {}.\n{cause}", plural(exported, "message")),
+        _ => format!("The export is incomplete: it stopped after {}.\n{cause}", counted(exported, "message")),
     })
 }
 
@@ -202,12 +202,12 @@ impl Export<'_> {
             0 if is_default_state && unconfirmed == 0 => {
                 page.text("No open messages match. Add --include-replayed to export replayed and dismissed messages.")
             }
-            exported => page.text(format!("Exported {}.", plural(exported, "message"))),
+            exported => page.text(format!("Exported {}.", counted(exported, "message"))),
         };
         if undecodable > 0 {
             let remedy =
                 if self.is_csv { "Export without -o csv for the reasons" } else { "See valueError and valueBase64" };
-            page.colored(Tone::Warning, format!("{} could not be decoded. {remedy}.", plural(undecodable, "value")));
+            page.colored(Tone::Warning, format!("{} could not be decoded. {remedy}.", counted(undecodable, "value")));
         }
         if without_payload > 0 {
             let count = number(without_payload);

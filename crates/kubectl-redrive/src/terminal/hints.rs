@@ -3,7 +3,7 @@
 use crate::api::{Cluster, QueueId};
 use crate::terminal::flags;
 use crate::terminal::{Page, Tone};
-use crate::views::text::plural;
+use crate::views::text::counted;
 use crate::views::uncertain;
 use redrive_api::{QueueKind, Target};
 
@@ -45,7 +45,7 @@ pub fn add_unconfirmed(page: &mut Page, cluster: &Cluster, queue: &QueueId, coun
 
 pub fn add_unsearchable(page: &mut Page, count: u64) {
     if count > 0 {
-        let messages = plural(count.cast_signed(), "message");
+        let messages = counted(count, "message");
         page.colored(
             Tone::Warning,
             format!("{messages} could not be searched: the original records are no longer readable."),

@@ -6,7 +6,7 @@ use crate::args::MessageArgs;
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Stream, Table, Tone};
 use crate::views::payload::{self, Part, content_line, position};
-use crate::views::text::{ago, plural, sanitize, valid_time, without_unknown_times};
+use crate::views::text::{ago, counted, sanitize, valid_time, without_unknown_times};
 use crate::views::{application, uncertain};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Attempt, Message, MessageAnswer, MessageQuestion, MessageState, Origin, RecordLocation};
@@ -82,7 +82,7 @@ fn page(answer: &MessageAnswer, queue: &QueueView, as_hex: bool) -> Page {
     let value = Part::value(message);
     page.blank_line();
     if let (Some(format), Some(raw)) = (value.format(), value.raw) {
-        page.text(format!("Value: {format}, {}", plural(raw.size as i64, "byte")));
+        page.text(format!("Value: {format}, {}", counted(raw.size, "byte")));
     }
     if answer.attempts.iter().any(|attempt| attempt.edited && !attempt.came_back) {
         page.text("This is the value before the edit.");

@@ -3,7 +3,7 @@
 use super::{diffs, filter_notes, hints, operator_text, remedies, sample};
 use crate::api::{Cluster, QueueId, status};
 use crate::terminal::{Page, Tone};
-use crate::views::text::{ago, number, plural, sentence};
+use crate::views::text::{ago, counted, number, sentence};
 use crate::views::{open, settlement, uncertain};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
@@ -124,7 +124,7 @@ fn dismissal(spec: &DLQReplaySpec, preview: &Preview) -> String {
         Some(selection) if selection.limit.is_some() => "the oldest matches",
         Some(_) => "every match",
     };
-    format!("{} would be dismissed: {scope}. Later replays skip them.", plural(preview.messages, "message"))
+    format!("{} would be dismissed: {scope}. Later replays skip them.", counted(preview.messages, "message"))
 }
 
 fn add_problem(page: &mut Page, cluster: &Cluster, problem: &Problem, preview: &Preview) {
@@ -167,7 +167,7 @@ fn steps(spec: &DLQReplaySpec, preview: &Preview) -> String {
 }
 
 pub fn confirmation_prompt(spec: &DLQReplaySpec, preview: &Preview, action: Action) -> String {
-    let messages = plural(preview.messages, "message");
+    let messages = counted(preview.messages, "message");
     let topics = preview.targets.iter().map(|target| target.topic.as_str()).collect::<Vec<_>>().join(", ");
     let has_superseded = preview.problems.iter().any(|problem| problem.type_ == ProblemType::Superseded);
     let skips_unchanged = spec.edit.as_ref().is_some_and(|edit| edit.skip_unchanged);

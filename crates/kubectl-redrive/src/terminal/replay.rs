@@ -6,7 +6,7 @@ use crate::args::{DismissArgs, Filters, Overrides, ReplayArgs, RestArgs, ScriptF
 use crate::failure::{Failure, FailureKind};
 use crate::signals::Interrupt;
 use crate::terminal::{self, LiveView, Page, Stream, Tone};
-use crate::views::text::{plural, sentence};
+use crate::views::text::{counted, sentence};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
@@ -95,7 +95,7 @@ fn left_out_of_rest(cluster: &Cluster, earlier: &DLQReplay, filters: &Filters) -
         && !filters.unconfirmed
     {
         let rest = cluster.command(&format!("rest {name} --unconfirmed"));
-        let count = plural(unconfirmed, "message");
+        let count = counted(unconfirmed, "message");
         page.colored(
             Tone::Warning,
             format!("{name} left {count} unconfirmed. This command does NOT send those. If they were not processed:\n  {rest}"),

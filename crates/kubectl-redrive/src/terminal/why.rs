@@ -7,7 +7,7 @@ use crate::failure::Failure;
 use crate::terminal::flags;
 use crate::terminal::{Column::*, Page, Table, Tone};
 use crate::views::application;
-use crate::views::text::{number, plural, shell_quote};
+use crate::views::text::{counted, number, shell_quote};
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::dlq_query::{ExceptionGroup, Finding, Outage, WhyAnswer};
 use redrive_payload::explain::MIN_SUPPORT;
@@ -78,7 +78,7 @@ impl Report<'_> {
         filter_notes::add(&mut page, answer.filters.as_ref());
         self.add_exceptions(&mut page);
         if answer.unreadable > 0 {
-            let unreadable = plural(answer.unreadable.cast_signed(), "message");
+            let unreadable = counted(answer.unreadable, "message");
             let note = format!("{unreadable} could not be compared: the original records are no longer readable.");
             page.colored(Tone::Warning, note);
         }
@@ -141,8 +141,8 @@ impl Report<'_> {
         let answer = self.answer;
         let noun = if self.is_filtered() { "matching message" } else { "open message" };
         let about = if answer.estimated { "About " } else { "" };
-        let total = format!("{about}{}", plural(answer.messages.cast_signed(), noun));
-        let neighbors = format!("{} that did not fail", plural(answer.others.cast_signed(), "neighbor"));
+        let total = format!("{about}{}", counted(answer.messages, noun));
+        let neighbors = format!("{} that did not fail", counted(answer.others, "neighbor"));
         let sample = format!("a sample of {}", count(answer.failed));
         match (answer.messages, answer.others, answer.sampled) {
             (0, _, true) => "No message in a sample of the queue matches. Narrow it with --since or --until.".into(),
@@ -157,7 +157,7 @@ impl Report<'_> {
     fn unexplained(&self) -> String {
         let answer = self.answer;
         if has_summary(answer) {
-            return format!("Not explained: {}.", plural(answer.unexplained.cast_signed(), "message"));
+            return format!("Not explained: {}.", counted(answer.unexplained, "message"));
         }
         if answer.others == 0 {
             let filtered = if self.is_filtered() { " do not match the filters," } else { "" };

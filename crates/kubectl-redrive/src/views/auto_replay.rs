@@ -1,6 +1,6 @@
 //! Words for a queue's automatic replay. They name no flags, so the commands and the dashboard share them.
 
-use super::text::{duration, number, plural, sanitize};
+use super::text::{counted, duration, number, sanitize};
 use crate::api::AutoReplayView;
 use jiff::Timestamp;
 use redrive_api::{AutoReplayState as State, AutoReplayStatus, ProblemType};
@@ -12,10 +12,7 @@ pub fn brief(view: AutoReplayView<'_>, now: Timestamp) -> (String, String) {
     let replay = sanitize(status.replay.as_deref().unwrap_or_default());
     let (value, note) = match status.state {
         State::Idle if status.parked > 0 => {
-            return (
-                format!("{} parked", number(status.parked)),
-                format!("after {}", plural(attempts.into(), "attempt")),
-            );
+            return (format!("{} parked", number(status.parked)), format!("after {}", counted(attempts, "attempt")));
         }
         State::Scheduled | State::StillFailing | State::BackingOff => return next_run(status, attempts, now),
         State::Idle => ("on", "nothing is waiting".into()),
@@ -69,8 +66,8 @@ pub fn parked(count: i64, view: AutoReplayView<'_>) -> String {
     let (verb, them) = if count == 1 { ("is", "it") } else { ("are", "them") };
     format!(
         "{} {verb} parked after {}. Fix the cause and replay {them}, or dismiss {them}.",
-        plural(count, "message"),
-        plural(view.policy.max_attempts.into(), "attempt")
+        counted(count, "message"),
+        counted(view.policy.max_attempts, "attempt")
     )
 }
 

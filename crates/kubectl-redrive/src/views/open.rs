@@ -1,6 +1,6 @@
 //! Sentences about a queue's open messages. They name no flags, so the commands and the dashboard share them.
 
-use super::text::{duration, number, plural};
+use super::text::{counted, duration, number};
 use crate::api::{Freshness, OpenSummary};
 use jiff::Timestamp;
 use redrive_api::DlqReason;
@@ -41,7 +41,7 @@ pub fn freshness_note(freshness: Freshness) -> Option<&'static str> {
 
 pub fn lost(count: i64) -> String {
     let (verb, cause) = if count == 1 { ("is", "its original is") } else { ("are", "their originals are") };
-    format!("{} {verb} lost: {cause} gone, and no payload is embedded.", plural(count, "message"))
+    format!("{} {verb} lost: {cause} gone, and no payload is embedded.", counted(count, "message"))
 }
 
 /// Counts the open messages outside a preview or a replay.

@@ -1,6 +1,6 @@
 //! One-line summaries of a replay.
 
-use super::text::{number, plural};
+use super::text::{counted, number};
 use crate::api::status::{conditions, is_observed, progress, settlement};
 use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::Reason;
@@ -82,7 +82,7 @@ fn describe(reason: &str, progress: &Progress) -> String {
             Some(count) => format!("stopped, {} unconfirmed", number(count)),
             None => "stopped, some unconfirmed".into(),
         },
-        Ok(Reason::AwaitingReplay) => format!("preview of {}", plural(progress.selected, "message")),
+        Ok(Reason::AwaitingReplay) => format!("preview of {}", counted(progress.selected, "message")),
         Ok(Reason::AllSettled) if progress.sent == progress.selected => {
             format!("all {} settled", number(progress.sent))
         }

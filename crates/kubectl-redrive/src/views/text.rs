@@ -3,6 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::{Cause, Time};
 use serde_json::Value;
+use std::fmt::Display;
 
 /// Formats an age for a table column, as kubectl does: `12m`.
 pub fn age(time: Timestamp, now: Timestamp) -> String {
@@ -52,15 +53,40 @@ fn largest_unit(time: SignedDuration) -> (i64, &'static str) {
 
 /// Formats a number with thousands separators: `1,204`.
 pub fn number(count: i64) -> String {
-    match count / 1000 {
-        0 => count.to_string(),
-        thousands => format!("{},{:03}", number(thousands), (count % 1000).abs()),
-    }
+    with_separators(count)
 }
 
-/// Formats a count with its noun: `1 message`, `1,204 messages`.
-pub fn plural(count: i64, noun: &str) -> String {
-    format!("{} {noun}{}", number(count), if count == 1 { "" } else { "s" })
+fn with_separators(count: impl Display) -> String {
+    let mut text = count.to_string();
+    let first_digit = usize::from(text.starts_with('-'));
+    let mut end = text.len();
+    while end > first_digit + 3 {
+        end -= 3;
+        text.insert(end, ',');
+    }
+    text
+}
+
+/// Formats a count with a noun that has a regular plural: `1 message`, `1,204 messages`.
+pub fn counted(count: impl Copy + Display + TryInto<u8>, noun: &str) -> String {
+    format!("{} {noun}{}", with_separators(count), pluralize(count, "<|s>"))
+}
+
+/// Replaces each `<singular|plural>` with the form that fits `count`. Topic and object names cannot contain these characters.
+pub fn pluralize(count: impl TryInto<u8>, text: &str) -> String {
+    let is_one = matches!(count.try_into(), Ok(1));
+    let mut result = String::new();
+    for piece in text.split_inclusive('>') {
+        if let Some((before, forms)) = piece.strip_suffix('>').and_then(|piece| piece.rsplit_once('<'))
+            && let Some((singular, plural)) = forms.split_once('|')
+        {
+            result += before;
+            result += if is_one { singular } else { plural };
+        } else {
+            result += piece;
+        }
+    }
+    result
 }
 
 /// Returns the cause as `--cause` spells it.
@@ -149,6 +175,16 @@ mod tests {
     #[test]
     fn number_separates_thousands() {
         assert_eq!([0, 999, 1004, 12_000_030].map(number), ["0", "999", "1,004", "12,000,030"]);
+    }
+
+    #[test]
+    fn plural_fits_any_integer() {
+        assert_eq!(
+            [counted(1_usize, "pod"), counted(257_u64, "pod"), counted(-100_000, "pod")],
+            ["1 pod", "257 pods", "-100,000 pods"]
+        );
+        let texts = [0, 1].map(|count| pluralize(count, "message<|s> <is|are> in <topic>"));
+        assert_eq!(texts, ["messages are in <topic>", "message is in <topic>"]);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Reports unconfirmed messages, which were sent but may never have been processed. They count as open, but lists and
 //! replays skip them by default, so they have to be reported separately.
 
-use super::text::plural;
+use super::text::counted;
 use redrive_api::dlq_query::{Uncertain, UnconfirmedCause};
 use redrive_api::{PartitionRanges, QueueKind};
 
@@ -17,7 +17,7 @@ pub fn describe(count: i64) -> String {
     let (verb, them) = if count == 1 { ("is", "it") } else { ("are", "them") };
     format!(
         "{} {verb} unconfirmed: sent, but possibly never processed. Lists and replays skip {them} by default.",
-        plural(count, "open message")
+        counted(count, "open message")
     )
 }
 

@@ -5,7 +5,7 @@ use crate::api::{Cluster, QueueView};
 use crate::args::CreateArgs;
 use crate::terminal::hints;
 use crate::terminal::{Column::*, Page, Table, Tone};
-use crate::views::text::{number, plural};
+use crate::views::text::{counted, number};
 
 /// Limits each list of groups and of problems.
 const MAX_LISTED: usize = 10;
@@ -28,10 +28,10 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
         page.colored(Tone::Warning, format!("No queue for {group}: {cause}"));
     }
     if args.all && !plan.covered.is_empty() {
-        page.text(format!("Already covered: {}.", plural(plan.covered.len() as i64, "group")));
+        page.text(format!("Already covered: {}.", counted(plan.covered.len() as i64, "group")));
     }
     if !plan.without_topic.is_empty() {
-        let groups = plural(plan.without_topic.len() as i64, "consumer group");
+        let groups = counted(plan.without_topic.len() as i64, "consumer group");
         page.text(format!(
             "No dead-letter topic was found for {groups}: {}. If one writes dead letters:\n  {}",
             list(&plan.without_topic),

@@ -1,7 +1,7 @@
 //! Reports the progress of an export on stderr, and estimates how long it will take.
 
 use crate::terminal::{Page, Stream};
-use crate::views::text::{duration, plural};
+use crate::views::text::{counted, duration};
 use jiff::SignedDuration;
 use redrive_api::dlq_query::ANSWER_BYTES_PER_MINUTE;
 use std::time::Instant;
@@ -84,7 +84,7 @@ impl Progress {
             let is_filled = |part| f64::from(part) <= done * f64::from(BAR_WIDTH);
             let bar: String = (1..=BAR_WIDTH).map(|part| if is_filled(part) { '█' } else { '░' }).collect();
             let line =
-                format!("{ERASE_LINE}{bar}   {}, about {} left", plural(self.messages, "message"), duration(left));
+                format!("{ERASE_LINE}{bar}   {}, about {} left", counted(self.messages, "message"), duration(left));
             self.is_bar_shown = Stream::Err.write(line.as_bytes()).is_ok();
         }
     }
