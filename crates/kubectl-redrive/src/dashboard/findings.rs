@@ -6,7 +6,7 @@ use super::params::Params;
 use super::syntax::Code;
 use super::view;
 use crate::failure::{Failure, FailureKind};
-use crate::format::{application, text};
+use crate::views::{application, text};
 use askama::Template;
 use jiff::SignedDuration;
 use redrive_api::dlq_query::{ExceptionGroup, Finding, Outage, WhyAnswer};
@@ -190,7 +190,7 @@ fn period(outage: &Outage, has_original_timestamps: bool) -> String {
 fn basis(answer: &WhyAnswer) -> String {
     let mut basis = String::new();
     if answer.failed > 0 && answer.others > 0 {
-        let neighbors = text::plural(answer.others.cast_signed(), "neighbor");
+        let neighbors = text::counted(answer.others, "neighbor");
         basis = format!("{}, compared with {neighbors} that did not fail.", compared(answer));
     } else if answer.sampled {
         basis = format!("{}.", compared(answer));

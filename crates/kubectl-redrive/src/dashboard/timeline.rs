@@ -5,7 +5,7 @@ mod window;
 pub use window::Window;
 
 use super::params::Params;
-use crate::format::text;
+use crate::views::text;
 use askama::Template;
 use jiff::Timestamp;
 use redrive_api::Period;
@@ -92,7 +92,7 @@ impl Timeline {
             selected: period.map(|period| window.band(period)),
             summary: format!(
                 "{} in this range, at most {} per {}",
-                text::plural(totals.sum::<u64>().cast_signed(), "failure"),
+                text::counted(totals.sum::<u64>().cast_signed(), "failure"),
                 text::number(peak.cast_signed()),
                 window.column_label()
             ),

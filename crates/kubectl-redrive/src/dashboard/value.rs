@@ -2,8 +2,8 @@
 
 use super::params::Params;
 use super::syntax::{self, Code, Line};
-use crate::format::payload::{self, Part};
-use crate::format::text;
+use crate::views::payload::{self, Part};
+use crate::views::text;
 use askama::Template;
 use redrive_api::dlq_query::Content;
 use redrive_payload::filter::{Path, Root, Step};
@@ -87,7 +87,7 @@ impl ValueView {
             missing = missing_paths(&lines, highlights);
         }
         let link = |view| (view != View::Decoded || is_decodable(part)).then(|| params.with("as", view).url(path));
-        let size = text::plural(raw.size as i64, "byte");
+        let size = text::counted(raw.size, "byte");
         let value_path = format!("{path}/value");
         Some(Self {
             view,

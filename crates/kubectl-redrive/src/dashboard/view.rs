@@ -2,7 +2,7 @@
 
 use super::params::Params;
 use crate::api::{QueueId, status};
-use crate::format::{edit, text};
+use crate::views::{edit, text};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::{Reason, Stage};
@@ -72,7 +72,7 @@ pub fn utc_time(time: Timestamp) -> String {
 }
 
 pub fn messages(count: i64) -> String {
-    text::plural(count, "message")
+    text::counted(count, "message")
 }
 
 pub fn cause(cause: Cause) -> &'static str {

@@ -1,0 +1,143 @@
+//! One-line summaries of a replay.
+
+use super::text::{counted, number};
+use crate::api::status::{conditions, is_observed, progress, settlement};
+use redrive_api::dlq_query::Activity;
+use redrive_api::outcome::Reason;
+use redrive_api::{DLQReplay, Progress, SettlementStrength, conditions};
+
+/// Formats progress as `70 of 408 sent, 54 settled, none returned`, followed by any other nonzero counts.
+pub fn counts(progress: &Progress) -> String {
+    let [selected, sent, settled] = [progress.selected, progress.sent, progress.settled].map(number);
+    let returned = if progress.returned == 0 { "none".into() } else { number(progress.returned) };
+    let others = [
+        (progress.skipped, "skipped"),
+        (progress.uncertain, "uncertain"),
+        (progress.expired, "deleted before they settled"),
+        (progress.unconfirmed.unwrap_or(0) - progress.uncertain - progress.expired, "unconfirmed"),
+    ];
+    let others =
+        others.iter().filter(|(count, _)| *count > 0).map(|(count, label)| format!("{} {label}", number(*count)));
+    let main = format!("{sent} of {selected} sent, {settled} settled, {returned} returned");
+    [main].into_iter().chain(others).collect::<Vec<_>>().join(", ")
+}
+
+pub fn dismissed(progress: &Progress) -> String {
+    format!("{} of {} dismissed.", number(progress.dismissed.unwrap_or(0)), number(progress.selected))
+}
+
+/// Summarizes a replay in a few words, for a table cell.
+pub fn brief(replay: &DLQReplay) -> String {
+    match conditions::find(conditions(replay), conditions::SUCCEEDED) {
+        Some(condition) if is_observed(replay) => {
+            let brief = describe(&condition.reason, &progress(replay));
+            let is_unproven = settlement(replay) == Some(SettlementStrength::NoFailureSeen);
+            if is_unproven { brief.replace(" settled", " with no failure seen") } else { brief }
+        }
+        _ => "waiting for the operator".into(),
+    }
+}
+
+/// Like [`brief`], for a ledger entry.
+pub fn brief_from_ledger(activity: &Activity) -> String {
+    let [selected, sent, dismissed] = [activity.selected, activity.sent, activity.dismissed].map(u64::cast_signed);
+    let Some(end) = &activity.end else {
+        return format!("not ended, {} of {}", number(sent + dismissed), number(selected));
+    };
+    let returned = end.counts.get("returned").map_or(0, |count| count.cast_signed());
+    // The ledger holds the counts from when the replay stopped, so more messages may have returned since.
+    let settled = end.counts.get("settled").map_or(0, |count| count.cast_signed());
+    if returned > 0 && returned + settled < sent && end.reason.parse() != Ok(Reason::WithinTolerance) {
+        return format!("stopped, {} or more returned", number(returned));
+    }
+    let unconfirmed = end.counts.get("unconfirmed").map(|count| count.cast_signed());
+    describe(
+        &end.reason,
+        &Progress { selected, sent, returned, unconfirmed, dismissed: Some(dismissed), ..Progress::default() },
+    )
+}
+
+/// Converts a summary to the stable wording of `outcome` in `log -o json`, which scripts may match.
+pub fn json_outcome(brief: &str) -> String {
+    brief
+        .replace(" returned", " came back")
+        .replace(" settled", " done")
+        .replace("waiting for ", "waits for ")
+        .replace("canceled", "cancelled")
+}
+
+fn describe(reason: &str, progress: &Progress) -> String {
+    let fraction = format!("{} of {}", number(progress.sent), number(progress.selected));
+    match reason.parse::<Reason>() {
+        Ok(Reason::WithinTolerance) => {
+            format!("{} settled, {} returned", number(progress.sent - progress.returned), number(progress.returned))
+        }
+        Ok(reason) if progress.returned > 0 && !reason.is_final() => {
+            format!("{}, {fraction} sent, {} returned", reason_label(reason), number(progress.returned))
+        }
+        Ok(_) if progress.returned > 0 => format!("stopped, {} returned", number(progress.returned)),
+        Ok(_) if progress.expired > 0 => format!("stopped, {} expired", number(progress.expired)),
+        Ok(Reason::Expired) => "stopped, some expired".into(),
+        Ok(Reason::Unconfirmed) => match progress.unconfirmed {
+            Some(count) => format!("stopped, {} unconfirmed", number(count)),
+            None => "stopped, some unconfirmed".into(),
+        },
+        Ok(Reason::AwaitingReplay) => format!("preview of {}", counted(progress.selected, "message")),
+        Ok(Reason::AllSettled) if progress.sent == progress.selected => {
+            format!("all {} settled", number(progress.sent))
+        }
+        Ok(Reason::AllSettled) => {
+            format!("{} settled, {} skipped", number(progress.sent), number(progress.selected - progress.sent))
+        }
+        Ok(Reason::Dismissed) => format!("{} dismissed", number(progress.dismissed.unwrap_or_default())),
+        Ok(reason) if progress.sent == 0 => reason_label(reason).into(),
+        Ok(reason) => format!("{}, {fraction} sent", reason_label(reason)),
+        Err(_) => format!("{reason}, {fraction} sent"),
+    }
+}
+
+pub fn reason_label(reason: Reason) -> &'static str {
+    match reason {
+        Reason::Previewing => "starting",
+        Reason::WaitingForDLQ | Reason::DLQNotReady => "waiting for the queue",
+        Reason::WaitingForReplay => "waiting for another replay",
+        Reason::KafkaUnreachable => "waiting for Kafka",
+        Reason::Dismissing => "dismissing",
+        Reason::Recovering => "recovering",
+        Reason::AwaitingReplay => "not started",
+        Reason::Suspended => "paused",
+        Reason::AllSettled | Reason::WithinTolerance => "done",
+        Reason::Unconfirmed => "unconfirmed",
+        Reason::SentWithoutCheck => "unchecked",
+        Reason::NothingSelected | Reason::AlreadyReplayed => "nothing to do",
+        Reason::Dismissed => "dismissed",
+        Reason::Cancelled => "canceled",
+        Reason::Interrupted => "interrupted",
+        Reason::Blocked => "blocked",
+        other if other.is_final() => "stopped",
+        _ => "running",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tolerated_returns_are_not_a_stop() {
+        let progress = Progress { selected: 100, sent: 100, returned: 2, ..Progress::default() };
+        assert_eq!(describe("WithinTolerance", &progress), "98 settled, 2 returned");
+        assert_eq!(describe("Settling", &progress), "running, 100 of 100 sent, 2 returned");
+    }
+
+    #[test]
+    fn json_outcome_is_stable() {
+        let outcome = |reason, returned| {
+            json_outcome(&describe(reason, &Progress { selected: 9, sent: 5, returned, ..Progress::default() }))
+        };
+        assert_eq!(outcome("MessagesReturned", 2), "stopped, 2 came back");
+        assert_eq!(outcome("AllSettled", 0), "5 done, 4 skipped");
+        assert_eq!(outcome("KafkaUnreachable", 0), "waits for Kafka, 5 of 9 sent");
+        assert_eq!(outcome("Cancelled", 0), "cancelled, 5 of 9 sent");
+    }
+}

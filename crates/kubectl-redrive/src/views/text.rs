@@ -1,0 +1,203 @@
+//! Formats durations, numbers and untrusted text.
+
+use jiff::{SignedDuration, Timestamp};
+use redrive_api::{Cause, Time};
+use serde_json::Value;
+use std::fmt::Display;
+
+/// Formats an age for a table column, as kubectl does: `12m`.
+pub fn age(time: Timestamp, now: Timestamp) -> String {
+    let (count, unit) = largest_unit(now.duration_since(time));
+    format!("{count}{}", &unit[..1])
+}
+
+/// Formats an age for a sentence: `12 min ago`.
+pub fn ago(time: Timestamp, now: Timestamp) -> String {
+    format!("{} ago", duration(now.duration_since(time)))
+}
+
+/// Returns `None` for the epoch, which the operator reports if a record's timestamp is out of range, as one in microseconds is.
+pub fn valid_time(time: &Time) -> Option<Timestamp> {
+    (time.0 != Timestamp::UNIX_EPOCH).then_some(time.0)
+}
+
+/// Replaces the times of messages that [`valid_time`] rejects with null.
+pub fn without_unknown_times(mut data: Value) -> Value {
+    match &mut data {
+        Value::Array(items) => items.iter_mut().for_each(|item| *item = without_unknown_times(item.take())),
+        Value::Object(fields) => {
+            for (name, value) in fields {
+                let is_unknown = name.ends_with("At") && *value == "1970-01-01T00:00:00Z";
+                *value = if is_unknown { Value::Null } else { without_unknown_times(value.take()) };
+            }
+        }
+        _ => {}
+    }
+    data
+}
+
+/// Formats a duration with a single unit: `12 min`.
+pub fn duration(time: SignedDuration) -> String {
+    let (count, unit) = largest_unit(time);
+    format!("{count} {unit}")
+}
+
+fn largest_unit(time: SignedDuration) -> (i64, &'static str) {
+    match time.as_secs().max(0) {
+        seconds @ ..120 => (seconds, "s"),
+        seconds @ 120..7200 => (seconds / 60, "min"),
+        seconds @ 7200..172_800 => (seconds / 3600, "h"),
+        seconds => (seconds / 86_400, "days"),
+    }
+}
+
+/// Formats a number with thousands separators: `1,204`.
+pub fn number(count: i64) -> String {
+    with_separators(count)
+}
+
+fn with_separators(count: impl Display) -> String {
+    let mut text = count.to_string();
+    let first_digit = usize::from(text.starts_with('-'));
+    let mut end = text.len();
+    while end > first_digit + 3 {
+        end -= 3;
+        text.insert(end, ',');
+    }
+    text
+}
+
+/// Formats a count with a noun that has a regular plural: `1 message`, `1,204 messages`.
+pub fn counted(count: impl Copy + Display + TryInto<u8>, noun: &str) -> String {
+    format!("{} {noun}{}", with_separators(count), pluralize(count, "<|s>"))
+}
+
+/// Replaces each `<singular|plural>` with the form that fits `count`. Topic and object names cannot contain these characters.
+pub fn pluralize(count: impl TryInto<u8>, text: &str) -> String {
+    let is_one = matches!(count.try_into(), Ok(1));
+    let mut result = String::new();
+    for piece in text.split_inclusive('>') {
+        if let Some((before, forms)) = piece.strip_suffix('>').and_then(|piece| piece.rsplit_once('<'))
+            && let Some((singular, plural)) = forms.split_once('|')
+        {
+            result += before;
+            result += if is_one { singular } else { plural };
+        } else {
+            result += piece;
+        }
+    }
+    result
+}
+
+/// Returns the cause as `--cause` spells it.
+pub fn cause(cause: Cause) -> &'static str {
+    match cause {
+        Cause::Rejected => "rejected",
+        Cause::DeliveryLimit => "delivery-limit",
+        Cause::Other => "other",
+    }
+}
+
+/// Capitalizes an operator message, unless it starts with a field or object name.
+pub fn sentence(message: &str) -> String {
+    let is_word = message.split([' ', ':', ',']).next().is_some_and(|word| word.chars().all(char::is_lowercase));
+    match message.split_at_checked(1) {
+        Some((first, rest)) if is_word => first.to_uppercase() + rest,
+        _ => message.into(),
+    }
+}
+
+/// Puts untrusted text on one line and replaces characters that could control a terminal.
+pub fn sanitize(text: &str) -> String {
+    text.replace(['\n', '\r', '\t'], " ").replace(is_unsafe_char, "·")
+}
+
+/// Matches control characters and Unicode bidirectional formatting characters.
+pub fn is_unsafe_char(c: char) -> bool {
+    c.is_control()
+        || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Quotes a word for a POSIX shell if necessary. Control characters are escaped, because [`sanitize`] would replace them and so
+/// change the command.
+pub fn shell_quote(word: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@=,+".contains(c);
+    // zsh expands a word that starts with =.
+    if !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
+        return word.into();
+    }
+    let quote = |c: char| match c {
+        '\'' => r"'\''".into(),
+        _ if is_unsafe_char(c) => {
+            c.to_string().bytes().map(|byte| format!(r"'$'\x{byte:02x}''")).collect::<Vec<_>>().concat()
+        }
+        _ => c.to_string(),
+    };
+    format!("'{}'", word.chars().map(quote).collect::<String>())
+}
+
+/// Returns the candidate most similar to a mistyped name, if any is close enough.
+pub fn closest_match(name: &str, candidates: impl Iterator<Item = String>) -> Option<String> {
+    let similar = candidates
+        .map(|candidate| (strsim::jaro_winkler(name, &candidate), candidate))
+        .filter(|(similarity, _)| *similarity > 0.8);
+    similar.max_by(|(a, _), (b, _)| a.total_cmp(b)).map(|(_, candidate)| candidate)
+}
+
+pub fn needs_escape(c: char) -> bool {
+    is_unsafe_char(c) && c != '\n'
+}
+
+/// Escapes the remaining unsafe characters, because JSON itself escapes only the first 32 control characters.
+pub fn escape_json(json: &str) -> String {
+    let mut text = String::with_capacity(json.len());
+    for c in json.chars() {
+        if needs_escape(c) {
+            text += &format!("\\u{:04x}", u32::from(c));
+        } else {
+            text.push(c);
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn duration_uses_one_unit() {
+        for (seconds, expected) in [(-5, "0 s"), (119, "119 s"), (120, "2 min"), (7200, "2 h"), (172_800, "2 days")] {
+            assert_eq!(duration(SignedDuration::from_secs(seconds)), expected);
+        }
+    }
+
+    #[test]
+    fn number_separates_thousands() {
+        assert_eq!([0, 999, 1004, 12_000_030].map(number), ["0", "999", "1,004", "12,000,030"]);
+    }
+
+    #[test]
+    fn plural_fits_any_integer() {
+        assert_eq!(
+            [counted(1_usize, "pod"), counted(257_u64, "pod"), counted(-100_000, "pod")],
+            ["1 pod", "257 pods", "-100,000 pods"]
+        );
+        let texts = [0, 1].map(|count| pluralize(count, "message<|s> <is|are> in <topic>"));
+        assert_eq!(texts, ["messages are in <topic>", "message is in <topic>"]);
+    }
+
+    #[test]
+    fn sanitize_replaces_control_characters() {
+        assert_eq!(
+            sanitize("fixed\x1b[2J in\n2.4 \u{202e}gpj\u{9b} Müller 你好"),
+            "fixed·[2J in 2.4 ·gpj· Müller 你好"
+        );
+    }
+
+    #[test]
+    fn shell_quote_escapes_special_characters() {
+        assert_eq!(["shop", "it's", "", "$(id)"].map(shell_quote), ["shop", r"'it'\''s'", "''", "'$(id)'"]);
+        assert_eq!(["=a", "a\tb"].map(shell_quote), ["'=a'", r"'a'$'\x09''b'"]);
+    }
+}

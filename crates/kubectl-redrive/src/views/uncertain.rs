@@ -1,0 +1,49 @@
+//! Reports unconfirmed messages, which were sent but may never have been processed. They count as open, but lists and
+//! replays skip them by default, so they have to be reported separately.
+
+use super::text::counted;
+use redrive_api::dlq_query::{Uncertain, UnconfirmedCause};
+use redrive_api::{PartitionRanges, QueueKind};
+
+/// Added to the advice for a consumer group, where sending a message again is the greater risk.
+pub const USUALLY_ARRIVED: &str =
+    "Those of an interrupted replay usually did arrive, because most consumers read uncommitted records.";
+
+pub fn warning(uncertain: &Uncertain) -> String {
+    describe(uncertain.count.cast_signed())
+}
+
+pub fn describe(count: i64) -> String {
+    let (verb, them) = if count == 1 { ("is", "it") } else { ("are", "them") };
+    format!(
+        "{} {verb} unconfirmed: sent, but possibly never processed. Lists and replays skip {them} by default.",
+        counted(count, "open message")
+    )
+}
+
+/// Explains the state `Uncertain` of one message.
+pub fn cause(cause: Option<UnconfirmedCause>, kind: QueueKind) -> &'static str {
+    match cause {
+        None => "A replay is sending this message, or was interrupted while sending it.",
+        Some(UnconfirmedCause::Interrupted) if kind == QueueKind::ConsumerGroupDLQ => {
+            "A replay was interrupted while sending this message. If it was written, it probably did arrive, because most consumers read uncommitted records."
+        }
+        Some(UnconfirmedCause::Interrupted) => {
+            "A replay was interrupted while sending this message. Consumers with read_committed did not receive it; others may have."
+        }
+        Some(UnconfirmedCause::Expired) => "Retention deleted the replayed record before the group processed it.",
+        Some(UnconfirmedCause::Skipped) => {
+            "The group's offsets passed the replayed record, but nothing shows that a consumer received it."
+        }
+        Some(UnconfirmedCause::Ambiguous) => {
+            "This may be the same message as another dead letter. A recreated source topic or retention has removed the evidence."
+        }
+    }
+}
+
+/// Formats offsets as a value for `--message`.
+pub fn message_list(offsets: &[PartitionRanges]) -> String {
+    let ranges =
+        offsets.iter().flat_map(|entry| entry.ranges.split(',').map(|range| format!("{}@{range}", entry.partition)));
+    ranges.collect::<Vec<_>>().join(",")
+}
