@@ -1,4 +1,16 @@
-//! Redrive's custom resources: types, schemas with CEL rules, and conditions. This crate does no I/O.
+//! Redrive's custom resources: types, schemas with CEL rules, conditions, and the advice that a status gives. This crate does no I/O.
+//!
+//! A [`ShareGroupDLQ`] or [`ConsumerGroupDLQ`] declares a queue. A [`DLQQuery`] reads it, and a [`DLQReplay`] previews a replay and
+//! then runs it. Each [`Problem`] of a preview has its [`Remedy`]s, and [`Advice`] says what to do once the replay has ended.
+//!
+//! ```
+//! use redrive_api::{Advice, DLQReplay, DLQReplaySpec, Leftovers};
+//!
+//! let replay = DLQReplay::new("orders-first", DLQReplaySpec::preview_of("orders"));
+//! for step in Advice::new(&replay, "orders", Leftovers::at_end(&replay)).steps {
+//!     println!("{}: kubectl redrive {}", step.description, step.command);
+//! }
+//! ```
 
 pub mod conditions;
 pub mod consumer_group_dlq;

@@ -11,9 +11,9 @@ pub fn is_topic_name(name: &str) -> bool {
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
 }
 
-/// Formats a count with a noun that has a regular plural: `1 message`, `2 messages`.
+/// Formats a count with a noun that has a regular plural: `1 message`, `1,204 messages`.
 pub fn counted(count: impl TryInto<u8> + Display + Copy, noun: &str) -> String {
-    format!("{count} {noun}{}", if is_one(count) { "" } else { "s" })
+    format!("{} {noun}{}", with_separators(count), if is_one(count) { "" } else { "s" })
 }
 
 /// Replaces each `<singular|plural>` with the form that fits `count`. Topic and object names cannot contain these characters.
@@ -36,4 +36,40 @@ fn choose_form(piece: &str, is_singular: bool) -> Option<String> {
 
 fn is_one(count: impl TryInto<u8>) -> bool {
     matches!(count.try_into(), Ok(1))
+}
+
+/// Formats a number with thousands separators: `1,204`.
+pub fn with_separators(count: impl Display) -> String {
+    let mut text = count.to_string();
+    let first_digit = usize::from(text.starts_with('-'));
+    let mut end = text.len();
+    while end > first_digit + 3 {
+        end -= 3;
+        text.insert(end, ',');
+    }
+    text
+}
+
+/// Matches control characters and Unicode bidirectional formatting characters.
+pub fn is_unsafe_char(c: char) -> bool {
+    c.is_control()
+        || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Quotes a word for a POSIX shell if necessary. Control characters are escaped, because the plugin would otherwise replace them
+/// and so change the command.
+pub fn shell_quote(word: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@=,+".contains(c);
+    // zsh expands a word that starts with =.
+    if !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
+        return word.into();
+    }
+    let quote = |c: char| match c {
+        '\'' => r"'\''".into(),
+        _ if is_unsafe_char(c) => {
+            c.to_string().bytes().map(|byte| format!(r"'$'\x{byte:02x}''")).collect::<Vec<_>>().concat()
+        }
+        _ => c.to_string(),
+    };
+    format!("'{}'", word.chars().map(quote).collect::<String>())
 }

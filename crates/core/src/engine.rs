@@ -60,6 +60,8 @@ pub const RECOVERING_MESSAGE: &str = "determining what an earlier owner sent";
 pub struct Snapshot {
     pub reason: Reason,
     pub message: String,
+    /// While a step runs normally, the part of the message that does not repeat the counts. It is usually empty.
+    pub note: Option<String>,
     pub account: Account,
     /// `None` if this run has no steps, for example because another owner ran them.
     pub step_counts: Option<StepCounts>,
@@ -379,15 +381,20 @@ impl Run {
     }
 
     fn publish(&self, reason: Reason, message: String) {
-        self.progress.publish(Snapshot {
+        self.progress.publish(self.snapshot(reason, message));
+    }
+
+    fn snapshot(&self, reason: Reason, message: String) -> Snapshot {
+        Snapshot {
             reason,
             message,
+            note: None,
             account: self.account.clone(),
             step_counts: self.phase.steps().map(ActiveSteps::counts),
             is_checked: self.job.settling_group.is_some(),
             outstanding: if reason.is_final() { self.outstanding() } else { None },
             is_unconfirmed: false,
-        });
+        }
     }
 
     fn outstanding(&self) -> Option<Outstanding> {

@@ -24,9 +24,10 @@ use super::status::state::{
     describe_readiness, has_started, has_unobserved_spec, is_from_newer_operator, is_in_doubt, is_previewed, reason_of,
 };
 use super::status::writer::{self, emit_transition, is_transition};
-use super::status::{report, watch};
+use super::status::{advice, report, watch};
 use super::{CONTROLLER, Guarded};
 use crate::api::outcome::Reason;
+use crate::api::replay_status;
 use crate::api::{
     Action as ReplayAction, ConsumerGroupDLQ, DLQReplay, DLQReplaySpec, DLQReplayStatus, DlqRef, QueueKind,
     QueueResource, ShareGroupDLQ, conditions,
@@ -124,7 +125,13 @@ impl Supervised for Guarded {
             return Ok(());
         }
         let mut status = replay.status.clone().unwrap_or_default();
-        report::set_outcome(&mut status, reason, INTERNAL_ERROR, replay.metadata.generation, Timestamp::now());
+        advice::set_outcome(
+            &mut status,
+            &replay,
+            (reason, INTERNAL_ERROR),
+            replay.metadata.generation,
+            Timestamp::now(),
+        );
         writer::write(context, &replay, replay.resource_version(), &status).await.map(drop)
     }
 }
@@ -281,11 +288,10 @@ impl Controller {
 
     /// A finished replay ignores spec changes, but `kubectl wait` ignores conditions with a stale `observedGeneration`.
     async fn acknowledge_generation(&self, object: &DLQReplay) -> Result<DLQReplay, ReconcileError> {
-        let status = object.status.clone().unwrap_or_default();
-        let succeeded = conditions::find(&status.conditions, conditions::SUCCEEDED).cloned();
-        match (reason_of(object), succeeded) {
-            (Some(reason), Some(succeeded)) if has_unobserved_spec(object) => {
-                self.write(object, status, reason, &succeeded.message).await
+        match reason_of(object) {
+            Some(reason) if has_unobserved_spec(object) => {
+                self.write(object, object.status.clone().unwrap_or_default(), reason, replay_status::cause(object))
+                    .await
             }
             _ => Ok(object.clone()),
         }
@@ -301,7 +307,7 @@ impl Controller {
         }
         let ledger = &self.context.config.ledger_topic;
         if plan::target_topic(spec) == Some(ledger) {
-            return Some(format!("spec.target.topic: {ledger} is the ledger; choose another topic"));
+            return Some(format!("the target topic {ledger} is the ledger; choose another topic"));
         }
         None
     }
@@ -428,9 +434,10 @@ impl Controller {
         object: &DLQReplay,
         mut status: DLQReplayStatus,
         reason: Reason,
-        message: &str,
+        cause: &str,
     ) -> Result<DLQReplay, ReconcileError> {
-        report::set_outcome(&mut status, reason, message, object.metadata.generation, Timestamp::now());
+        let message =
+            advice::set_outcome(&mut status, object, (reason, cause), object.metadata.generation, Timestamp::now());
         if object.spec.action != ReplayAction::Preview || reason.is_final() {
             report::refresh_previewed(&mut status, object.metadata.generation);
         }
@@ -439,7 +446,7 @@ impl Controller {
         let written = writer::write(&self.context, object, version, &status).await;
         let Some(written) = written.map_err(ReconcileError::from_status_write)? else { return Ok(object.clone()) };
         if is_transition(reason_of(object), reason) {
-            emit_transition(&self.context, object, reason, message);
+            emit_transition(&self.context, object, reason, &message);
         }
         self.written.lock().insert(object.uid().unwrap_or_default());
         Ok(written)

@@ -29,6 +29,8 @@ use serde_json::json;
 pub enum Decision {
     Run(Box<Job>),
     Finish(Reason, String),
+    /// The cause, and the problems that block the replay.
+    Block(String, Vec<Problem>),
 }
 
 /// Decides from the current state of Kafka whether the replay may start.
@@ -60,7 +62,7 @@ async fn decide_first_start(
 ) -> Result<Decision, StartError> {
     let spec = reference::effective_spec(&object.spec, Some(referenced));
     if has_sent_or_dismissed(object) {
-        let message = "this DLQReplay has sent or dismissed messages, but the ledger has no entry for it. The replay history is lost, so nothing more is sent. Check what happened to the ledger topic. A new DLQReplay would send those messages again: put status.sent and status.uncertain in its selection.excludeOffsets";
+        let message = "this DLQReplay has sent or dismissed messages, but the ledger has no entry for it. The replay history is lost, so nothing more is sent. Check what happened to the ledger topic. A new replay would send those messages again, unless it excludes the offsets in status.sent and status.uncertain";
         return Ok(Decision::Finish(Reason::LedgerLost, message.into()));
     }
     let purpose = Purpose::Verify(&referenced.preview);
@@ -85,6 +87,10 @@ async fn decide_first_start(
         return Err(StartError::ClusterNotReady(topic.message.clone()));
     }
     if let Some((reason, message)) = reason_not_to_start(&spec, referenced, &observed, &planned) {
+        if reason == Reason::Blocked {
+            let blocking = planned.preview.problems.into_iter().filter(|problem| problem.blocking);
+            return Ok(Decision::Block(message, blocking.collect()));
+        }
         return Ok(Decision::Finish(reason, message));
     }
     let ledger = ledger_to_write(context, queue, observed.ledger.as_ref()).await?;
@@ -154,7 +160,7 @@ fn reason_not_to_start(
         let prefix = referenced.name.as_ref().map(|name| format!("spec.previewToken belongs to DLQReplay {name}; "));
         let dismisses_other_set = spec.action == Action::Dismiss && plan::target_topic(spec).is_some();
         let message = if dismisses_other_set {
-            "the preview selected messages for spec.target.topic, and they are not exactly the open ones that a dismissal selects. Nothing is dismissed; create a new DLQReplay without spec.target".into()
+            "the preview selected messages for another topic, and they are not exactly the open ones that a dismissal selects. Nothing is dismissed; take a new preview without a target".into()
         } else {
             explain_change(&referenced.preview, &planned.preview, observed)
         };
@@ -187,7 +193,7 @@ fn lost_headers(before: &Preview, after: &Preview) -> Option<String> {
     let newly_embedded = embedded(after)? - embedded(before)?;
     (newly_embedded > 0).then(|| {
         format!(
-            "since the preview {newly_embedded} more messages were deleted from their source topic, and would be sent from the payload embedded in the dead letter{caveat}. Nothing is sent; create a new DLQReplay"
+            "since the preview {newly_embedded} more messages were deleted from their source topic, and would be sent from the payload embedded in the dead letter{caveat}. Nothing is sent"
         )
     })
 }
@@ -243,7 +249,7 @@ pub fn has_sent_or_dismissed(object: &DLQReplay) -> bool {
 
 fn explain_loss(object: &DLQReplay, ledger: &Ledger, loss: &str) -> String {
     format!(
-        "the ledger {} has lost entries: {loss}. The replay history is incomplete, so nothing is sent. Once you accept the loss, a new DLQReplay may resend messages that were already replayed: put status.sent of earlier replays in its selection.excludeOffsets. To accept it: kubectl -n {} annotate {} {} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_LEDGER}={}",
+        "the ledger {} has lost entries: {loss}. The replay history is incomplete, so nothing is sent. Once you accept the loss, a new replay may resend messages that were already replayed, unless it excludes the offsets in status.sent of earlier replays. To accept it: kubectl -n {} annotate {} {} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_LEDGER}={}",
         ledger.topic,
         object.namespace().unwrap_or_default(),
         object.spec.dlq_ref.kind.singular(),
@@ -273,23 +279,18 @@ pub fn explain_change(before: &Preview, after: &Preview, observed: &Observed) ->
         after.messages.to_string()
     };
     format!(
-        "the preview showed {}, but the same scan now finds {count}: {cause}. Nothing is sent; create a new DLQReplay",
+        "the preview showed {}, but the same scan now finds {count}: {cause}. Nothing is sent",
         counted(before.messages.unsigned_abs(), "message")
     )
 }
 
-/// Lists the blocking problems and marks those that the preview did not show.
+/// Names the blocking problems that the preview did not show. The status lists all of them after this cause.
 fn explain_blocked(before: &[Problem], after: &[Problem]) -> String {
-    let new = plan::new_blocking(before, after);
-    let describe = |problem: &Problem| {
-        let mark = if new.contains(&problem) { "new since the preview: " } else { "" };
-        format!("{mark}{}: {}", problem.name(), problem.message)
-    };
-    let text: Vec<String> = after.iter().filter(|problem| problem.blocking).map(describe).collect();
-    format!(
-        "nothing is sent. {}. Once that is fixed, create a new DLQReplay: the spec of this one can no longer change",
-        text.join("; ")
-    )
+    let new: Vec<_> = plan::new_blocking(before, after).into_iter().map(Problem::name).collect();
+    if new.is_empty() {
+        return "nothing is sent, because the replay is blocked".into();
+    }
+    format!("nothing is sent, because the replay is blocked (new since the preview: {})", new.join(", "))
 }
 
 /// Hashes the immutable fields of a spec, to recognize an object recreated from the same manifest.

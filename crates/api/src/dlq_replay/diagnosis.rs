@@ -1,6 +1,8 @@
 //! Decides whether the consumer or the messages are at fault when messages return from a replay.
 
-use super::{DLQReplaySpec, DLQReplayStatus, Progress, Tolerance};
+use super::replay_status::{has_stopped_with_returns, reason};
+use super::{DLQReplay, DLQReplaySpec, DLQReplayStatus, Progress, Tolerance};
+use crate::outcome::Reason;
 
 /// Fewer results than this prove nothing about the consumer.
 const MIN_EVIDENCE: i64 = 5;
@@ -28,6 +30,13 @@ impl Diagnosis {
             return Tolerance::BasisPoints(smallest * 100);
         }
         suggest_tolerance(progress.returned, progress.sent)
+    }
+
+    /// Returns `None` unless returned messages stopped the replay. Tolerated returns do not explain a stop for another reason.
+    pub fn of_stopped(replay: &DLQReplay) -> Option<Self> {
+        let is_cause = reason(replay) == Some(Reason::MessagesReturned) || replay.spec.canary.max_returned.is_zero();
+        let status = replay.status.as_ref().filter(|_| is_cause && has_stopped_with_returns(replay))?;
+        Some(Self::of(&replay.spec, status))
     }
 
     /// Diagnoses a replay from which messages have returned.

@@ -77,7 +77,8 @@ impl FilterReport {
         missing.chain(cautions).chain(failed).chain(undecodable).collect()
     }
 
-    /// Whether a part of a summary is one of the [notes](Self::notes), for a surface that shows those separately.
+    /// Whether a part of a summary is one of the [notes](Self::notes).
+    #[deprecated(note = "`status.preview.scope` has the summary without the notes")]
     pub fn is_note(part: &str) -> bool {
         part.starts_with(MISSING) || part.starts_with(CAUTION) || part.contains(UNMATCHED)
     }

@@ -51,10 +51,25 @@ pub struct Preview {
     #[schemars(length(max = 4096))]
     pub summary: String,
 
+    /// The part of the summary that says which messages are selected and which are skipped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 4096))]
+    pub scope: Option<String>,
+
+    /// How many of the selected messages a replay would send, once it skips those that cannot be sent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub sendable: Option<i64>,
+
     /// The selection and target in words, such as: every dead letter of the group, back to orders.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub selection: Option<String>,
+
+    /// The selection in words, without the target.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1024))]
+    pub criteria: Option<String>,
 
     /// The version of the filters that the operator applied. Absent if it knows only those of Redrive 0.1.0.
     #[serde(skip_serializing_if = "Option::is_none")]

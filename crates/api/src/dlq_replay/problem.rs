@@ -1,7 +1,12 @@
 //! The problems that a preview can report, and which of them block a replay.
 
+use super::Remedy;
+use crate::text::pluralize;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+/// The subtype of the warning that `status.preview.received` has the details of.
+pub const RECEIVED_SINCE: &str = "ReceivedSince";
 
 /// A blocking problem or a warning.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
@@ -26,12 +31,66 @@ pub struct Problem {
     /// The cause and how to fix it.
     #[schemars(length(max = 4096))]
     pub message: String,
+
+    /// The message without its remedies. It is set if there are any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 4096))]
+    pub cause: Option<String>,
+
+    /// Ways to resolve the problem, the recommended one first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 8), extend("x-kubernetes-list-type" = "atomic"))]
+    pub remedies: Vec<Remedy>,
 }
 
 impl Problem {
     /// Creates a problem that blocks if its type does. A preview downgrades it to a warning if the affected messages are skipped.
     pub fn new(type_: ProblemType, messages: i64, message: impl Into<String>) -> Self {
-        Self { type_, subtype: None, blocking: type_.blocks(), messages, message: message.into() }
+        Self {
+            type_,
+            subtype: None,
+            blocking: type_.blocks(),
+            messages,
+            message: message.into(),
+            cause: None,
+            remedies: Vec::new(),
+        }
+    }
+
+    /// Adds a remedy to the list and to the message. Its description is [pluralized](pluralize) by the number of messages.
+    ///
+    /// ```
+    /// use redrive_api::{Problem, ProblemType, Remedy, SpecField};
+    ///
+    /// let problem = Problem::new(ProblemType::NewerRecordSameKey, 2, "2 messages have a newer record")
+    ///     .with_remedy(Remedy::set("leave <it|them> out", [SpecField::SkipSuperseded.to(true)]));
+    /// assert_eq!(
+    ///     problem.message,
+    ///     "2 messages have a newer record; to leave them out, create a DLQReplay with selection.skipSuperseded: true"
+    /// );
+    /// assert_eq!(problem.remedies[0].settings[0].as_flags(), "--skip-superseded");
+    /// ```
+    pub fn with_remedy(mut self, remedy: Remedy) -> Self {
+        let remedy = Remedy { description: pluralize(self.messages, &remedy.description), ..remedy };
+        self.cause.get_or_insert_with(|| self.message.clone());
+        self.message += &format!("; {remedy}");
+        self.remedies.push(remedy);
+        self
+    }
+
+    /// Older plugins know no further problem types, so a new problem is a subtype of the nearest one.
+    pub fn with_subtype(self, subtype: &str) -> Self {
+        Self { subtype: Some(subtype.into()), ..self }
+    }
+
+    /// Whether the problem blocks, and every remedy for it needs another DLQReplay.
+    pub fn needs_new_preview(&self) -> bool {
+        self.blocking && !self.remedies.is_empty() && !self.remedies.iter().any(Remedy::keeps_preview)
+    }
+
+    /// Returns the text to show above the remedies. An older operator has only written the message, which includes its advice.
+    pub fn cause(&self) -> &str {
+        self.cause.as_deref().unwrap_or(&self.message)
     }
 
     /// Returns the subtype, or else the type.

@@ -119,6 +119,21 @@ pub struct DLQReplayStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub continued_by: Option<String>,
+
+    /// The message of Succeeded without its advice, or while a step runs, without its counts. It is set if the two differ.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 4096))]
+    pub cause: Option<String>,
+
+    /// The problems that blocked the replay when it was started. They can differ from those of the preview.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 100), extend("x-kubernetes-list-type" = "atomic"))]
+    pub problems: Vec<super::Problem>,
+
+    /// What to do after the replay has finished or was paused, the recommended step first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 16), extend("x-kubernetes-list-type" = "atomic"))]
+    pub next_steps: Vec<super::NextStep>,
 }
 
 /// Tracking of sent messages after a replay has finished.

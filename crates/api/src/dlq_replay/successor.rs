@@ -1,7 +1,7 @@
 //! Finds the later replay that took over what a finished replay left.
 
-use super::{Action, DLQReplay, Preview, Progress, Selection};
-use crate::outcome;
+use super::replay_status::{is_finished, progress, target_topic};
+use super::{Action, DLQReplay, Preview, Selection};
 use jiff::Timestamp;
 
 #[derive(Clone, Copy, Debug)]
@@ -65,10 +65,6 @@ pub fn handled(replay: &DLQReplay) -> i64 {
     progress.sent + progress.dismissed.unwrap_or(0)
 }
 
-fn target_topic(replay: &DLQReplay) -> Option<&str> {
-    replay.spec.target.as_ref()?.topic.as_deref()
-}
-
 /// Returns how many messages the replay left unsent or got back. Later replays may have handled them since.
 pub fn left_over(replay: &DLQReplay) -> i64 {
     let progress = progress(replay);
@@ -90,17 +86,10 @@ pub fn has_started_after(other: &DLQReplay, replay: &DLQReplay) -> bool {
         && start_time(other) >= start_time(replay)
 }
 
-fn is_finished(replay: &DLQReplay) -> bool {
-    replay.status.as_ref().is_some_and(|status| outcome::is_finished(&status.conditions))
-}
-
-fn progress(replay: &DLQReplay) -> Progress {
-    replay.status.as_ref().and_then(|status| status.progress.clone()).unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{Progress, outcome};
     use serde_json::{Value, json};
 
     fn replay(name: &str, mut spec: Value, counts: Value) -> DLQReplay {

@@ -54,7 +54,7 @@ impl Run {
         }
         if pending.is_empty() {
             let message = format!(
-                "{dismissed} <message is|messages are> marked as handled: nothing is sent, and later previews skip <it|them> unless selection.includeReplayed is set"
+                "{dismissed} <message is|messages are> marked as handled: nothing is sent, and later previews skip <it|them> by default"
             );
             self.end_with(Reason::Dismissed, pluralize(dismissed, &message));
             return Ok(());

@@ -52,7 +52,7 @@ impl RunError {
         let Self::Ownership(OwnershipError::Send(error)) = self else { return None };
         let transactional_id = error.denied_transactional_id()?;
         Some(format!(
-            "NotFenceable: not authorized to use the transactional id {transactional_id}, so nothing is sent; grant Write and Describe on transactional ids with the prefix redrive. to the queue's Kafka user, then create a new DLQReplay"
+            "NotFenceable: not authorized to use the transactional id {transactional_id}, so nothing is sent; grant Write and Describe on transactional ids with the prefix redrive. to the queue's Kafka user"
         ))
     }
 

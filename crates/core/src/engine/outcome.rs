@@ -1,4 +1,4 @@
-//! Builds the final reason and message of a replay. No I/O. The advice that follows the message is in `status::advice`.
+//! Builds the final reason and message of a replay. No I/O. It names no fields or flags, because every surface shows it.
 
 use super::accounting::Account;
 use super::canary::Verdict;
@@ -53,7 +53,7 @@ impl<'a> Tally<'a> {
         let untouched = count(&self.account.remaining());
         let uncertain = count(&self.account.uncertain);
         let parts = [
-            (uncertain, format!("{uncertain} <is|are> uncertain (status.uncertain)")),
+            (uncertain, format!("{uncertain} <is|are> uncertain")),
             (untouched, format!("the other {untouched} <is|are> {}", self.unsent_state)),
             (count(&self.account.skipped), self.skipped()),
         ];
@@ -188,10 +188,9 @@ fn success_unless_incomplete(reason: Reason, tally: &Tally<'_>, message: String)
     let all_skipped = tally.sent == 0 && count(&tally.account.skipped) > 0;
     let message = if tally.sent == 0 { "nothing was sent".to_owned() } else { pluralize(tally.sent, &message) };
     match count(&tally.account.uncertain) {
-        0 if all_skipped => (
-            Reason::Failed,
-            format!("{message}{}. For the reasons see status.preview.problems", tally.unsent_clauses()),
-        ),
+        0 if all_skipped => {
+            (Reason::Failed, format!("{message}{}. The preview's problems give the reasons", tally.unsent_clauses()))
+        }
         0 => (reason, format!("{message}{}", tally.unsent_clauses())),
         _ => (Reason::Unsettled, format!("{message}{}", tally.unsent_clauses())),
     }
@@ -221,7 +220,7 @@ fn within_tolerance(tally: &Tally<'_>, max_returned: Tolerance) -> (Reason, Stri
 
 fn sent_without_check(tally: &Tally<'_>) -> (Reason, String) {
     let message = format!(
-        "<|all >{} <message was|messages were> sent; settlement was not checked, because spec.target.groupId is not set",
+        "<|all >{} <message was|messages were> sent; settlement was not checked, because the replay names no group to wait for",
         tally.sent
     );
     success_unless_incomplete(Reason::SentWithoutCheck, tally, message)
@@ -259,10 +258,10 @@ pub fn error_message(reason: Reason, error: &RunError, account: &Account, dead_l
             ". Nothing more is sent. The original records may still exist, but Redrive cannot replay them without their dead letters"
         }
         Reason::TargetChanged => {
-            ". Nothing more is sent. Check what happened to the topic, then create a new DLQReplay, without selection.includeReplayed, for the remaining messages"
+            ". Nothing more is sent. Check what happened to the topic, then start a new replay for the messages that are still open"
         }
         Reason::LedgerLost => {
-            ". Nothing more is sent. The Degraded condition of the queue shows the command that accepts a new ledger. After that, sent messages no longer count as replayed, so any new DLQReplay must list status.sent and status.uncertain of this and earlier replays in selection.excludeOffsets"
+            ". Nothing more is sent. The Degraded condition of the queue shows the command that accepts a new ledger. After that, sent messages no longer count as replayed, so any new replay must exclude the offsets in status.sent and status.uncertain of this and earlier replays"
         }
         _ => ". Nothing more is sent",
     };

@@ -120,6 +120,7 @@ impl StatusReporter {
         if self.has_reported_cancel() && !snapshot.reason.is_final() {
             snapshot.reason = Reason::Cancelled;
             snapshot.message = unconfirmed_cancel_message(&snapshot.account);
+            snapshot.note = None;
             snapshot.is_unconfirmed = true;
         }
         self.error_reported.store(false, Ordering::Relaxed);
@@ -140,6 +141,7 @@ impl StatusReporter {
             }
             snapshot.reason = reason;
             snapshot.message = message;
+            snapshot.note = None;
             snapshot.is_unconfirmed = reason.is_final();
             true
         });

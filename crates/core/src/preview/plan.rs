@@ -67,7 +67,8 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
     let remainder_of = request.spec.selection.as_ref().and_then(|selection| selection.remainder_of.as_ref());
     let earlier = remainder_of.and_then(|replay| observed.history.find(request.group, replay));
     let earlier_name = earlier.as_ref().map(|replay| replay.start().name.as_str());
-    let selection = describe::selection(request.spec, earlier_name, &observed.scan, &targets);
+    let criteria = describe::criteria(request.spec, earlier_name, &observed.scan);
+    let selection = describe::selection(request.spec, &criteria, &observed.scan, &targets);
     let includes_ledger = observed.ledger.is_some() && request.token_includes_ledger();
     let mut preview = Preview {
         token: token(request, observed)?,
@@ -78,7 +79,10 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
         bounds: observed.bounds.iter().map(bounds).collect(),
         left_out: None,
         summary: String::new(),
+        scope: None,
+        sendable: Some(signed(sendable)),
         selection: Some(selection),
+        criteria: Some(criteria),
         selection_version: Some(api::SELECTION_VERSION),
         format: observed.format.name(),
         settlement: application.map(|application| application.rule.strength()),
@@ -99,7 +103,8 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
         problems,
         targets: truncate::targets(targets),
     };
-    preview.summary = summary::summary(&observed.scan, &preview, &skipped, sendable, request.running_replay);
+    preview.scope = Some(summary::scope(&observed.scan, &preview, &skipped, request.running_replay));
+    preview.summary = summary::summary(&preview);
     Ok(PreviewPlan { preview, settling_group, policy, skipped })
 }
 

@@ -36,7 +36,7 @@ pub enum ScanError {
     #[error("the brokers returned no offsets for {partition}")]
     MissingOffsets { partition: TopicPartition },
     #[error(
-        "the dead letters name more than {topics} source topics or {partitions} partitions, and may be forged. Narrow the selection in a new preview: selection.sourceTopics (--source-topic), sourcePartitions or limit"
+        "the dead letters name more than {topics} source topics or {partitions} partitions, and may be forged. Narrow the selection in a new preview, by source topic, source partition or a limit"
     )]
     TooManySources { topics: usize, partitions: usize },
     #[error(
@@ -44,7 +44,7 @@ pub enum ScanError {
     )]
     TooManyToCount { mebibytes: usize },
     #[error(
-        "selection.remainderOf names {0}, but the ledger has no replay of this queue with that name or UID. Check the name in the log of replays; one that never started has no remainder"
+        "the selection asks for the remainder of {0}, but the ledger has no replay of this queue with that name or UID. Check the name in the log of replays; one that never started has no remainder"
     )]
     ReplayNotFound(String),
     #[error("cannot read the configs of group {group}: {error}. Grant DescribeConfigs on the group")]

@@ -8,6 +8,7 @@ use self::addresses::Addresses;
 pub use self::content::{ContentMatcher, Verdict};
 use super::message::{Message, State};
 use crate::api::{self, Cause, KeyEncoding};
+use crate::api::{Remedy, Setting, SpecField};
 use crate::kafka::offset_set::{ParseOffsetsError, PartitionSets};
 use crate::kafka::{Coordinates, Span};
 use crate::ledger::dead_letter;
@@ -251,21 +252,25 @@ fn allows<T: PartialEq>(list: &[T], value: &T) -> bool {
 /// Limits the bytes of ranges in a suggested exclusion, to keep the message readable.
 const MAX_EXCLUSION_BYTES: usize = 600;
 
-/// Formats the `excludeOffsets` setting that excludes these dead letters, ready to paste.
-pub fn exclusion(dead_letters: &PartitionSets) -> String {
+/// Returns the remedy that excludes these dead letters, or as many as fit in a status.
+pub fn exclusion(dead_letters: &PartitionSets) -> Remedy {
     let mut bytes_left = MAX_EXCLUSION_BYTES;
     let mut is_complete = true;
-    let mut parts = Vec::new();
+    let mut offsets = Vec::new();
     for (partition, set) in dead_letters.iter().filter(|(_, set)| !set.is_empty()) {
         let (ranges, complete) = set.ranges_within(bytes_left);
         is_complete &= complete;
         bytes_left -= ranges.len().min(bytes_left);
         if !ranges.is_empty() {
-            parts.push(format!("{{partition: {partition}, ranges: \"{ranges}\"}}"));
+            offsets.push(crate::api::PartitionRanges { partition: *partition, ranges });
         }
     }
-    let more = if is_complete { "" } else { " and more, which the next preview will list" };
-    format!("selection.excludeOffsets: [{}]{more}", parts.join(", "))
+    let description = if is_complete {
+        "leave <it|them> in the queue"
+    } else {
+        "leave the first ones in the queue, and list the next"
+    };
+    Remedy::set(description, [Setting { offsets, ..SpecField::ExcludeOffsets.to_choose() }])
 }
 
 /// Converts a cause to its API type.
@@ -355,9 +360,9 @@ mod tests {
     fn exclusion_is_pasteable_and_short() {
         let few = PartitionSets::from([(0, (0..3).collect()), (2, [7].into_iter().collect())]);
         let expected = "selection.excludeOffsets: [{partition: 0, ranges: \"0-2\"}, {partition: 2, ranges: \"7\"}]";
-        assert_eq!(exclusion(&few), expected);
+        assert_eq!(exclusion(&few).settings[0].to_string(), expected);
         let many = exclusion(&PartitionSets::from([(0, (0..10_000).step_by(2).collect())]));
-        assert!(many.len() < 800 && many.ends_with("the next preview will list"), "{many}");
+        assert!(many.to_string().len() < 800 && many.description.contains("the first ones"), "{many}");
     }
 
     #[test]

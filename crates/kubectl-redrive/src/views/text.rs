@@ -1,9 +1,11 @@
 //! Formats durations, numbers and untrusted text.
 
 use jiff::{SignedDuration, Timestamp};
+use redrive_api::text::with_separators;
 use redrive_api::{Cause, Time};
 use serde_json::Value;
-use std::fmt::Display;
+
+pub use redrive_api::text::{counted, is_unsafe_char, pluralize, shell_quote};
 
 /// Formats an age for a table column, as kubectl does: `12m`.
 pub fn age(time: Timestamp, now: Timestamp) -> String {
@@ -56,39 +58,6 @@ pub fn number(count: i64) -> String {
     with_separators(count)
 }
 
-fn with_separators(count: impl Display) -> String {
-    let mut text = count.to_string();
-    let first_digit = usize::from(text.starts_with('-'));
-    let mut end = text.len();
-    while end > first_digit + 3 {
-        end -= 3;
-        text.insert(end, ',');
-    }
-    text
-}
-
-/// Formats a count with a noun that has a regular plural: `1 message`, `1,204 messages`.
-pub fn counted(count: impl Copy + Display + TryInto<u8>, noun: &str) -> String {
-    format!("{} {noun}{}", with_separators(count), pluralize(count, "<|s>"))
-}
-
-/// Replaces each `<singular|plural>` with the form that fits `count`. Topic and object names cannot contain these characters.
-pub fn pluralize(count: impl TryInto<u8>, text: &str) -> String {
-    let is_one = matches!(count.try_into(), Ok(1));
-    let mut result = String::new();
-    for piece in text.split_inclusive('>') {
-        if let Some((before, forms)) = piece.strip_suffix('>').and_then(|piece| piece.rsplit_once('<'))
-            && let Some((singular, plural)) = forms.split_once('|')
-        {
-            result += before;
-            result += if is_one { singular } else { plural };
-        } else {
-            result += piece;
-        }
-    }
-    result
-}
-
 /// Returns the cause as `--cause` spells it.
 pub fn cause(cause: Cause) -> &'static str {
     match cause {
@@ -110,30 +79,6 @@ pub fn sentence(message: &str) -> String {
 /// Puts untrusted text on one line and replaces characters that could control a terminal.
 pub fn sanitize(text: &str) -> String {
     text.replace(['\n', '\r', '\t'], " ").replace(is_unsafe_char, "·")
-}
-
-/// Matches control characters and Unicode bidirectional formatting characters.
-pub fn is_unsafe_char(c: char) -> bool {
-    c.is_control()
-        || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-}
-
-/// Quotes a word for a POSIX shell if necessary. Control characters are escaped, because [`sanitize`] would replace them and so
-/// change the command.
-pub fn shell_quote(word: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@=,+".contains(c);
-    // zsh expands a word that starts with =.
-    if !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
-        return word.into();
-    }
-    let quote = |c: char| match c {
-        '\'' => r"'\''".into(),
-        _ if is_unsafe_char(c) => {
-            c.to_string().bytes().map(|byte| format!(r"'$'\x{byte:02x}''")).collect::<Vec<_>>().concat()
-        }
-        _ => c.to_string(),
-    };
-    format!("'{}'", word.chars().map(quote).collect::<String>())
 }
 
 /// Returns the candidate most similar to a mistyped name, if any is close enough.

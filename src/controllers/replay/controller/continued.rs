@@ -3,6 +3,7 @@
 //! The later replay changes the queue's open count, which triggers a reconcile of all the queue's replays.
 
 use super::{Controller, ReconcileError, referring_to};
+use crate::api::replay_status;
 use crate::api::successor::{handled, left_over, successor};
 use crate::api::{DLQReplay, conditions};
 use crate::controllers::replay::status::advice;
@@ -39,10 +40,8 @@ impl Controller {
         later: String,
     ) -> Result<DLQReplay, ReconcileError> {
         let mut status = object.status.clone().unwrap_or_default();
-        let succeeded = conditions::find(&status.conditions, conditions::SUCCEEDED).cloned();
-        let (Some(reason), Some(succeeded)) = (reason_of(object), succeeded) else { return Ok(object.clone()) };
+        let Some(reason) = reason_of(object) else { return Ok(object.clone()) };
         status.continued_by = Some(later);
-        let message = advice::revise(&succeeded.message, reason, &status, object);
-        self.write(object, status, reason, &message).await
+        self.write(object, status, reason, replay_status::cause(object)).await
     }
 }

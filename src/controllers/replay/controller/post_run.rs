@@ -3,11 +3,12 @@
 use super::cleanup::ttl_remaining;
 use super::{Controller, ReconcileError};
 use crate::api::outcome::Reason;
+use crate::api::replay_status;
 use crate::api::{DLQReplay, DLQReplayStatus, QueueResource};
 use crate::controllers::replay::reference;
 use crate::controllers::replay::start::{self, StartError};
 use crate::controllers::replay::status::state::reason_of;
-use crate::controllers::replay::status::{advice, watch, writer};
+use crate::controllers::replay::status::{watch, writer};
 use crate::ledger::LedgerError;
 use futures::FutureExt;
 use kube::ResourceExt;
@@ -155,17 +156,17 @@ impl Controller {
         reason: Reason,
         message: &str,
     ) -> Result<(), ReconcileError> {
-        let message = advice::append_to(message, reason, &status, object);
-        let written = self.write(object, status, reason, &message).await?;
+        let written = self.write(object, status, reason, message).await?;
+        let message = replay_status::message(&written);
         if let (Some(before), Some(after)) = (&object.status, &written.status) {
             writer::record_progress(&self.context, before, after);
             // A new reason has its own Event, but one such as `Cancelled` is never revised.
             if unconfirmed(before) == 0 && unconfirmed(after) > 0 && reason_of(object) == Some(reason) {
-                writer::emit_transition(&self.context, object, Reason::Unconfirmed, &message);
+                writer::emit_transition(&self.context, object, Reason::Unconfirmed, message);
             }
         }
         if !watch::is_active(&written) {
-            self.context.events.normal(&kube::Resource::object_ref(object, &()), "WatchEnded", "Replay", &message);
+            self.context.events.normal(&kube::Resource::object_ref(object, &()), "WatchEnded", "Replay", message);
         }
         Ok(())
     }

@@ -2,6 +2,7 @@
 
 use super::runs::Slot;
 use super::{Controller, RUNNING_REQUEUE, ReconcileError, referring_to};
+use crate::api::DLQReplayStatus;
 use crate::api::outcome::Reason;
 use crate::api::text::counted;
 use crate::api::{DLQReplay, Preview, QueueResource};
@@ -54,6 +55,10 @@ impl Controller {
         match start::decide(&self.context, queue, object, &referenced).boxed().await {
             Ok(Decision::Run(job)) => self.launch(object, dlq, queue, slot, *job, referenced).await,
             Ok(Decision::Finish(reason, message)) => self.finish(object, reason, &message).await,
+            Ok(Decision::Block(cause, problems)) => {
+                let status = DLQReplayStatus { problems, ..object.status.clone().unwrap_or_default() };
+                self.clean_up(&self.write(object, status, Reason::Blocked, &cause).await?).await
+            }
             Err(error) => self.report_start_error(object, &error).await,
         }
     }

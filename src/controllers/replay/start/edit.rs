@@ -44,7 +44,7 @@ pub fn explain_change(before: &Preview, after: &Preview) -> Option<String> {
     let (before, after) = before.edit.as_ref().zip(after.edit.as_ref())?;
     (after.changed > before.changed || after.unchanged > before.unchanged).then(|| {
         format!(
-            "the edit now changes {} of the messages and leaves {} unchanged, but the preview showed {} and {}: a schema may have changed. Nothing is sent; create a new DLQReplay",
+            "the edit now changes {} of the messages and leaves {} unchanged, but the preview showed {} and {}: a schema may have changed. Nothing is sent",
             after.changed, after.unchanged, before.changed, before.unchanged
         )
     })

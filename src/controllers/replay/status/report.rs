@@ -221,6 +221,7 @@ mod tests {
 
     fn snapshot(account: Account) -> Snapshot {
         Snapshot {
+            note: None,
             reason: Reason::Sending,
             message: "step 1".into(),
             account,

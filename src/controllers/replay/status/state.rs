@@ -2,7 +2,7 @@
 
 use crate::api::outcome::{self, Reason};
 use crate::api::{
-    Action, DLQReplay, DLQReplayStatus, DlqReason, FIELD_MANAGER_FLAG, Preview, ProblemType, QueueResource, clip,
+    Action, DLQReplay, DLQReplayStatus, DlqReason, FIELD_MANAGER_FLAG, Preview, Problem, QueueResource, clip,
     conditions,
 };
 use kube::ResourceExt;
@@ -38,8 +38,7 @@ pub fn describe_readiness(dlq: &dyn QueueResource) -> String {
 /// Returns the reason and message if a replay that has not started must wait.
 pub fn wait_reason(object: &DLQReplay, dlq: &dyn QueueResource) -> Option<(Reason, String)> {
     if object.spec.suspend {
-        let message = format!("suspended before anything was sent. {}", super::advice::resume(object));
-        return Some((Reason::Suspended, message));
+        return Some((Reason::Suspended, "suspended before anything was sent".into()));
     }
     if dlq.object_meta().deletion_timestamp.is_some() {
         let message = format!("{} {} is being deleted, so no new replay can start", dlq.queue_kind(), dlq.queue_name());
@@ -101,8 +100,8 @@ pub fn start_instructions(object: &DLQReplay, preview: &Preview) -> String {
     if types.is_empty() {
         return with_summary(preview, &start);
     }
-    let remedy = if types.contains(&ProblemType::TargetIsDeadLetterTopic.to_string()) {
-        "Create a new DLQReplay with another target".to_owned()
+    let remedy = if preview.problems.iter().any(Problem::needs_new_preview) {
+        "Create a new DLQReplay that fixes that".to_owned()
     } else {
         format!("Fix that first; changing the target or selection requires a new DLQReplay. {start}")
     };

@@ -1,6 +1,7 @@
 //! Writes DLQReplay statuses: immediately when the reason changes, otherwise at most once per second.
 
 use super::{advice, other_open, report, watch};
+use crate::api::conditions;
 use crate::api::outcome::{self, Reason};
 use crate::api::{DLQReplay, DLQReplayStatus};
 use crate::controllers::context::Context;
@@ -175,8 +176,8 @@ impl StatusWriter {
             if snapshot.reason.is_final() {
                 watch::begin(&mut status, snapshot);
             }
-            let message = advice::append_to(&snapshot.message, snapshot.reason, &status, &self.object);
-            report::set_outcome(&mut status, snapshot.reason, &message, generation, now);
+            advice::set_outcome(&mut status, &self.object, (snapshot.reason, &snapshot.message), generation, now);
+            status.cause = snapshot.note.clone().or(status.cause);
             return status;
         };
         let mut status = before.clone();
@@ -190,7 +191,7 @@ impl StatusWriter {
             snapshot.message
         );
         report::set_outcome(&mut status, snapshot.reason, &message, generation, now);
-        status
+        DLQReplayStatus { cause: None, next_steps: Vec::new(), ..status }
     }
 
     /// Whether the name still refers to this object. Assumes so if the API server does not say.
@@ -206,9 +207,10 @@ impl StatusWriter {
     /// Updates the metrics, and emits an Event if the reason changed.
     fn record_change(&self, before: &DLQReplayStatus, after: &DLQReplayStatus, snapshot: &Snapshot) {
         record_progress(&self.context, before, after);
-        if is_transition(outcome::reason_of(&before.conditions), snapshot.reason) {
-            let message = advice::append_to(&snapshot.message, snapshot.reason, after, &self.object);
-            emit_transition(&self.context, &self.object, snapshot.reason, &message);
+        if is_transition(outcome::reason_of(&before.conditions), snapshot.reason)
+            && let Some(succeeded) = conditions::find(&after.conditions, conditions::SUCCEEDED)
+        {
+            emit_transition(&self.context, &self.object, snapshot.reason, &succeeded.message);
         }
     }
 }

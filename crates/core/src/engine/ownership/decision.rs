@@ -97,7 +97,7 @@ fn decide_new(history: &History, run: &RunState<'_>) -> Decision {
         if !run.include_replayed && has_handled_any(&other, run.start, &run.start.selected) {
             let start = other.start();
             let message = format!(
-                "{}/{} has replayed or dismissed some of the messages since the preview; nothing is sent. Create a new DLQReplay for the rest",
+                "{}/{} has replayed or dismissed some of the messages since the preview; nothing is sent",
                 start.namespace, start.name
             );
             return Decision::Reject { reason: Reason::SelectionChanged, message };
@@ -126,7 +126,7 @@ fn recreated_replay_outcome(first_run: &ReplayHistory, start: &Start) -> (Reason
         left => (Reason::SelectionChanged, format!(", and left {left} of {} messages", count(&start.selected))),
     };
     let message = format!(
-        "a DLQReplay with this name and spec has already run{detail}; the object was recreated since, and nothing is sent. To replay the current dead letters, create one with a different name and without selection.includeReplayed"
+        "a DLQReplay with this name and spec has already run{detail}; the object was recreated since, and nothing is sent. To replay the current dead letters, create one with a different name that does not include replayed messages"
     );
     (reason, message)
 }

@@ -6,7 +6,6 @@ use crate::kafka::{Coordinates, TopicPartition};
 use crate::queue::format::ParseDeadLetterError;
 use crate::queue::format::broker::MAX_CONTEXT_BYTES;
 use crate::scan::prepare::LimitViolation;
-use crate::scan::select::exclusion;
 
 /// Limits the bytes of an offset list in a message.
 const MAX_OFFSET_LIST_BYTES: usize = 300;
@@ -33,9 +32,7 @@ pub enum UnsendableReason {
         "the record at {original} is a different message (the topic was recreated, or the dead letter is forged), and the dead letter has no embedded payload"
     )]
     OriginalReplaced { original: Coordinates },
-    #[error(
-        "the record at {original} is gone, and the dead letter's copy may differ from it (spec.allowInexactCopies)"
-    )]
+    #[error("the record at {original} is gone, and the dead letter's copy may differ from it")]
     InexactCopy { original: Coordinates },
     #[error("it cannot be edited: {0}")]
     EditFailed(String),
@@ -49,7 +46,7 @@ pub enum UnsendableReason {
     RejectedInBatch { target: TopicPartition, batch_size: usize, reason: String },
 }
 
-/// Describes the first unsendable message, counts the others, and gives the selection that excludes them all.
+/// Describes the first unsendable message, counts the others, and lists them all.
 pub fn explain(unsendable: &[Unsendable]) -> String {
     let Some(first) = unsendable.first() else { return String::new() };
     let more = match unsendable.len() - 1 {
@@ -58,8 +55,8 @@ pub fn explain(unsendable: &[Unsendable]) -> String {
     };
     let Unsendable { partition, offset, reason } = first;
     format!(
-        "the message of dead letter {offset} of partition {partition} cannot be sent{more}: {reason}. Exclude it with {}, or send the others with onUnsendable: Skip",
-        exclusion(&offsets_of(unsendable))
+        "the message of dead letter {offset} of partition {partition} cannot be sent{more}: {reason}. Exclude the dead letters {}, or skip the messages that cannot be sent",
+        format_offsets(&offsets_of(unsendable))
     )
 }
 
@@ -99,10 +96,10 @@ mod tests {
         assert!(message.starts_with(
             "the message of dead letter 7 of partition 0 cannot be sent: there is no record at orders-1@50"
         ));
-        assert!(message.contains("selection.excludeOffsets: [{partition: 0, ranges: \"7\"}]"), "{message}");
+        assert!(message.contains("Exclude the dead letters 7 of partition 0"), "{message}");
         let message = explain(&[missing(0, 7), missing(2, 1), missing(0, 8)]);
         assert!(message.contains("(and 2 more)"), "{message}");
-        assert!(message.contains("[{partition: 0, ranges: \"7-8\"}, {partition: 2, ranges: \"1\"}]"), "{message}");
+        assert!(message.contains("7-8 of partition 0; 1 of partition 2"), "{message}");
     }
 
     #[test]

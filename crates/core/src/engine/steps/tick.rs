@@ -15,7 +15,7 @@ use futures::FutureExt;
 
 const SETTLING: &str = "the step is fully sent; waiting for the group to settle it";
 const HOLD_SUFFIX: &str = "so a failed message could be lost. Sending continues once that is fixed";
-const GROUP_WAS_EMPTY: &str = ". GroupWasEmpty: the group's start offset moved while it may have had no members, so the step size does not grow for now";
+const GROUP_WAS_EMPTY: &str = "GroupWasEmpty: the group's start offset moved while it may have had no members, so the step size does not grow for now";
 
 impl Run {
     pub async fn tick(&mut self) -> Result<(), RunError> {
@@ -96,48 +96,47 @@ impl Run {
     pub fn publish_action(&self, action: &Action) {
         let sent = count(&self.account.sent);
         let selected = count(&self.account.selected);
-        let (reason, activity) = match action {
-            Action::BeginStep { .. } | Action::Send { .. } => {
-                (Reason::Sending, format!("sending{}", self.throttle_note()))
-            }
-            Action::Watch => (Reason::Settling, format!("{SETTLING}{}{}", self.throttle_note(), self.unsettled_note())),
-            Action::Pause => (Reason::Suspended, SUSPENDED_MESSAGE.into()),
-            Action::Hold => (Reason::DLQNotReady, self.hold_message()),
+        let throttled = self.job.queue.throttle_reason().map(String::from);
+        let (reason, activity, mut notes) = match action {
+            Action::BeginStep { .. } | Action::Send { .. } => (Reason::Sending, "sending".into(), vec![throttled]),
+            Action::Watch => (Reason::Settling, SETTLING.into(), vec![throttled, self.unsettled_note()]),
+            Action::Pause => (Reason::Suspended, SUSPENDED_MESSAGE.into(), Vec::new()),
+            Action::Hold => (Reason::DLQNotReady, self.hold_message(), Vec::new()),
             Action::Finish(_) => return,
         };
         let counts = self.step_counts();
         let step = counts.step.as_ref().map_or(0, |step| step.number);
-        let warning = if counts.step.is_some_and(|step| step.group_was_empty) { GROUP_WAS_EMPTY } else { "" };
+        notes.push(counts.step.is_some_and(|step| step.group_was_empty).then(|| GROUP_WAS_EMPTY.into()));
+        let notes: Vec<_> = notes.into_iter().flatten().collect();
         let returned = match self.account.returned() {
             0 => String::new(),
             returned => format!(", {returned} returned"),
         };
-        self.publish(reason, format!("step {step}{returned}, {sent} of {selected} sent: {activity}{warning}"));
-    }
-
-    fn throttle_note(&self) -> String {
-        self.job.queue.throttle_reason().map(|reason| format!("; {reason}")).unwrap_or_default()
+        let routine = format!("step {step}{returned}, {sent} of {selected} sent: {activity}");
+        let message = [&[routine][..], &notes].concat().join("; ");
+        let note = matches!(reason, Reason::Sending | Reason::Settling).then(|| notes.join("; "));
+        self.progress.publish(crate::engine::Snapshot { note, ..self.snapshot(reason, message) });
     }
 
     /// Explains what keeps the group from settling the step, if that is known.
-    fn unsettled_note(&self) -> String {
-        let Some(steps) = self.phase.steps() else { return String::new() };
+    fn unsettled_note(&self) -> Option<String> {
+        let steps = self.phase.steps()?;
         if steps.consumer_wait.is_waiting() {
             let group = &self.job.start.settling_group;
-            let seconds = steps.consumer_wait.seconds();
-            return format!(
-                ". Group {group} has no consumer: waiting up to {seconds} s for one (canary.consumerWaitSeconds)"
-            );
+            return Some(format!(
+                "group {group} has no consumer: waiting up to {} s for one",
+                steps.consumer_wait.seconds()
+            ));
         }
         if let Some(note) = steps.marker_wait.note() {
-            return format!(". {note}");
+            return Some(note);
         }
         match steps.watched.invalidation() {
-            Some(cause) => format!(", or for messages to return as dead letters ({cause})"),
+            Some(cause) => Some(format!("waiting for messages to return as dead letters ({cause})")),
             None if matches!(steps.settlement.cause, Cause::GracePeriod | Cause::Retrying) => {
-                format!(" ({})", steps.settlement.cause)
+                Some(steps.settlement.cause.to_string())
             }
-            None => String::new(),
+            None => None,
         }
     }
 

@@ -8,17 +8,22 @@ use std::fmt::Display;
 /// The limit for each half of the description.
 const MAX_CHARS: usize = 500;
 
-/// Returns text such as "every dead letter of the group, back to orders". The dashboard splits it at ", back to ".
-/// `earlier` is the name of the replay in `remainderOf`, which may hold its UID.
-pub fn selection(spec: &DLQReplaySpec, earlier: Option<&str>, scan: &ScanResult, targets: &[PreviewTarget]) -> String {
+/// Returns text such as "every dead letter of the group". `earlier` is the name of the replay in `remainderOf`, which may hold
+/// its UID.
+pub fn criteria(spec: &DLQReplaySpec, earlier: Option<&str>, scan: &ScanResult) -> String {
     let mut selection = spec.selection.clone().unwrap_or_default();
     selection.remainder_of = earlier.map(str::to_owned).or(selection.remainder_of);
     let mut filters = describe_filters(&selection, spec.dlq_ref.kind);
     if scan.already_handled() > 0 {
         filters = filters.replacen("every ", "every remaining ", 1);
     }
+    clip(&filters, MAX_CHARS)
+}
+
+/// Adds the target to the `criteria`. The dashboards of released plugins split the result at ", back to ".
+pub fn selection(spec: &DLQReplaySpec, criteria: &str, scan: &ScanResult, targets: &[PreviewTarget]) -> String {
     let target = if spec.action == Action::Dismiss { "to be dismissed".into() } else { describe_target(scan, targets) };
-    format!("{}, {}", clip(&filters, MAX_CHARS), clip(&target, MAX_CHARS))
+    format!("{criteria}, {}", clip(&target, MAX_CHARS))
 }
 
 pub fn destination(targets: &[PreviewTarget]) -> Option<String> {

@@ -15,6 +15,7 @@ pub use rule::RuleInput;
 pub use safety::ledger_unwritable_message;
 
 use crate::api::{Action, OnUnsendable, Problem, ProblemType};
+use crate::api::{Remedy, SpecField};
 use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use rule::MessageProblem;
@@ -23,8 +24,8 @@ pub struct Evaluation {
     pub problems: Vec<Problem>,
     /// Dead letters to skip because their messages cannot be sent.
     pub skipped: PartitionSets,
-    /// How many messages `onUnsendable: Skip` would send, if setting it would unblock the replay.
-    pub sendable: Option<u64>,
+    /// How many messages have no problem of their own.
+    pub sendable: u64,
 }
 
 /// Rules for problems that can be avoided by skipping the affected messages.
@@ -86,7 +87,7 @@ const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 32] = [
 pub fn find(input: &RuleInput<'_>) -> Evaluation {
     let messages = input.observed.scan.messages;
     let spec = input.request.spec;
-    let mut message_problems: Vec<MessageProblem> = MESSAGE_RULES.iter().flat_map(|rule| rule(input)).collect();
+    let message_problems: Vec<MessageProblem> = MESSAGE_RULES.iter().flat_map(|rule| rule(input)).collect();
     let mut replay_problems = Vec::new();
     if messages > 0 {
         replay_problems.extend(REPLAY_RULES.iter().flat_map(|rule| rule(input)));
@@ -103,23 +104,21 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
     let sendable = messages.saturating_sub(count(&unsendable));
     let can_skip = !message_problems.is_empty() && sendable > 0 && spec.action != Action::Dismiss;
     let skips = can_skip && spec.on_unsendable == OnUnsendable::Skip;
-    if skips {
-        for entry in &mut message_problems {
-            entry.problem.blocking = false;
+    let mut problems = Vec::new();
+    for MessageProblem { mut problem, .. } in message_problems {
+        if skips {
+            problem.blocking = false;
+        } else if can_skip {
+            let description = format!("replay the {sendable} that can be sent");
+            problem = problem.with_remedy(Remedy::set(description, [SpecField::OnUnsendable.to("Skip")]));
+        } else if sendable == 0 && spec.action != Action::Dismiss && is_payload_gone(&problem) {
+            problem = problem
+                .with_remedy(Remedy::manual("dismiss <it|them> instead, because no selected message can be sent"));
         }
+        problems.push(problem);
     }
-    if sendable == 0
-        && spec.action != Action::Dismiss
-        && let Some(entry) = message_problems.iter_mut().rfind(|entry| is_payload_gone(&entry.problem))
-    {
-        entry.problem.message += ". No selected message can be sent; to close them, dismiss them instead";
-    }
-    let skip_would_unblock = can_skip && !skips && !replay_problems.iter().any(|problem| problem.blocking);
-    Evaluation {
-        problems: message_problems.into_iter().map(|entry| entry.problem).chain(replay_problems).collect(),
-        skipped: if skips { unsendable } else { always_skipped },
-        sendable: skip_would_unblock.then_some(sendable),
-    }
+    problems.extend(replay_problems);
+    Evaluation { problems, skipped: if skips { unsendable } else { always_skipped }, sendable }
 }
 
 /// The dead letters that are skipped whatever `onUnsendable` says.

@@ -9,24 +9,34 @@ use crate::scan::result::ScanResult;
 /// The schema's limit for `status.preview.summary`.
 const MAX_SUMMARY_CHARS: usize = 4096;
 
-/// Builds the summary. `sendable` is the number of messages that `onUnsendable: Skip` would send, and `running_replay` is the
-/// replay that is currently sending from the same topic.
-pub fn summary(
-    scan: &ScanResult,
-    preview: &Preview,
-    skipped: &PartitionSets,
-    sendable: Option<u64>,
-    running_replay: Option<&str>,
-) -> String {
-    let problems = &preview.problems;
-    let selection = preview.selection.as_deref().unwrap_or_default();
-    let other_open = preview.other_open.unwrap_or(0).unsigned_abs();
+/// Joins the problems, the scope and the notes. The plugin and the dashboard show those separately.
+pub fn summary(preview: &Preview) -> String {
     let mut parts = Vec::new();
-    let problem_text = problems.iter().map(|problem| problem.message.as_str()).collect::<Vec<_>>().join("; ");
+    let problem_text = preview.problems.iter().map(|problem| problem.message.as_str()).collect::<Vec<_>>().join("; ");
     if !problem_text.is_empty() {
         // Leave room for the selection, however many problems there are.
         parts.push(clip(&problem_text, MAX_SUMMARY_CHARS * 2 / 3));
     }
+    parts.extend(preview.scope.clone());
+    if preview.messages > 0 {
+        parts.extend(preview.settlement.map(|strength| strength.explanation().to_owned()));
+    }
+    parts.extend(preview.filters.iter().flat_map(FilterReport::notes));
+    if preview.other_unconfirmed.is_some() {
+        parts.push("to send or dismiss unconfirmed messages, set selection.unconfirmed".into());
+    }
+    if let Some(other_open @ 1..) = preview.other_open {
+        parts.push(pluralize(other_open, &format!("{other_open} other <message is|messages are> still open")));
+    }
+    clip(&parts.join("; "), MAX_SUMMARY_CHARS)
+}
+
+/// Says which messages are selected and which are skipped. `running_replay` is the replay that is sending from the same topic.
+pub fn scope(scan: &ScanResult, preview: &Preview, skipped: &PartitionSets, running_replay: Option<&str>) -> String {
+    let problems = &preview.problems;
+    let selection = preview.selection.as_deref().unwrap_or_default();
+    let other_open = preview.other_open.unwrap_or(0).unsigned_abs();
+    let mut parts = Vec::new();
     let total = counted(scan.messages, "message");
     parts.push(match (scan.messages, count(skipped)) {
         (0, _) if problems.is_empty() && scan.unconfirmed_before + other_open == 0 => {
@@ -45,16 +55,8 @@ pub fn summary(
     }
     if scan.messages > 0 {
         parts.extend(preview.edit.as_ref().map(super::edit::summary));
-        parts.extend(preview.settlement.map(|strength| strength.explanation().to_owned()));
-    }
-    parts.extend(preview.filters.iter().flat_map(FilterReport::notes));
-    if let Some(count) = sendable {
-        parts.push(format!("set spec.onUnsendable: Skip to replay the {count} that can be sent"));
     }
     parts.extend(exclusions(scan, running_replay));
-    if other_open > 0 {
-        parts.push(pluralize(other_open, &format!("{other_open} other <message is|messages are> still open")));
-    }
     clip(&parts.join("; "), MAX_SUMMARY_CHARS)
 }
 
@@ -62,13 +64,13 @@ pub fn summary(
 fn exclusions(scan: &ScanResult, running_replay: Option<&str>) -> Vec<String> {
     let in_doubt = match running_replay {
         Some(replay) => format!("dead letter<|s> that the running replay {replay} is about to send"),
-        None => "dead letter<|s> that an operator process was sending when it stopped, with an unknown outcome: the next DLQReplay with action Replay or Dismiss resolves <it|them> first".into(),
+        None => "dead letter<|s> that an operator process was sending when it stopped, with an unknown outcome: the next replay or dismissal resolves <it|them> first".into(),
     };
     let exclusions = [
         (scan.replayed_before, "dead letter<|s> whose <message was|messages were> already replayed"),
         (
             scan.unconfirmed_before,
-            "unconfirmed dead letter<|s> whose <message|messages> may or may not have been processed. To send or dismiss <it|them>, set selection.unconfirmed",
+            "unconfirmed dead letter<|s> whose <message|messages> may or may not have been processed",
         ),
         (scan.dismissed_before, "dead letter<|s> that <was|were> dismissed"),
         (scan.in_doubt, in_doubt.as_str()),
@@ -95,7 +97,7 @@ mod tests {
         let time = "2026-01-01T00:00:00Z";
         let preview = serde_json::json!({"token": "", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 0, "entries": 0});
         let preview = serde_json::from_value(preview).expect("a preview");
-        let text = |running_replay| summary(&scan, &preview, &PartitionSets::new(), None, running_replay);
+        let text = |running_replay| scope(&scan, &preview, &PartitionSets::new(), running_replay);
         assert!(
             text(Some("shop/a")).ends_with("skipped 7 dead letters that the running replay shop/a is about to send")
         );

@@ -57,14 +57,15 @@ fn unsendable_messages_are_skipped_by_replay_but_not_dismissal() {
     for (action, unsendable, skipped, is_offered) in rows {
         let planned = planned(&json!({"action": action, "onUnsendable": unsendable}), &observed);
         assert_eq!(planned.skipped, skipped, "{action}");
-        let offer = "set spec.onUnsendable: Skip to replay the 2 that can be sent";
+        let offer = "to replay the 2 that can be sent, set spec.onUnsendable: Skip";
         assert_eq!(planned.preview.summary.contains(offer), is_offered, "{}", planned.preview.summary);
     }
     observed.scan.too_large = sets(0..5);
     assert!(!planned(&json!({}), &observed).preview.summary.contains("Skip"), "nothing would be left");
     observed.scan.too_large = sets(0..3);
     observed.verification = [(1, Some(false))].into();
-    assert!(!planned(&json!({}), &observed).preview.summary.contains("Skip"), "it would not be enough");
+    let skipping = planned(&json!({"onUnsendable": "Skip"}), &observed);
+    assert!(skipping.preview.problems.iter().any(|problem| problem.blocking), "skipping is not enough");
 }
 
 #[test]

@@ -28,11 +28,14 @@ fn truncate_problems(mut problems: Vec<Problem>) -> Vec<Problem> {
     let omitted = problems.split_off(problems.len().min(MAX_PROBLEMS_PER_TYPE));
     for problem in &mut problems {
         problem.message = clip(&problem.message, MAX_PROBLEM_CHARS);
+        problem.cause = problem.cause.as_ref().map(|cause| clip(cause, MAX_PROBLEM_CHARS));
     }
     if !omitted.is_empty()
         && let Some(last) = problems.last_mut()
     {
-        last.message += &format!("; and {} more problems of this type that affect fewer messages", omitted.len());
+        let more = format!("; and {} more problems of this type that affect fewer messages", omitted.len());
+        last.message += &more;
+        last.cause.iter_mut().for_each(|cause| *cause += &more);
         last.messages = omitted.iter().fold(last.messages, |sum, problem| sum.saturating_add(problem.messages));
     }
     problems

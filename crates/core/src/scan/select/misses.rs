@@ -78,8 +78,7 @@ impl Misses {
             Filter::MinAttempts => ("minAttempts", ": they have had fewer attempts".into()),
             Filter::Keys => (
                 "keys",
-                ": a key must match exactly. Write a binary key as 0x and hex digits, or set selection.keyEncoding"
-                    .into(),
+                ": a key must match exactly. Write a binary key as 0x and hex digits, or name its encoding".into(),
             ),
             Filter::HeaderNames => ("headers", format!(": they have no header of that name{similar}")),
             Filter::HeaderValues => {

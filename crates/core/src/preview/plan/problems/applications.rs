@@ -1,9 +1,11 @@
 //! Problems that arise only where an application writes the dead letters and commits offsets.
 
-use super::messages::{dead_letters_from, for_dead_letters, for_target};
+use super::messages::grant;
+use super::messages::{dead_letters_from, for_target};
 use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::text::pluralize;
-use crate::api::{CommitOrder, DeadLetterFormat, PreviewTarget, Problem, ProblemType};
+use crate::api::{CommitOrder, DeadLetterFormat, Problem, ProblemType};
+use crate::api::{Remedy, SpecField};
 use crate::kafka::offset_set::by_partition::count;
 use crate::preview::plan::input::target_topic;
 
@@ -19,41 +21,40 @@ pub(super) fn no_coordinates(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let sources = input.observed.application.iter().flat_map(|application| &application.sources);
     let example = sources.take(3).map(String::as_str).collect::<Vec<_>>().join(", ");
     let example = if example.is_empty() { example } else { format!(" (the group reads {example})") };
-    let problems = for_dead_letters(ProblemType::TargetMissing, &dead_letters, |count, _| {
+    let found = MessageProblem::new(ProblemType::TargetMissing, &dead_letters, |count| {
         format!(
-            "{count} dead <letter does|letters do> not say which topic <its message|their messages> came from; create a DLQReplay with that topic in spec.target.topic{example}"
+            "{count} dead <letter does|letters do> not say which topic <its message|their messages> came from{example}"
         )
     });
-    with_subtype("NoCoordinates", problems)
+    let name_target = Remedy::set("name the target", [SpecField::TargetTopic.to_choose()]);
+    Vec::from_iter(found.map(|found| found.with_subtype("NoCoordinates").with_remedy(name_target)))
 }
 
 pub(super) fn not_committed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if !is_own_group(input) {
         return Vec::new();
     }
-    let problems = for_dead_letters(
-        ProblemType::GroupNotInitialised,
-        &input.observed.scan.not_committed,
-        |count, exclude| {
-            format!(
-                "group {} has not committed past {count} message<|s>, so it may receive <it|them> again by itself, and a replay would duplicate <it|them>. Wait for its next commit, restart it if it has stopped, or leave <it|them> out with {exclude}",
-                input.request.group
-            )
-        },
-    );
-    with_subtype("NotCommitted", problems)
+    let found = MessageProblem::new(ProblemType::GroupNotInitialised, &input.observed.scan.not_committed, |count| {
+        format!(
+            "group {} has not committed past {count} message<|s>, so it may receive <it|them> again by itself, and a replay would duplicate <it|them>",
+            input.request.group
+        )
+    });
+    let wait = Remedy::manual("wait for its next commit, or restart it if it has stopped, then take a new preview");
+    Vec::from_iter(found.map(|found| found.with_subtype("NotCommitted").with_remedy(wait).with_exclusion()))
 }
 
 pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if input.request.spec.allow_inexact_copies {
         return Vec::new();
     }
-    let problems = for_dead_letters(ProblemType::PayloadUnavailable, &input.observed.scan.inexact, |count, exclude| {
+    let found = MessageProblem::new(ProblemType::PayloadUnavailable, &input.observed.scan.inexact, |count| {
         format!(
-            "{count} dead <letter names a source position that holds|letters name source positions that hold> no record, usually because of retention. Only the application's own <copy is|copies are> left, which can lack fields or differ from the original. Inspect <it|them>, then set spec.allowInexactCopies: true to send <it|them>, or leave <it|them> out with {exclude}"
+            "{count} dead <letter names a source position that holds|letters name source positions that hold> no record, usually because of retention. Only the application's own <copy is|copies are> left, which can lack fields or differ from the original. Inspect <it|them> first"
         )
     });
-    with_subtype("InexactCopy", problems)
+    let allow = Remedy::set("send the <copy|copies> anyway", [SpecField::AllowInexactCopies.to(true)]);
+    Vec::from_iter(found.map(|found| found.with_subtype("InexactCopy").with_remedy(allow).with_exclusion()))
 }
 
 /// The warning for copies that would be sent. Unlike a broker's, they have their headers.
@@ -76,22 +77,26 @@ pub(super) fn copies_sent(input: &RuleInput<'_>) -> Vec<Problem> {
     if count == 0 {
         return Vec::new();
     }
-    vec![named(subtype, problem(ProblemType::HeadersLost, count, pluralize(count, &format!("{count} {message}"))))]
+    vec![
+        problem(ProblemType::HeadersLost, count, pluralize(count, &format!("{count} {message}"))).with_subtype(subtype),
+    ]
 }
 
 pub(super) fn internal_topic(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let is_internal = |target: &&PreviewTarget| INTERNAL_SUFFIXES.iter().any(|suffix| target.topic.ends_with(suffix));
-    let to_problem = |target: &PreviewTarget| {
-        let message = format!(
-            "{} is an internal topic of Kafka Streams. Its records are intermediate results, and their input is unknown. Produce the input again yourself, then dismiss the messages",
-            target.topic
-        );
-        for_target(input, ProblemType::TargetMissing, target, message)
-    };
     if !is_streams(input) {
         return Vec::new();
     }
-    with_subtype("InternalTopic", input.targets.iter().filter(is_internal).map(to_problem).collect())
+    let mut problems = Vec::new();
+    for target in input.targets {
+        if INTERNAL_SUFFIXES.iter().any(|suffix| target.topic.ends_with(suffix)) {
+            let cause = format!(
+                "{} is an internal topic of Kafka Streams. Its records are intermediate results, and their input is unknown. Produce the input again yourself, then dismiss the messages",
+                target.topic
+            );
+            problems.push(for_target(input, ProblemType::TargetMissing, target, cause).with_subtype("InternalTopic"));
+        }
+    }
+    problems
 }
 
 pub(super) fn repeats_effects(input: &RuleInput<'_>) -> Vec<Problem> {
@@ -99,7 +104,7 @@ pub(super) fn repeats_effects(input: &RuleInput<'_>) -> Vec<Problem> {
         return Vec::new();
     }
     let message = "a replay runs the whole topology again, and repeats any output or aggregation that the first attempt had already made. Behind a cached aggregation, a dead letter may even hold a record that was processed".into();
-    vec![named("RepeatsEffects", problem(ProblemType::ConsumerMayStall, input.observed.scan.messages, message))]
+    vec![problem(ProblemType::ConsumerMayStall, input.observed.scan.messages, message).with_subtype("RepeatsEffects")]
 }
 
 pub(super) fn below_commit_interval(input: &RuleInput<'_>) -> Vec<Problem> {
@@ -114,12 +119,13 @@ pub(super) fn below_commit_interval(input: &RuleInput<'_>) -> Vec<Problem> {
     }
     let blocking = timeout < interval;
     let message = format!(
-        "the application commits every {interval} s, so a step {} time out after {timeout} s; create a DLQReplay with canary.stepTimeoutSeconds: {}",
+        "the application commits every {interval} s, so a step {} time out after {timeout} s",
         if blocking { "would" } else { "may" },
-        application.rule.step_timeout_seconds
     );
     let problem = Problem { blocking, ..problem(ProblemType::StepTimeoutShort, input.observed.scan.messages, message) };
-    vec![named("BelowCommitInterval", problem)]
+    vec![
+        problem.with_subtype("BelowCommitInterval").with_remedy(wait_for(application.rule.step_timeout_seconds.into())),
+    ]
 }
 
 /// Without its retry topics, a message that is failing would count as settled.
@@ -134,10 +140,10 @@ pub(super) fn retry_topics(input: &RuleInput<'_>) -> Vec<Problem> {
     let unusable = application.retry_topics.iter().find(|(_, topic)| !topic.is_readable());
     let message = match unusable {
         Some((name, topic)) if topic.is_read_denied() => {
-            let message = format!(
-                "not authorized to follow messages through the retry topic {name}; grant Describe and Read on it to the queue's Kafka user"
-            );
-            return vec![problem(ProblemType::NotAuthorized, messages, message)];
+            let message = format!("not authorized to follow messages through the retry topic {name}");
+            return vec![
+                problem(ProblemType::NotAuthorized, messages, message).with_remedy(grant("Describe and Read", name)),
+            ];
         }
         Some((name, _)) => {
             format!("retry topic {name} does not exist; correct spec.retryTopics of the ConsumerGroupDLQ")
@@ -148,7 +154,11 @@ pub(super) fn retry_topics(input: &RuleInput<'_>) -> Vec<Problem> {
         ),
         None => return Vec::new(),
     };
-    vec![named("RetryTopicsUnknown", problem(ProblemType::NoSettlingGroup, messages, message))]
+    vec![problem(ProblemType::NoSettlingGroup, messages, message).with_subtype("RetryTopicsUnknown")]
+}
+
+pub(super) fn wait_for(seconds: i64) -> Remedy {
+    Remedy::set(format!("wait {seconds} s for each step"), [SpecField::StepTimeout.to(seconds)])
 }
 
 fn is_own_group(input: &RuleInput<'_>) -> bool {
@@ -157,13 +167,4 @@ fn is_own_group(input: &RuleInput<'_>) -> bool {
 
 fn is_streams(input: &RuleInput<'_>) -> bool {
     input.observed.format.name() == Some(DeadLetterFormat::Streams)
-}
-
-/// Older plugins know no further problem types, so these problems are subtypes of the nearest one.
-fn named(subtype: &str, problem: Problem) -> Problem {
-    Problem { subtype: Some(subtype.into()), ..problem }
-}
-
-fn with_subtype(subtype: &str, problems: Vec<MessageProblem>) -> Vec<MessageProblem> {
-    problems.into_iter().map(|entry| MessageProblem { problem: named(subtype, entry.problem), ..entry }).collect()
 }

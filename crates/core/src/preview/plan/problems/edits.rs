@@ -1,7 +1,7 @@
-//! Problems with an edit, or with the lack of one. Released clients know no further problem types, so each has a subtype.
+//! Problems with an edit, or with the lack of one.
 
-use super::messages::for_dead_letters;
 use super::rule::{MessageProblem, RuleInput, problem};
+use crate::api::Remedy;
 use crate::api::text::pluralize;
 use crate::api::{Action, Problem, ProblemType};
 use crate::kafka::offset_set::PartitionSets;
@@ -12,26 +12,26 @@ use crate::preview::plan::input::target_topic;
 fn unsendable(
     subtype: &str,
     dead_letters: &PartitionSets,
-    message: impl FnOnce(u64, &str) -> String,
+    remedy: &str,
+    cause: impl FnOnce(u64) -> String,
 ) -> Vec<MessageProblem> {
-    let mut problems = for_dead_letters(ProblemType::PayloadUnavailable, dead_letters, message);
-    problems.iter_mut().for_each(|entry| entry.problem.subtype = Some(subtype.into()));
-    problems
+    let found = MessageProblem::new(ProblemType::PayloadUnavailable, dead_letters, cause);
+    Vec::from_iter(found.map(|found| found.with_subtype(subtype).with_remedy(Remedy::manual(remedy)).with_exclusion()))
 }
 
 pub(super) fn edit_failed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let Some(edit) = &input.observed.scan.edit else { return Vec::new() };
-    let mut problems = unsendable("EditFailed", &edit.failed, |count, exclude| {
-        format!(
-            "{count} message<|s> cannot be edited, and <is|are> never sent unedited; correct the edit, replace <its|each> whole value, or exclude <it|them> with {exclude}"
-        )
+    let found = MessageProblem::new(ProblemType::PayloadUnavailable, &edit.failed, |count| {
+        format!("{count} message<|s> cannot be edited, and <is|are> never sent unedited")
     });
-    // The cause is added last, because it may contain the markup of plurals.
-    if let (Some(entry), Some((cause, _))) = (problems.first_mut(), edit.causes_by_count().first()) {
+    let Some(mut found) = found else { return Vec::new() };
+    // The cause is added separately, because it may contain the markup of plurals.
+    if let Some((cause, _)) = edit.causes_by_count().first() {
         let label = if edit.causes.len() > 1 { "One cause" } else { "The cause" };
-        entry.problem.message += &format!(". {label}: {}", cause.replace("; ", ", "));
+        found.problem.message += &format!(". {label}: {}", cause.replace("; ", ", "));
     }
-    problems
+    let correct = Remedy::manual("correct the edit, or replace <its|each> whole value");
+    vec![found.with_subtype("EditFailed").with_remedy(correct).with_exclusion()]
 }
 
 /// An edit that changes nothing usually has a mistyped path or header name.
@@ -42,7 +42,7 @@ pub(super) fn edit_unused(input: &RuleInput<'_>) -> Vec<Problem> {
         return Vec::new();
     }
     let message = "the edit changes none of the messages; check its paths and header names".into();
-    vec![Problem { subtype: Some("EditUnused".into()), ..problem(ProblemType::ExclusionUnused, unchanged, message) }]
+    vec![problem(ProblemType::ExclusionUnused, unchanged, message).with_subtype("EditUnused")]
 }
 
 /// A rule such as one that adds a prefix corrupts a message that already has it.
@@ -83,8 +83,7 @@ fn already_replayed(subtype: &str, count: u64, message: &str) -> Vec<Problem> {
     if count == 0 {
         return Vec::new();
     }
-    let problem = problem(ProblemType::AlreadyReplayed, count, pluralize(count, message));
-    vec![Problem { subtype: Some(subtype.into()), ..problem }]
+    vec![problem(ProblemType::AlreadyReplayed, count, pluralize(count, message)).with_subtype(subtype)]
 }
 
 /// A remainder inherits no edit, so it would otherwise send the rest of an edited replay differently from its beginning.
@@ -96,11 +95,9 @@ pub(super) fn remainder_has_other_edit(input: &RuleInput<'_>) -> Vec<MessageProb
         return Vec::new();
     };
     let unsent = intersection(&input.observed.scan.selected, &start.selected);
-    unsendable("EditMismatch", &unsent, |count, _| {
-        format!(
-            "{} was to send {count} of these messages with an edit, which a remainder does not inherit; state the same edit, or select <it|them> from the whole queue instead of as a remainder",
-            start.name
-        )
+    let remedy = "state the same edit, or select <it|them> from the whole queue instead of as a remainder";
+    unsendable("EditMismatch", &unsent, remedy, |count| {
+        format!("{} was to send {count} of these messages with an edit, which a remainder does not inherit", start.name)
     })
 }
 
@@ -115,9 +112,9 @@ pub(super) fn other_version_sent(input: &RuleInput<'_>) -> Vec<MessageProblem> {
             by_partition::add(&mut dead_letters, &sent_differently(input, &replay));
         }
     }
-    unsendable("OtherVersionSent", &dead_letters, |count, exclude| {
+    unsendable("OtherVersionSent", &dead_letters, "state the same edit as then", |count| {
         format!(
-            "{count} <message was|messages were> sent before with a different edit or none, and an original and its edit are never both sent; state the same edit as then, or exclude <it|them> with {exclude}"
+            "{count} <message was|messages were> sent before with a different edit or none, and an original and its edit are never both sent"
         )
     })
 }

@@ -1,8 +1,10 @@
 //! Problems with the group whose progress the replay follows.
 
+use super::messages::grant;
 use super::rule::{RuleInput, problem};
 use crate::api::text::counted;
 use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType, Strategy, Target, clip};
+use crate::api::{Remedy, SpecField};
 use crate::kafka::TopicPartition;
 use crate::kafka::share_groups::GroupKind;
 use crate::preview::observe::dead_letter_topic_of;
@@ -46,10 +48,9 @@ fn missing_dead_letter_acls(input: &RuleInput<'_>, group: &str, needs_configs: b
     } else {
         return None;
     };
-    let message = format!(
-        "not authorized to watch {topic}, the dead-letter topic of group {group}, for returned messages; grant {acls} on topic {topic} to the queue's Kafka user"
-    );
-    Some(problem(ProblemType::NotAuthorized, input.observed.scan.messages, message))
+    let message =
+        format!("not authorized to watch {topic}, the dead-letter topic of group {group}, for returned messages");
+    Some(problem(ProblemType::NotAuthorized, input.observed.scan.messages, message).with_remedy(grant(acls, topic)))
 }
 
 /// Returns why dead letters would be lost, the remedy, and whether it blocks. A replay waits out unavailable brokers instead.
@@ -184,14 +185,22 @@ pub(super) fn no_settling_group(input: &RuleInput<'_>) -> Vec<Problem> {
     }
     let Some(topic) = target_topic(input.request.spec) else { return Vec::new() };
     let active = input.observed.readers.iter().filter(|reader| reader.members > 0);
-    let cause = match active.count() {
-        0 => format!(
-            "no active group reads {topic}, so Redrive cannot check that messages are processed; start a consumer"
+    let (cause, remedy) = match active.count() {
+        0 => (
+            format!("no active group reads {topic}, so Redrive cannot check that messages are processed"),
+            Remedy::manual("start a consumer"),
         ),
-        count => format!("{count} active groups read {topic}; choose the one to wait for with spec.target.groupId"),
+        count => (
+            format!("{count} active groups read {topic}"),
+            Remedy::set("choose the one to wait for", [SpecField::TargetGroup.to_choose()]),
+        ),
     };
-    let message = format!("{cause}, or send without that check by setting strategy: AllAtOnce");
-    vec![problem(ProblemType::NoSettlingGroup, input.observed.scan.messages, message)]
+    let unchecked = Remedy::set("send without a check", [SpecField::Strategy.to("AllAtOnce")]);
+    vec![
+        problem(ProblemType::NoSettlingGroup, input.observed.scan.messages, cause)
+            .with_remedy(remedy)
+            .with_remedy(unchecked),
+    ]
 }
 
 pub(super) fn no_live_consumers(input: &RuleInput<'_>) -> Vec<Problem> {
@@ -203,7 +212,7 @@ pub(super) fn no_live_consumers(input: &RuleInput<'_>) -> Vec<Problem> {
     let idle = input.targets.iter().filter(|target| target.exists && target.live_consumers == 0);
     let to_problem = |target: &PreviewTarget| {
         let message = format!(
-            "no member of group {group} is reading {} ({}); start its consumers, because the first step waits only a limited time for them (canary.consumerWaitSeconds)",
+            "no member of group {group} is reading {} ({}); start its consumers, because the first step waits only a limited time for them",
             target.topic,
             counted(target.messages.unsigned_abs(), "message")
         );

@@ -3,70 +3,67 @@
 use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::text::{counted, pluralize};
 use crate::api::{PreviewTarget, ProblemType};
+use crate::api::{Remedy, SpecField};
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::{self, count};
 use crate::preview::plan::input::target_topic;
 use crate::queue::format::broker::MAX_CONTEXT_BYTES;
 use crate::scan::result::SuspectedReplacements;
-use crate::scan::select::exclusion;
 use crate::scan::select::misses::time;
 use crate::scan::topics::TopicInfo;
 use std::collections::BTreeSet;
 
 pub(super) fn target_missing(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let missing = input.targets.iter().filter(|target| !target.exists && !is_describe_denied(input, &target.topic));
-    let to_problem = |target: &PreviewTarget| {
-        let message = format!(
-            "target topic {} does not exist ({}); create it, or choose another with spec.target.topic",
-            target.topic,
-            counted(target.messages.unsigned_abs(), "message")
+    let mut problems = Vec::new();
+    for target in input.targets.iter().filter(|target| !target.exists && !is_describe_denied(input, &target.topic)) {
+        let cause = format!("target topic {} does not exist ({})", target.topic, counted(target.messages, "message"));
+        problems.push(
+            for_target(input, ProblemType::TargetMissing, target, cause)
+                .with_remedy(Remedy::manual("create it"))
+                .with_remedy(another_target()),
         );
-        for_target(input, ProblemType::TargetMissing, target, message)
-    };
-    missing.map(to_problem).collect()
+    }
+    problems
 }
 
 pub(super) fn not_authorized(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let write_problem = |target: &PreviewTarget| {
-        let (action, acls) = missing_target_acls(input, target)?;
-        let message = format!(
-            "not authorized to {action} {} ({}); grant {acls} on topic {} to the queue's Kafka user",
-            target.topic,
-            counted(target.messages.unsigned_abs(), "message"),
-            target.topic
-        );
-        Some(for_target(input, ProblemType::NotAuthorized, target, message))
-    };
-    let read_problem = |topic: &String| {
-        let dead_letters = dead_letters_from(input, |source| source.topic == *topic);
-        let count = count(&dead_letters);
-        let acls = missing_read_acls(input, topic);
-        let message = format!(
-            "not authorized to read the original record<|s> of {count} message<|s>; grant {acls} on topic {topic} to the queue's Kafka user"
-        );
-        MessageProblem { problem: problem(ProblemType::NotAuthorized, count, pluralize(count, &message)), dead_letters }
-    };
+    let mut problems = Vec::new();
+    for target in input.targets {
+        if let Some((action, acls)) = missing_target_acls(input, target) {
+            let cause =
+                format!("not authorized to {action} {} ({})", target.topic, counted(target.messages, "message"));
+            problems.push(
+                for_target(input, ProblemType::NotAuthorized, target, cause).with_remedy(grant(acls, &target.topic)),
+            );
+        }
+    }
     let sources: BTreeSet<&String> =
         input.observed.scan.selected_by_source.keys().map(|source| &source.topic).collect();
-    let unreadable = sources.into_iter().filter(|topic| is_read_denied(input, topic));
-    input.targets.iter().filter_map(write_problem).chain(unreadable.map(read_problem)).collect()
+    for topic in sources.into_iter().filter(|topic| is_read_denied(input, topic)) {
+        let dead_letters = dead_letters_from(input, |source| source.topic == *topic);
+        let unreadable = MessageProblem::new(ProblemType::NotAuthorized, &dead_letters, |count| {
+            format!("not authorized to read the original record<|s> of {count} message<|s>")
+        });
+        problems.extend(unreadable.map(|found| found.with_remedy(grant(missing_read_acls(input, topic), topic))));
+    }
+    problems
 }
 
 /// The selection filters on keys or headers of records that the Kafka user cannot read. It is unknown which of them match, so
 /// none is selected and there are no dead letters to skip.
 pub(super) fn filtered_content_unreadable(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let to_problem = |(topic, count): (&String, &u64)| {
-        let acls = missing_read_acls(input, topic);
-        let message = format!(
-            "not authorized to read the original record<|s> of {count} dead letter<|s>, which the selection needs in order to match keys, headers or payloads; grant {acls} on topic {topic} to the queue's Kafka user, then create a new DLQReplay"
+    let mut problems = Vec::new();
+    for (topic, count) in &input.observed.scan.read_denied {
+        let cause = format!(
+            "not authorized to read the original record<|s> of {count} dead letter<|s>, which the selection needs in order to match keys, headers or payloads"
         );
-        MessageProblem {
-            problem: problem(ProblemType::NotAuthorized, *count, pluralize(*count, &message)),
-            dead_letters: PartitionSets::new(),
-        }
-    };
-    input.observed.scan.read_denied.iter().map(to_problem).collect()
+        let mut remedy = grant(missing_read_acls(input, topic), topic);
+        remedy.description += ", then take a new preview";
+        let problem = problem(ProblemType::NotAuthorized, *count, pluralize(*count, &cause)).with_remedy(remedy);
+        problems.push(MessageProblem { problem, dead_letters: PartitionSets::new() });
+    }
+    problems
 }
 
 fn missing_read_acls(input: &RuleInput<'_>, topic: &str) -> &'static str {
@@ -99,58 +96,74 @@ fn is_read_denied(input: &RuleInput<'_>, topic: &str) -> bool {
 pub(super) fn payload_unavailable(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let unreadable = dead_letters_from(input, |source| is_read_denied(input, &source.topic));
     let gone = without(&input.observed.scan.unavailable, [&unreadable, &input.observed.scan.compacted_away]);
-    let hint =
-        if input.observed.application.is_none() { ", and set copyRecords: true for future dead letters" } else { "" };
-    for_dead_letters(ProblemType::PayloadUnavailable, &gone, |count, exclude| {
+    let found = MessageProblem::new(ProblemType::PayloadUnavailable, &gone, |count| {
         format!(
-            "{count} <message is|messages are> no longer in <its|their> source topic, and <its dead letter has|their dead letters have> no embedded payload; exclude <it|them> with {exclude}{hint}"
+            "{count} <message is|messages are> no longer in <its|their> source topic, and <its dead letter has|their dead letters have> no embedded payload"
         )
-    })
+    });
+    let Some(found) = found.map(MessageProblem::with_exclusion) else { return Vec::new() };
+    if input.observed.application.is_some() {
+        return vec![found];
+    }
+    vec![found.with_remedy(Remedy::manual("set copyRecords: true on the queue for future dead letters"))]
 }
 
 pub(super) fn too_large(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    for_dead_letters(ProblemType::TooLarge, &input.observed.scan.too_large, |count, exclude| {
+    let found = MessageProblem::new(ProblemType::TooLarge, &input.observed.scan.too_large, |count| {
         format!(
-            "{count} <message exceeds|messages exceed> max.message.bytes of <its|their> target once the replay headers are added, even when compressed; increase that limit, or leave <it|them> in the queue with {exclude}"
+            "{count} <message exceeds|messages exceed> max.message.bytes of <its|their> target once the replay headers are added, even when compressed"
         )
-    })
+    });
+    Vec::from_iter(found.map(|found| found.with_remedy(Remedy::manual("increase that limit")).with_exclusion()))
 }
 
 pub(super) fn oversized_error_headers(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    for_dead_letters(ProblemType::TooLarge, &input.observed.scan.context_too_large, |count, exclude| {
+    let found = MessageProblem::new(ProblemType::TooLarge, &input.observed.scan.context_too_large, |count| {
         format!(
-            "{count} <dead letter has|dead letters have> more than {MAX_CONTEXT_BYTES} bytes of __dlq.errors.* headers and may be forged; exclude <it|them> with {exclude}, or drop those headers with target.errorHeaders: Drop"
+            "{count} <dead letter has|dead letters have> more than {MAX_CONTEXT_BYTES} bytes of __dlq.errors.* headers and may be forged"
         )
-    })
+    });
+    let drop_headers = Remedy::set("drop those headers", [SpecField::ErrorHeaders.to("Drop")]);
+    Vec::from_iter(found.map(|found| found.with_exclusion().with_remedy(drop_headers)))
 }
 
 pub(super) fn key_required(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    for_dead_letters(ProblemType::KeyRequired, &input.observed.scan.keyless, |count, exclude| {
-        format!(
-            "{count} <message has|messages have> no key, but <its|their> target is compacted and requires one; choose another target, or exclude <it|them> with {exclude}"
-        )
-    })
+    let found = MessageProblem::new(ProblemType::KeyRequired, &input.observed.scan.keyless, |count| {
+        format!("{count} <message has|messages have> no key, but <its|their> target is compacted and requires one")
+    });
+    Vec::from_iter(found.map(|found| found.with_remedy(another_target()).with_exclusion()))
 }
 
 pub(super) fn source_recreated(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let scan = &input.observed.scan;
     let certain = without(&scan.replaced, scan.suspected_replacements.values().map(|suspects| &suspects.dead_letters));
-    let certain = for_dead_letters(ProblemType::SourceRecreated, &certain, |count, exclude| {
+    let certain = MessageProblem::new(ProblemType::SourceRecreated, &certain, |count| {
         format!(
-            "{count} dead <letter points|letters point> to a source offset that now holds a different record or none: the topic was recreated, and <it has|they have> no embedded payload; leave <it|them> in the queue with {exclude}"
+            "{count} dead <letter points|letters point> to a source offset that now holds a different record or none: the topic was recreated, and <it has|they have> no embedded payload"
         )
     });
-    certain.into_iter().chain(scan.suspected_replacements.iter().flat_map(maybe_recreated)).collect()
+    let suspected = scan.suspected_replacements.iter().filter_map(|(topic, suspects)| maybe_recreated(topic, suspects));
+    certain.map(MessageProblem::with_exclusion).into_iter().chain(suspected).collect()
 }
 
-fn maybe_recreated((topic, suspects): (&String, &SuspectedReplacements)) -> Vec<MessageProblem> {
-    for_dead_letters(ProblemType::SourceRecreated, &suspects.dead_letters, |count, exclude| {
+fn maybe_recreated(topic: &str, suspects: &SuspectedReplacements) -> Option<MessageProblem> {
+    let found = MessageProblem::new(ProblemType::SourceRecreated, &suspects.dead_letters, |count| {
         format!(
-            "topic {topic} may have been recreated: {count} <record is|records are> newer than <its|their> dead letter<|s> (for example, a record from {} with a dead letter from {}). This also happens when a producer's clock or event time is ahead. If the topic was not recreated, set spec.trustSources: [{topic}]. If it was, <this is an unrelated record|these are unrelated records>: leave <it|them> in the queue with {exclude}",
+            "topic {topic} may have been recreated: {count} <record is|records are> newer than <its|their> dead letter<|s> (for example, a record from {} with a dead letter from {}). If it was, <this is an unrelated record|these are unrelated records>. But this also happens when a producer's clock or event time is ahead",
             time(suspects.record_time),
             time(suspects.dead_letter_time)
         )
-    })
+    })?;
+    let trust = Remedy::set(format!("confirm that {topic} was not recreated"), [SpecField::TrustSources.to(topic)]);
+    Some(found.with_remedy(trust).with_exclusion())
+}
+
+pub(super) fn another_target() -> Remedy {
+    Remedy::set("choose another target", [SpecField::TargetTopic.to_choose()])
+}
+
+pub(super) fn grant(acls: &str, topic: &str) -> Remedy {
+    Remedy::manual(format!("grant {acls} on topic {topic} to the queue's Kafka user"))
 }
 
 fn without<'a>(offsets: &PartitionSets, others: impl IntoIterator<Item = &'a PartitionSets>) -> PartitionSets {
@@ -189,19 +202,34 @@ pub(super) fn unknown_source(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         .take(10)
         .map(ToString::to_string)
         .collect();
-    for_dead_letters(ProblemType::UnknownSource, &dead_letters, |count, exclude| {
+    let partitions = partitions.join(", ");
+    let found = MessageProblem::new(ProblemType::UnknownSource, &dead_letters, |count| {
         if are_sources_declared {
             return format!(
-                "{count} dead <letter points|letters point> to {}, outside spec.sourceTopics of the ConsumerGroupDLQ. Add the topic there if the application reads it, or exclude <it|them> with {exclude}",
-                partitions.join(", ")
+                "{count} dead <letter points|letters point> to {partitions}, outside spec.sourceTopics of the ConsumerGroupDLQ"
             );
         }
         format!(
-            "{count} dead <letter points|letters point> to {}, where group {} has no offsets. The group may not have read the topic since it was recreated (start its consumers), the Kafka user may lack Describe on it (grant that), or <the dead letter|the dead letters> may be forged by a client with write access to the dead-letter topic (exclude <it|them> with {exclude}). To send <it|them> to another topic, list the source topics in spec.selection.sourceTopics",
-            partitions.join(", "),
+            "{count} dead <letter points|letters point> to {partitions}, where group {} has no offsets. The group may not have read the topic since it was recreated, the Kafka user may lack Describe on it, or <the dead letter|the dead letters> may be forged by a client with write access to the dead-letter topic",
             input.request.group
         )
-    })
+    });
+    let Some(found) = found else { return Vec::new() };
+    if are_sources_declared {
+        return vec![
+            found.with_remedy(Remedy::manual("add the topic there if the application reads it")).with_exclusion(),
+        ];
+    }
+    let mut elsewhere = vec![SpecField::SourceTopics.to_choose()];
+    if target_topic(input.request.spec).is_none() {
+        elsewhere.push(SpecField::TargetTopic.to_choose());
+    }
+    vec![
+        found
+            .with_remedy(Remedy::manual("start its consumers, or grant Describe"))
+            .with_exclusion()
+            .with_remedy(Remedy::set("confirm the source and send <it|them> to another topic", elsewhere)),
+    ]
 }
 
 /// A group's offsets disappear when the topic or its partitions do, or when they expire. After that, only the user can confirm
@@ -234,18 +262,4 @@ pub(super) fn dead_letters_from(input: &RuleInput<'_>, matches: impl Fn(&TopicPa
         }
     }
     dead_letters
-}
-
-/// Builds one problem unless `dead_letters` is empty. `message` receives their count and the spec text that excludes them.
-pub(super) fn for_dead_letters(
-    type_: ProblemType,
-    dead_letters: &PartitionSets,
-    message: impl FnOnce(u64, &str) -> String,
-) -> Vec<MessageProblem> {
-    let count = count(dead_letters);
-    if count == 0 {
-        return Vec::new();
-    }
-    let problem = problem(type_, count, pluralize(count, &message(count, &exclusion(dead_letters))));
-    vec![MessageProblem { problem, dead_letters: dead_letters.clone() }]
 }

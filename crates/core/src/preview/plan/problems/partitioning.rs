@@ -3,11 +3,18 @@
 use super::rule::{RuleInput, if_any, problem};
 use crate::api::text::pluralize;
 use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType};
+use crate::api::{Remedy, SpecField};
 use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::partitioner::KeyHash;
 use crate::preview::plan::input::{key_hash, target_topic};
 
-const CLIENT_HASHES: &str = "Murmur2 for Java, Crc32 for librdkafka, Fnv1a for Sarama";
+const CLIENT_HASHES: [(KeyHash, &str); 3] =
+    [(KeyHash::Murmur2, "Java and KafkaJS do"), (KeyHash::Crc32, "librdkafka does"), (KeyHash::Fnv1a, "Sarama does")];
+const KEEP_KEYS_TOGETHER: &str = "keep records with the same key together";
+
+fn key_hash_setting(hash: KeyHash) -> crate::api::Setting {
+    SpecField::KeyHash.to(format!("{hash:?}"))
+}
 
 pub(super) fn keys_change_partition(input: &RuleInput<'_>) -> Vec<Problem> {
     Placement::new(input).problems()
@@ -22,10 +29,11 @@ pub(super) fn tolerance_reorders_keys(input: &RuleInput<'_>) -> Vec<Problem> {
         |target: &&PreviewTarget| input.observed.topics.get(&target.topic).is_some_and(|info| info.is_compacted());
     let to_problem = |target: &PreviewTarget| {
         let message = format!(
-            "{} is compacted, and canary.maxReturned lets the replay continue past a returned message. Replaying that message later would overwrite any newer value of its key; to stop at the first return, create a DLQReplay without canary.maxReturned",
+            "{} is compacted, and the tolerance lets the replay continue past a returned message. Replaying that message later would overwrite any newer value of its key",
             target.topic
         );
         problem(ProblemType::NewerRecordSameKey, target.messages.unsigned_abs(), message)
+            .with_remedy(Remedy::set("stop at the first return", [SpecField::MaxReturned.to(0)]))
     };
     input.targets.iter().filter(is_compacted).map(to_problem).collect()
 }
@@ -133,29 +141,36 @@ impl<'a> Placement<'a> {
         let misplaced: Vec<_> = self.flows.iter().filter(|flow| flow.misplaces_keys()).collect();
         let Flow { target, target_partitions, source_partitions, .. } = misplaced.first()?;
         let messages = misplaced.iter().map(|flow| flow.messages).sum();
-        let hash = match self.matching_hashes()[..] {
-            [hash] => format!("target.keyHash: {hash:?}"),
-            _ => format!("the target.keyHash of its producers ({CLIENT_HASHES})"),
-        };
         let message = format!(
-            "{messages} <message keeps its|messages keep their> partition number, but {target} has {target_partitions} partitions and the source had {} when <it was|they were> written, so a producer may now put the same key on a different partition; to keep records with the same key together, create a DLQReplay with target.partitioning: Key and {hash}",
+            "{messages} <message keeps its|messages keep their> partition number, but {target} has {target_partitions} partitions and the source had {} when <it was|they were> written, so a producer may now put the same key on a different partition",
             (*source_partitions)?
         );
-        Some(problem(ProblemType::PartitionsDiffer, messages, pluralize(messages, &message)))
+        let mut problem = problem(ProblemType::PartitionsDiffer, messages, pluralize(messages, &message));
+        let by_key = SpecField::Partitioning.to("Key");
+        if let [hash] = self.matching_hashes()[..] {
+            return Some(problem.with_remedy(Remedy::set(KEEP_KEYS_TOGETHER, [by_key, key_hash_setting(hash)])));
+        }
+        // The keys fit several hashes or none, so the user chooses by client library.
+        for (hash, clients) in CLIENT_HASHES {
+            let description = format!("partition by key as {clients}");
+            problem = problem.with_remedy(Remedy::set(description, [by_key.clone(), key_hash_setting(hash)]));
+        }
+        Some(problem)
     }
 
     fn key_hash_differs(&self) -> Vec<Problem> {
         let chosen = self.chosen_hash;
         if_any(self.hash_mismatches[chosen as usize], |count| {
-            let message = match self.matching_hashes().first() {
-                Some(hash) => format!(
-                    "the source topic is partitioned with the hash {hash:?}, but this replay uses {chosen:?}; to keep records with the same key together, create a DLQReplay with target.keyHash: {hash:?}"
-                ),
-                None => format!(
+            let Some(&hash) = self.matching_hashes().first() else {
+                let message = format!(
                     "the source topic's partitioning matches no known hash, or partitions were added, so {chosen:?} may send a message to a different partition than other records with its key"
-                ),
+                );
+                return problem(ProblemType::KeyHashDiffers, count, message);
             };
-            problem(ProblemType::KeyHashDiffers, count, message)
+            let cause =
+                format!("the source topic is partitioned with the hash {hash:?}, but this replay uses {chosen:?}");
+            problem(ProblemType::KeyHashDiffers, count, cause)
+                .with_remedy(Remedy::set(KEEP_KEYS_TOGETHER, [key_hash_setting(hash)]))
         })
     }
 
@@ -202,10 +217,10 @@ mod tests {
 
     #[test]
     fn remedy_names_the_hash_only_if_it_is_certain() {
-        for (hash_mismatches, is_named) in [([25, 0, 24], true), ([0, 0, 0], false), ([9, 9, 9], false)] {
-            let message = &Placement { hash_mismatches, ..placement(6, 12) }.problems()[0].message;
-            assert!(message.contains("target.partitioning: Key"), "{message}");
-            assert_eq!(message.contains("target.keyHash: Crc32"), is_named, "{message}");
+        for (hash_mismatches, choices) in [([25, 0, 24], 1), ([0, 0, 0], 3), ([9, 9, 9], 3)] {
+            let problem = &Placement { hash_mismatches, ..placement(6, 12) }.problems()[0];
+            assert!(problem.message.contains("target.partitioning: Key and target.keyHash: Crc32"), "{problem:?}");
+            assert_eq!(problem.remedies.len(), choices, "{problem:?}");
         }
     }
 

@@ -3,11 +3,14 @@
 use super::rule::{RuleInput, problem};
 use crate::api::text::counted;
 use crate::api::{PreviewTarget, Problem, ProblemType, TargetGroup};
+use crate::api::{Remedy, SpecField};
 use crate::preview::plan::input::target_topic;
 use std::collections::BTreeMap;
 
 /// Listing more `allowOtherReaders` entries would leave no room for the remedy in the message.
 const MAX_LISTED: usize = 8;
+/// The limit of `allowOtherReaders`.
+const MAX_ENTRIES: usize = 100;
 
 pub(super) fn other_readers(input: &RuleInput<'_>) -> Vec<Problem> {
     let is_other = |group: &&TargetGroup| group.will_receive && !is_allowed(input, &group.group_id);
@@ -28,13 +31,13 @@ pub(super) fn other_readers(input: &RuleInput<'_>) -> Vec<Problem> {
     }
     // The suggested list replaces the current one, so it must repeat the current entries.
     let entries = input.request.spec.allow_other_readers.iter().chain(groups_by_entry.keys());
-    let message = format!(
-        "other groups would also receive the messages: {}; they would process them again even if they had not failed there; to allow that, set spec.allowOtherReaders: [{}]. Consumers without a group cannot be detected",
-        listed.join(", "),
-        entries.map(|entry| yaml_scalar(entry)).collect::<Vec<_>>().join(", ")
+    let allow = Remedy::set("allow that", [SpecField::AllowOtherReaders.to_all(entries.take(MAX_ENTRIES).cloned())]);
+    let cause = format!(
+        "other groups would also receive the messages: {}. They would process them again even if they had not failed there. Consumers without a group cannot be detected",
+        listed.join(", ")
     );
     let messages = input.targets.iter().filter(is_read).map(|target| target.messages.unsigned_abs()).sum();
-    vec![problem(ProblemType::OtherReaders, messages, message)]
+    vec![problem(ProblemType::OtherReaders, messages, cause).with_remedy(allow)]
 }
 
 fn is_allowed(input: &RuleInput<'_>, group: &str) -> bool {
@@ -71,7 +74,7 @@ fn entry_for(group: &str) -> String {
     }
 }
 
-/// The dashboard finds single groups in the message by the pattern ` <group> (`.
+/// The dashboards of released plugins find single groups in the message by the pattern ` <group> (`.
 fn describe_groups(input: &RuleInput<'_>, entry: &str, groups: &[&TargetGroup]) -> String {
     let dormant = groups.iter().filter(|group| input.observed.dormant.contains(&group.group_id)).count();
     if let [group] = groups {
@@ -85,12 +88,6 @@ fn describe_groups(input: &RuleInput<'_>, entry: &str, groups: &[&TargetGroup]) 
     let kinds: Vec<_> =
         kinds.iter().filter(|(count, _)| *count > 0).map(|(count, kind)| format!("{count} {kind}")).collect();
     format!("{entry} ({} groups: {})", groups.len(), kinds.join(", "))
-}
-
-fn yaml_scalar(entry: &str) -> String {
-    let is_plain =
-        entry.starts_with(char::is_alphabetic) && entry.chars().all(|c| c.is_alphanumeric() || "-_.*".contains(c));
-    if is_plain { entry.into() } else { serde_json::json!(entry).to_string() }
 }
 
 #[cfg(test)]

@@ -1,10 +1,14 @@
 //! The input and output of the rules that find problems.
 
+use crate::api::Remedy;
+use crate::api::text::pluralize;
 use crate::api::{PreviewTarget, Problem, ProblemType};
 use crate::engine::canary::Policy;
 use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::offset_set::by_partition::count;
 use crate::preview::observe::Observed;
 use crate::preview::plan::input::PreviewRequest;
+use crate::scan::select::exclusion;
 use crate::signed;
 
 pub struct RuleInput<'a> {
@@ -19,6 +23,31 @@ pub struct RuleInput<'a> {
 pub(super) struct MessageProblem {
     pub problem: Problem,
     pub dead_letters: PartitionSets,
+}
+
+impl MessageProblem {
+    /// Returns `None` if there are no dead letters. `cause` receives their count, and is pluralized by it.
+    pub fn new(type_: ProblemType, dead_letters: &PartitionSets, cause: impl FnOnce(u64) -> String) -> Option<Self> {
+        let count = count(dead_letters);
+        (count > 0).then(|| Self {
+            problem: problem(type_, count, pluralize(count, &cause(count))),
+            dead_letters: dead_letters.clone(),
+        })
+    }
+
+    pub fn with_subtype(self, subtype: &str) -> Self {
+        Self { problem: self.problem.with_subtype(subtype), ..self }
+    }
+
+    pub fn with_remedy(self, remedy: Remedy) -> Self {
+        Self { problem: self.problem.with_remedy(remedy), ..self }
+    }
+
+    /// Adds the remedy that excludes the dead letters from the selection.
+    pub fn with_exclusion(self) -> Self {
+        let remedy = exclusion(&self.dead_letters);
+        self.with_remedy(remedy)
+    }
 }
 
 pub(super) fn problem(type_: ProblemType, messages: u64, message: String) -> Problem {

@@ -1,5 +1,6 @@
 //! Problems with the cluster, the ledger or the target that make any replay unsafe.
 
+use super::messages::another_target;
 use super::rule::{RuleInput, problem};
 use crate::api::{Problem, ProblemType};
 use crate::ledger::Ledger;
@@ -14,9 +15,12 @@ pub(super) fn target_is_dead_letter_topic(input: &RuleInput<'_>) -> Vec<Problem>
         return Vec::new();
     }
     let message = format!(
-        "{topic} is a dead-letter topic, so messages sent there would count as replayed without reaching their consumers; remove spec.target.topic, or choose another topic"
+        "{topic} is a dead-letter topic, so messages sent there would count as replayed without reaching their consumers"
     );
-    vec![problem(ProblemType::TargetIsDeadLetterTopic, input.observed.scan.messages, message)]
+    vec![
+        problem(ProblemType::TargetIsDeadLetterTopic, input.observed.scan.messages, message)
+            .with_remedy(another_target()),
+    ]
 }
 
 /// Redrive sends nothing that it cannot record in the ledger.

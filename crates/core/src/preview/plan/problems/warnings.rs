@@ -1,9 +1,11 @@
 //! Warnings, which do not block a replay. Only `original_timestamps` and `newer_record_same_key` can also block.
 
+use super::applications::wait_for;
 use super::groups::age_when_sent;
 use super::rule::{RuleInput, if_any, problem};
 use crate::api::text::pluralize;
 use crate::api::{Canary, Problem, ProblemType, Target};
+use crate::api::{RECEIVED_SINCE, Remedy, SpecField};
 use crate::engine::canary::Policy;
 use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::offset_set::parse_ranges;
@@ -38,7 +40,7 @@ pub(super) fn received_since(input: &RuleInput<'_>) -> Vec<Problem> {
             "group {} has received {count} of the messages since, through the replay {}, and <it|they> did not fail again. Replaying would deliver <it|them> A SECOND TIME; dismiss <it|them> instead",
             input.request.group, received.replay
         );
-        problem(ProblemType::AlreadyReplayed, count, pluralize(count, &message))
+        problem(ProblemType::AlreadyReplayed, count, pluralize(count, &message)).with_subtype(RECEIVED_SINCE)
     })
 }
 
@@ -140,11 +142,12 @@ pub(super) fn step_timeout_short(input: &RuleInput<'_>) -> Vec<Problem> {
         return Vec::new();
     }
     let message = format!(
-        "if a consumer crashes, its message takes {} s (delivery limit x lock duration) to be dead-lettered again, which is longer than canary.stepTimeoutSeconds: {}",
+        "if a consumer crashes, its message takes {} s (delivery limit x lock duration) to be dead-lettered again, which is longer than the step timeout of {} s",
         redelivery_time / 1000,
         step_timeout / 1000
     );
-    vec![problem(ProblemType::StepTimeoutShort, input.observed.scan.messages, message)]
+    let remedy = wait_for(redelivery_time / 1000 + i64::from(Canary::default().step_timeout_seconds));
+    vec![problem(ProblemType::StepTimeoutShort, input.observed.scan.messages, message).with_remedy(remedy)]
 }
 
 /// Blocks if the target would reject the records, or could delete them before they are read.
@@ -158,8 +161,13 @@ pub(super) fn original_timestamps(input: &RuleInput<'_>) -> Vec<Problem> {
         if let Some(info) = input.observed.topics.get(&target.topic)
             && let Some((blocking, message)) = old_records_problem(&target.topic, info, age_millis)
         {
-            problems
-                .push(Problem { blocking, ..Problem::new(ProblemType::OriginalTimestamps, target.messages, message) });
+            let mut problem =
+                Problem { blocking, ..Problem::new(ProblemType::OriginalTimestamps, target.messages, message) };
+            if blocking {
+                let use_now = Remedy::set("use the current time", [SpecField::Timestamp.to("Now")]);
+                problem = problem.with_remedy(Remedy::manual("increase that config")).with_remedy(use_now);
+            }
+            problems.push(problem);
         }
     }
     problems.extend(if_any(input.observed.scan.embedded_only, |count| {
@@ -174,14 +182,13 @@ pub(super) fn original_timestamps(input: &RuleInput<'_>) -> Vec<Problem> {
 /// Describes what the topic does with records of the given age, and returns whether that blocks the replay.
 fn old_records_problem(topic: &str, info: &TopicInfo, age_millis: i64) -> Option<(bool, String)> {
     const MAX_AGE_CONFIG: &str = "message.timestamp.before.max.ms";
-    const REMEDY: &str = "increase that config, or create a DLQReplay without target.timestamp";
     const CENTURY_MILLIS: i64 = 100 * 365 * 86_400_000;
     if info.value(TIMESTAMP_TYPE) == Some("LogAppendTime") {
         let message = format!("{topic} gives every record the current time (message.timestamp.type: LogAppendTime)");
         return Some((false, message));
     }
     if info.number(MAX_AGE_CONFIG).is_some_and(|max_age| age_millis > max_age) {
-        return Some((true, format!("{topic} rejects records as old as these ({MAX_AGE_CONFIG}); {REMEDY}")));
+        return Some((true, format!("{topic} rejects records as old as these ({MAX_AGE_CONFIG})")));
     }
     let retention = info.retention().filter(|millis| *millis < CENTURY_MILLIS)?;
     let time_left = jiff::SignedDuration::from_mins((retention - age_millis) / 60_000);
@@ -191,9 +198,8 @@ fn old_records_problem(topic: &str, info: &TopicInfo, age_millis: i64) -> Option
         );
         return Some((false, message));
     }
-    let message = format!(
-        "{topic} could delete records before they are read, because they are older than its retention.ms; {REMEDY}"
-    );
+    let message =
+        format!("{topic} could delete records before they are read, because they are older than its retention.ms");
     Some((true, message))
 }
 
@@ -221,7 +227,7 @@ pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<Problem> {
     let skips = input.request.spec.selection.as_ref().is_some_and(|selection| selection.skip_superseded);
     if skips && superseded.is_incomplete {
         let message = format!(
-            "selection.skipSuperseded cannot check every message: it needs Read on the source topics, and at most {MAX_MESSAGES} matching messages. Grant that, or narrow the selection with sourcePartitions or deadLettered"
+            "skipping superseded messages cannot check every message: it needs Read on the source topics, and at most {MAX_MESSAGES} matching messages. Grant that, or narrow the selection by source partition or time"
         );
         return vec![Problem { blocking: true, ..problem(ProblemType::NewerRecordSameKey, 0, message) }];
     }
@@ -232,19 +238,14 @@ pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<Problem> {
         }
         let found =
             format!("{count} <message has|messages have> a newer record with the same key ({})", names.join(", "));
-        let (type_, message) = if skips {
-            (
-                ProblemType::Superseded,
-                format!("{found}. <It is|They are> left out, and stay<s|> open until you dismiss <it|them>"),
-            )
-        } else {
-            let consequence = "The source topic is compacted, so a replayed record would overwrite the newer value";
-            (
-                ProblemType::NewerRecordSameKey,
-                format!("{found}. {consequence}; leave <it|them> out with selection.skipSuperseded"),
-            )
-        };
-        problem(type_, count, pluralize(count, &message))
+        if skips {
+            let message = format!("{found}. <It is|They are> left out, and stay<s|> open until you dismiss <it|them>");
+            return problem(ProblemType::Superseded, count, pluralize(count, &message));
+        }
+        let cause =
+            format!("{found}. The source topic is compacted, so a replayed record would overwrite the newer value");
+        problem(ProblemType::NewerRecordSameKey, count, pluralize(count, &cause))
+            .with_remedy(Remedy::set("leave out superseded messages", [SpecField::SkipSuperseded.to(true)]))
     })
 }
 

@@ -1,0 +1,406 @@
+//! Chooses what a user should do after a replay. The status, the plugin and the dashboard only render the result.
+//!
+//! Following the advice must never duplicate or lose a message. So no step resends a message that a consumer may still receive, no
+//! command skips the confirmation prompt, and the recommended step never dismisses a message that a user has not looked at.
+
+#[cfg(test)]
+mod tests;
+
+use super::replay_status::{self as status, progress, reason};
+use super::successor::{Successor, left_over};
+use super::{Action, DLQReplay, Diagnosis, Setting, Tolerance, Watch, addresses};
+use crate::outcome::Reason;
+use crate::text::{counted, pluralize};
+use crate::{QueueKind, schema};
+use kube::ResourceExt;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+const STALLED: &str = "Check that the group's consumers are running. If one is running but receives nothing, restart it, and set share.isolation.level: read_committed in the queue's groupConfig so that it does not stall again. A group that already has this setting may be stuck on aborted records: see docs/reference/replay-states.md";
+const NOT_COMMITTING: &str = "Check the application's log. It may be stuck on a replayed message, which blocks the live traffic of that partition. It may also commit less often than the queue's commitIntervalSeconds says, or only once more records arrive";
+const GROUP_WAS_EMPTY: &str = "GroupWasEmpty: the group's start offset moved past some messages while it may have had no members, so they may have been skipped; check whether its offsets were reset";
+/// Keeps a command that lists offsets short enough for a status.
+const MAX_ADDRESS_BYTES: usize = 600;
+
+/// Something to do about the messages that a replay left.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct NextStep {
+    /// Type of the step, such as SendRest or DismissReturned.
+    #[serde(rename = "type")]
+    #[schemars(with = "String", length(max = 64))]
+    pub type_: NextStepType,
+
+    /// When or why to take the step, in a few words.
+    #[schemars(length(max = 256))]
+    pub description: String,
+
+    /// The arguments of kubectl redrive that take the step, without the namespace.
+    #[schemars(length(max = 4096))]
+    pub command: String,
+
+    /// Number of messages that the step applies to.
+    #[schemars(range(min = 0))]
+    pub messages: i64,
+
+    /// The tolerance to replay with.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::Tolerance>")]
+    pub tolerance: Option<Tolerance>,
+
+    /// Whether this is the step to take first. Exactly one is.
+    pub recommended: bool,
+}
+
+#[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NextStepType {
+    Resume,
+    ShowQueue,
+    /// Replay the unsent and the returned messages, or continue a dismissal.
+    SendRest,
+    /// Replay the unsent messages without the returned ones.
+    SendOthers,
+    InspectReturned,
+    EditReturned,
+    DismissReturned,
+    /// List sent messages of unknown fate that the queue does not track as unconfirmed.
+    ListSent,
+    ListUnconfirmed,
+    SendUnconfirmed,
+    DismissUnconfirmed,
+    /// The last three are for messages without a known source, which return as new ones.
+    InspectNew,
+    SendNew,
+    DismissNew,
+    /// A step that only a newer operator knows.
+    #[serde(other)]
+    Unknown,
+}
+
+/// The messages of a finished replay that are still open.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Leftovers {
+    pub unsent: i64,
+    pub returned: i64,
+    /// Those that returned as new messages, because their dead letters do not name a source.
+    pub returned_as_new: i64,
+    pub unconfirmed: i64,
+}
+
+impl Leftovers {
+    /// Returns the counts in the replay's status, which do not reflect later replays.
+    pub fn at_end(replay: &DLQReplay) -> Self {
+        if replay.spec.action == Action::Preview || !is_remainder_known(replay) {
+            return Self::default();
+        }
+        let returned = progress(replay).returned;
+        let returned_as_new = if status::lacks_coordinates(replay) { returned } else { 0 };
+        Self {
+            unsent: left_over(replay) - returned,
+            returned: returned - returned_as_new,
+            returned_as_new,
+            unconfirmed: if tracks_unconfirmed(replay) { status::unconfirmed(replay) } else { 0 },
+        }
+    }
+
+    pub fn total(self) -> i64 {
+        self.unsent + self.returned + self.returned_as_new + self.unconfirmed
+    }
+
+    /// Leaves out what later replays have taken. The objects do not say which messages those are, so if some are left, they count as
+    /// returned ones first.
+    pub fn without_taken(self, successor: Option<Successor<'_>>) -> Self {
+        let Some(Successor { left, .. }) = successor else { return self };
+        let returned = self.returned.min(left);
+        Self { unsent: self.unsent.min(left - returned), returned, ..self }
+    }
+}
+
+fn is_remainder_known(replay: &DLQReplay) -> bool {
+    let has_limit = replay.spec.selection.as_ref().is_some_and(|selection| selection.limit.is_some());
+    let has_owner = replay.status.as_ref().is_some_and(|status| status.owner.is_some());
+    let has_no_remainder = matches!(
+        reason(replay),
+        Some(Reason::LedgerLost | Reason::TokenUnknown | Reason::AlreadyReplayed | Reason::NothingSelected)
+    );
+    !has_no_remainder && (has_owner || !has_limit)
+}
+
+/// Sending to another topic usually closes no message, and a lost ledger no longer knows which ones were sent.
+fn tracks_unconfirmed(replay: &DLQReplay) -> bool {
+    let closes_messages = status::target_topic(replay).is_none() || status::target_closes_messages(replay);
+    closes_messages && reason(replay) != Some(Reason::LedgerLost)
+}
+
+/// What a user should know and do after a replay.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Advice {
+    /// Whether the consumer or the messages are at fault, as a sentence without its period.
+    pub finding: Option<&'static str>,
+    /// Other things to know or check, in the same form.
+    pub notes: Vec<String>,
+    /// The recommended step comes first.
+    pub steps: Vec<NextStep>,
+}
+
+impl Advice {
+    /// Advises on a paused or finished replay, of which `left` is still open. `queue` is the queue's name in commands.
+    pub fn new(replay: &DLQReplay, queue: &str, left: Leftovers) -> Self {
+        let mut adviser = Adviser { replay, name: replay.name_any(), queue, left, advice: Self::default() };
+        if reason(replay) == Some(Reason::Suspended) {
+            adviser.step(NextStepType::Resume, "To resume", left.unsent, format!("resume {}", adviser.name));
+        } else if status::is_finished(replay) && replay.spec.action != Action::Preview {
+            adviser.unsettled();
+            adviser.unconfirmed();
+            adviser.remainder();
+        }
+        adviser.advice
+    }
+}
+
+struct Adviser<'a> {
+    replay: &'a DLQReplay,
+    name: String,
+    queue: &'a str,
+    left: Leftovers,
+    advice: Advice,
+}
+
+impl Adviser<'_> {
+    fn unsettled(&mut self) {
+        let watch = self.watch();
+        let count = progress(self.replay).unsettled.unwrap_or(0);
+        if watch.group_was_empty && reason(self.replay) != Some(Reason::Unconfirmed) {
+            self.note(1, GROUP_WAS_EMPTY);
+        }
+        let sent = counted(count, "sent message");
+        if count > 0 && !watch.active {
+            // The watch ends with unsettled messages only if the ledger cannot list them as unconfirmed.
+            self.note(count, &format!("It is unknown whether {sent} <was|were> processed. Once the group has caught up, check in your application, and replay only those that were not"));
+            self.list_sent(count);
+        } else if count > 0 && watch.doubt.is_some() {
+            self.note(count, &format!("It is unknown whether {sent} <was|were> processed. Do not send <it|them> again yet: the group may still receive <it|them>"));
+        } else if count > 0 {
+            self.note(count, &format!("{sent} <has|have> not settled yet. Do not send <it|them> again: Redrive keeps watching <it|them> and updates this status"));
+        }
+        if reason(self.replay) == Some(Reason::NoneSettled) && watch.active {
+            self.note(1, if self.is_share_group() { STALLED } else { NOT_COMMITTING });
+        }
+        if progress(self.replay).expired > 0 {
+            self.note(1, "Increase the target topic's retention");
+        }
+    }
+
+    fn unconfirmed(&mut self) {
+        let is_tracked = tracks_unconfirmed(self.replay);
+        let count = if is_tracked { self.left.unconfirmed } else { status::unconfirmed(self.replay) };
+        if count == 0 {
+            return;
+        }
+        self.note(count, &format!("{} <is|are> unconfirmed. Once the group has caught up, check in your application whether <it was|they were> processed", counted(count, "message")));
+        let has_aborted = progress(self.replay).uncertain > 0;
+        if has_aborted && self.is_share_group() {
+            self.note(1, "Only consumers with read_uncommitted may receive those of an interrupted replay");
+        } else if has_aborted {
+            self.note(
+                1,
+                "Those of an interrupted replay usually did arrive, because most consumers read uncommitted records",
+            );
+        }
+        let selection = format!("{} --unconfirmed --remainder-of {}", self.queue, self.name);
+        if is_tracked {
+            self.step(NextStepType::ListUnconfirmed, "List <it|them>", count, format!("messages {selection}"));
+        } else {
+            self.list_sent(count);
+        }
+        if has_aborted && self.watch().active {
+            return self.note(count, "Wait until the group has moved past <it|them>");
+        }
+        // Only `rest` repeats the edit, the target and the allowed readers.
+        if reason(self.replay) != Some(Reason::LedgerLost) {
+            self.step(
+                NextStepType::SendUnconfirmed,
+                "If not processed",
+                count,
+                format!("rest {} --unconfirmed", self.name),
+            );
+        }
+        if is_tracked {
+            self.step(NextStepType::DismissUnconfirmed, "If processed", count, format!("dismiss {selection}"));
+        }
+    }
+
+    fn list_sent(&mut self, count: i64) {
+        let Some(status) = &self.replay.status else { return };
+        let offsets = addresses(&[&status.unsettled[..], &status.uncertain, &status.expired].concat());
+        let is_listed = self.advice.steps.iter().any(|step| step.type_ == NextStepType::ListSent);
+        if (1..=MAX_ADDRESS_BYTES).contains(&offsets.len()) && !is_listed {
+            let command = format!("messages {} --message {offsets} --include-replayed", self.queue);
+            self.step(NextStepType::ListSent, "List <it|them>", count, command);
+        }
+    }
+
+    /// Advises on the unsent and the returned messages.
+    fn remainder(&mut self) {
+        let Leftovers { unsent, returned, returned_as_new, .. } = self.left;
+        let count = unsent + returned + returned_as_new;
+        if count == 0 {
+            return;
+        }
+        if self.replay.auto_replay_run().is_some() {
+            // A user who dismissed what an automatic replay left would discard messages that have attempts left.
+            self.note(1, "While automatic replay is on, the messages that are left are retried until they are parked");
+            self.step(NextStepType::ShowQueue, "See what is next", count, format!("show {}", self.queue));
+        } else if reason(self.replay) == Some(Reason::TargetChanged) {
+            // The remainder may be gone with its topic.
+            self.step(NextStepType::ShowQueue, "See what is open", count, format!("show {}", self.queue));
+        } else if returned_as_new > 0 {
+            self.returned_as_new();
+        } else if let Some(diagnosis) = Diagnosis::of_stopped(self.replay) {
+            self.after_returns(diagnosis);
+        } else {
+            self.send_others(None);
+            self.list_returned();
+            self.edit_or_dismiss_returned();
+        }
+    }
+
+    fn after_returns(&mut self, diagnosis: Diagnosis) {
+        match diagnosis {
+            Diagnosis::Consumer => {
+                self.advice.finding = Some("Nearly all of the latest messages returned, so fix the consumer first");
+                self.send_rest();
+                self.inspect_returned();
+            }
+            Diagnosis::Messages { tolerance } => {
+                self.advice.finding =
+                    Some("Nearly all settled, so the fault is probably in the returned messages, not in the consumer");
+                self.send_others(Some(tolerance));
+                self.inspect_returned();
+                self.edit_or_dismiss_returned();
+            }
+            Diagnosis::Unclear => {
+                self.advice.finding = Some("It is unclear whether the consumer or the returned messages are at fault");
+                self.inspect_returned();
+                self.send_rest();
+                self.send_others(Some(Diagnosis::cautious_tolerance(&self.replay.spec, &progress(self.replay))));
+                self.edit_or_dismiss_returned();
+            }
+        }
+    }
+
+    /// Sends the returned messages together with the unsent ones, which keeps them in order.
+    fn send_rest(&mut self) {
+        let count = self.left.unsent + self.returned_here();
+        if count > 0 {
+            self.step(NextStepType::SendRest, "After the fix", count, format!("rest {}", self.name));
+        }
+    }
+
+    fn send_others(&mut self, tolerance: Option<Tolerance>) {
+        if self.left.unsent == 0 {
+            return;
+        }
+        let mut command = format!("rest {}", self.name);
+        if self.left.returned == 0 && tolerance.is_none() {
+            return self.step(NextStepType::SendRest, self.when_to_continue(), self.left.unsent, command);
+        }
+        command += " --skip-returned";
+        if let Some(tolerance) = tolerance {
+            command += &format!(" --tolerate {tolerance}");
+        }
+        let description = if tolerance.is_some() { "Send the others" } else { self.when_to_continue() };
+        self.step(NextStepType::SendOthers, description, self.left.unsent, command);
+        if let Some(step) = self.advice.steps.last_mut() {
+            step.tolerance = tolerance;
+        }
+    }
+
+    fn when_to_continue(&self) -> &'static str {
+        match reason(self.replay) {
+            _ if self.replay.spec.action == Action::Dismiss => "Dismiss the rest",
+            Some(Reason::DLQGone) => "Once the queue is recreated",
+            Some(Reason::Interrupted | Reason::Cancelled | Reason::SettledLate) => "Send the rest",
+            Some(Reason::SelectionChanged) => "Preview again",
+            _ => "After the fix",
+        }
+    }
+
+    fn inspect_returned(&mut self) {
+        let first = self.replay.status.as_ref().and_then(|status| status.returned.first());
+        if let Some(first) = first.filter(|_| self.left.returned > 0) {
+            let (partition, offset) = status::returned_dead_letter(self.replay, first);
+            let command = format!("message {} {partition}@{offset}", self.queue);
+            self.step(NextStepType::InspectReturned, "Inspect <it|one>", self.left.returned, command);
+        }
+    }
+
+    fn list_returned(&mut self) {
+        if self.returned_here() == 0 {
+            return self.inspect_returned();
+        }
+        self.note(self.left.returned, "The returned <message stays|messages stay> open");
+        let command = format!("messages {} --returned --remainder-of {}", self.queue, self.name);
+        self.step(NextStepType::InspectReturned, "List <it|them>", self.left.returned, command);
+    }
+
+    fn edit_or_dismiss_returned(&mut self) {
+        let count = self.returned_here();
+        if count == 0 {
+            return;
+        }
+        if let Some(first) = status::returned_addresses(self.replay).first() {
+            self.step(NextStepType::EditReturned, "Repair <it|one>", count, format!("edit {} {first}", self.queue));
+        }
+        let command = format!("dismiss {} --returned --remainder-of {}", self.queue, self.name);
+        self.step(NextStepType::DismissReturned, "Dismiss <it|them>", count, command);
+    }
+
+    /// A message that fails on another topic may become another group's dead letter, which this queue cannot select.
+    fn returned_here(&self) -> i64 {
+        let mut listed = self.replay.status.iter().flat_map(|status| &status.returned);
+        if listed.all(|returned| status::is_in_same_queue(self.replay, returned)) { self.left.returned } else { 0 }
+    }
+
+    /// Nothing links these messages to the replay, so neither `rest` nor `--returned` selects them.
+    fn returned_as_new(&mut self) {
+        let count = self.left.returned_as_new;
+        self.note(count, "The returned <message is|messages are> open as <a new one|new ones>, because <its dead letter does|their dead letters do> not name a source");
+        let listed = status::returned_addresses(self.replay);
+        if let Some(first) = listed.first() {
+            self.step(NextStepType::InspectNew, "Inspect <it|one>", count, format!("message {} {first}", self.queue));
+        }
+        if listed.len() as i64 == count {
+            let selection = format!("{} --message {}", self.queue, listed.join(","));
+            let target = Setting::target_flags(self.replay.spec.target.as_ref());
+            self.step(NextStepType::SendNew, "After the fix", count, format!("replay {selection}{target}"));
+            self.step(NextStepType::DismissNew, "Or dismiss <it|them>", count, format!("dismiss {selection}"));
+        }
+        if self.left.unsent > 0 {
+            self.step(
+                NextStepType::SendRest,
+                "Then the unsent <one|ones>",
+                self.left.unsent,
+                format!("rest {}", self.name),
+            );
+        }
+    }
+
+    fn step(&mut self, type_: NextStepType, description: &str, messages: i64, command: String) {
+        let description = pluralize(messages, description);
+        let recommended = self.advice.steps.is_empty();
+        self.advice.steps.push(NextStep { type_, description, command, messages, tolerance: None, recommended });
+    }
+
+    fn note(&mut self, count: i64, text: &str) {
+        self.advice.notes.push(pluralize(count, text));
+    }
+
+    fn watch(&self) -> Watch {
+        self.replay.status.as_ref().and_then(|status| status.watch.clone()).unwrap_or_default()
+    }
+
+    fn is_share_group(&self) -> bool {
+        self.replay.spec.dlq_ref.kind == QueueKind::ShareGroupDLQ
+    }
+}

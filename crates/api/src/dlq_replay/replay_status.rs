@@ -1,0 +1,95 @@
+//! Reads the status of a DLQReplay, whichever version of the operator wrote it.
+
+use super::{DLQReplay, Preview, Progress, Returned};
+use crate::outcome::{self, Reason};
+use crate::{Condition, conditions};
+
+pub fn conditions(replay: &DLQReplay) -> &[Condition] {
+    replay.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default()
+}
+
+/// Returns `None` if the replay has not been reconciled yet, or if the reason comes from a newer operator.
+pub fn reason(replay: &DLQReplay) -> Option<Reason> {
+    outcome::reason_of(conditions(replay))
+}
+
+/// Returns the message of the Succeeded condition.
+pub fn message(replay: &DLQReplay) -> &str {
+    conditions::find(conditions(replay), conditions::SUCCEEDED).map_or("", |condition| &condition.message)
+}
+
+pub fn is_finished(replay: &DLQReplay) -> bool {
+    outcome::is_finished(conditions(replay))
+}
+
+/// Returns whether the replay has finished with returned messages that it did not tolerate.
+pub fn has_stopped_with_returns(replay: &DLQReplay) -> bool {
+    is_finished(replay) && progress(replay).returned > 0 && reason(replay) != Some(Reason::WithinTolerance)
+}
+
+/// Returns how many messages the replay sent that may never have been processed.
+pub fn unconfirmed(replay: &DLQReplay) -> i64 {
+    let progress = progress(replay);
+    // Older operators report only these two parts.
+    progress.unconfirmed.unwrap_or(progress.uncertain + progress.expired)
+}
+
+pub fn preview(replay: &DLQReplay) -> Option<&Preview> {
+    replay.status.as_ref()?.preview.as_ref()
+}
+
+pub fn progress(replay: &DLQReplay) -> Progress {
+    replay.status.as_ref().and_then(|status| status.progress.clone()).unwrap_or_default()
+}
+
+/// Whether the replay sends messages whose dead letters do not name their source. Without a target, it skips them.
+pub fn lacks_coordinates(replay: &DLQReplay) -> bool {
+    target_topic(replay).is_some()
+        && preview(replay).is_some_and(|preview| preview.without_coordinates.unwrap_or(0) > 0)
+}
+
+/// Whether messages have returned that may be new ones now. Without coordinates, nothing links them to the replay.
+pub fn has_returned_as_new(replay: &DLQReplay) -> bool {
+    lacks_coordinates(replay) && progress(replay).returned > 0
+}
+
+/// Whether the replay closes its messages although it names a target, because they have no source and the group reads it.
+pub fn target_closes_messages(replay: &DLQReplay) -> bool {
+    preview(replay)
+        .is_some_and(|preview| preview.without_coordinates == Some(preview.messages) && preview.settlement.is_some())
+}
+
+/// Formats the new dead letters in the replay's own queue for `--message`. The status lists only the first ones.
+pub fn returned_addresses(replay: &DLQReplay) -> Vec<String> {
+    let entries = replay.status.iter().flat_map(|status| &status.returned);
+    let here = entries.filter(|entry| is_in_same_queue(replay, entry));
+    here.map(|entry| format!("{}@{}", entry.dead_letter_partition, entry.dead_letter_offset)).collect()
+}
+
+/// Returns the partition and offset of a returned message in the replay's own queue. If the message returned to another
+/// queue, this is its original dead letter.
+pub fn returned_dead_letter(replay: &DLQReplay, returned: &Returned) -> (i32, i64) {
+    if is_in_same_queue(replay, returned) {
+        (returned.dead_letter_partition, returned.dead_letter_offset)
+    } else {
+        (returned.partition, returned.offset)
+    }
+}
+
+pub fn is_in_same_queue(replay: &DLQReplay, returned: &Returned) -> bool {
+    // Older operators do not set `inSameQueue`.
+    let went_to_source = || {
+        replay.spec.target.as_ref().is_none_or(|target| target.topic.is_none() && target.group_id.is_none())
+            && preview(replay).is_some_and(|preview| preview.quotes.is_none())
+    };
+    returned.in_same_queue.unwrap_or_else(went_to_source)
+}
+
+/// Returns the message without advice. That of an older operator includes it.
+pub fn cause(replay: &DLQReplay) -> &str {
+    replay.status.as_ref().and_then(|status| status.cause.as_deref()).unwrap_or(message(replay))
+}
+
+pub fn target_topic(replay: &DLQReplay) -> Option<&str> {
+    replay.spec.target.as_ref()?.topic.as_deref()
+}
