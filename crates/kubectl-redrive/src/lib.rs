@@ -1,5 +1,15 @@
 //! `kubectl redrive`: an ordinary Kubernetes client that runs with the user's own permissions. All state lives in
 //! Kubernetes objects, so it is safe to close the terminal or to run several commands at once.
+//!
+//! A screen passes through these modules:
+//!
+//! 1. `args` parses the command line. The dashboard parses its URL parameters with the same types.
+//! 2. `api` calls Kubernetes. It reaches Kafka only by asking the operator, through a DLQQuery.
+//! 3. `views` turns the answers into one plain struct for each screen, which decides what is shown, in which order and in
+//!    which words. It does no I/O.
+//! 4. `terminal` renders that struct as text with commands, and `dashboard` as HTML with links and buttons.
+//!
+//! So `kubectl redrive why orders` and the findings on the page of `orders` are one `WhyReport`, and cannot disagree.
 
 mod api;
 mod args;
