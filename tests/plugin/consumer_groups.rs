@@ -155,7 +155,7 @@ async fn connect_queue_without_headers_needs_a_target_and_claims_no_more_than_it
     app.declare(&user, "sink", json!({"format": "Connect", "gracePeriodSeconds": 3})).await;
 
     user.expect_output("show sink", 0, &["The oldest was produced 3 h ago.", "2 not recorded (unknown)"]).await;
-    user.expect_output("message sink 0@0", 0, &["does not say where", "Produced 3 h ago"]).await;
+    user.expect_output("message sink 0@0", 0, &["does not say where", "(3 h ago) Produced."]).await;
     assert_eq!(user.json("export sink --limit 1", 0).await["failure"]["deadLetteredAt"], Value::Null);
     let blocked = user.run("preview sink", 4).await;
     assert_contains(&blocked, &["add --to TOPIC"]);

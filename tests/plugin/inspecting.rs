@@ -43,7 +43,7 @@ async fn queues_and_messages_are_listed_filtered_and_paged() {
     let spec = json!({"groupId": "g", "kafka": {"bindingSecret": {"name": "missing"}}});
     let broken = serde_json::from_value(json!({"metadata": {"name": "zz"}, "spec": spec})).expect("a valid queue");
     scenario.dlqs().create(&Default::default(), &broken).await.expect("the queue is created");
-    user.expect_output("", 0, &["LAST REPLAY zz ?", "kr-look/zz is not ready:", "kubectl redrive show zz"]).await;
+    user.expect_output("", 0, &["LAST REPLAY zz ?", "kr-look/zz: Not ready.", "kubectl redrive show zz"]).await;
 
     user.run("preview kr-look --key private-1 --key k1 --contains V1", 0).await;
     let report =

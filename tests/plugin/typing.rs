@@ -53,9 +53,13 @@ async fn flags_and_names_are_understood_or_corrected() {
         .await;
     user.expect_output("messages kr-typing --header app.id=ID-0", 0, &["with a different value"]).await;
 
-    let this_year = jiff::Timestamp::now().strftime("%Y-");
-    user.expect_output("message kr-typing 0@0", 0, &[&format!("Produced at {this_year}"), "Dead-lettered at 20"]).await;
-    user.expect_output("message kr-typing 0@1", 0, &["Produced at an unknown time"]).await;
+    let this_year = jiff::Timestamp::now().strftime("%Y-").to_string();
+    let shown = user.run("message kr-typing 0@0", 0).await;
+    for event in ["Produced to kr-typing.", "Failed"] {
+        assert!(shown.lines().any(|line| line.starts_with(&this_year) && line.contains(event)), "{shown}");
+    }
+    let out_of_range = "Unknown time Produced to kr-typing. The timestamp is out of range.";
+    user.expect_output("message kr-typing 0@1", 0, &[out_of_range]).await;
     assert_eq!(user.json("message kr-typing 0@1", 0).await["producedAt"], json!(null));
     assert_eq!(user.json("export kr-typing --message 0@1", 0).await["producedAt"], json!(null));
 }

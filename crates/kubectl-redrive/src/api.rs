@@ -1,7 +1,6 @@
 //! All calls to Kubernetes, shared by the commands and the dashboard. Nothing here prints or renders.
 
-mod auto_replay;
-pub mod check;
+mod check;
 mod cluster;
 pub mod connect;
 mod create;
@@ -14,7 +13,6 @@ mod kubectl;
 mod live;
 mod lookup;
 pub mod new_queues;
-mod open;
 mod permissions;
 mod query;
 mod queue;
@@ -23,21 +21,16 @@ mod remainder;
 mod replay;
 mod report;
 pub mod status;
-mod uncovered;
 mod watch;
-mod why;
 
-pub use auto_replay::AutoReplayView;
 pub use cluster::{Cluster, OPERATOR_TIMEOUT, Object, Scope, call, object_json, qualified_name};
 pub use diagnosis::diagnose;
 pub use edit::{Checked, MAX_DOCUMENT_BYTES, MessageToEdit};
 pub use live::{Liveness, ping_queues};
 pub use lookup::QueueList;
-pub use open::{Freshness, OpenSummary};
 pub use permissions::Permission;
-pub use queue::QueueView;
+pub use queue::{QueueView, names_topics};
 pub use queue_id::QueueId;
 pub use redrive_api::successor::{Successor, successor};
 pub use remainder::narrow_remainder;
 pub use replay::Control;
-pub use uncovered::Uncovered;

@@ -110,7 +110,7 @@ impl Failure {
             403 => FailureKind::Forbidden.with_message(format!("You are not allowed to {operation}: {cause}")),
             404 if is_unknown_kind => FailureKind::NotInstalled.with_message(format!(
                 "Could not {operation}: Redrive is not installed in this cluster, or is older than this plugin. \
-                 Install it, or use another --context."
+                 Install it, or check that this is the right cluster."
             )),
             404 => FailureKind::NotFound.with_message(format!("Could not {operation}: {cause}")),
             429 | 500.. => FailureKind::Unavailable.with_message(format!("Could not {operation}: {cause}")),

@@ -1,20 +1,17 @@
 //! The commands. Each calls the [`Cluster`] and prints the result as a [`Page`] or as structured data.
 
 mod advice;
-mod auto_replay;
 mod check;
 pub mod complete;
 mod control;
 mod create;
 mod diffs;
 mod edit;
-mod empty_columns;
 mod ending;
 mod export;
 mod filter_notes;
 mod flags;
 mod follow;
-mod header_hint;
 mod hints;
 mod log;
 mod lost;

@@ -1,13 +1,50 @@
-//! What the terminal and the dashboard both show. No I/O.
+//! One view model for each screen. It decides what is shown, in which order and in which words, and the terminal and the
+//! dashboard only lay it out and add their own commands or links. No I/O.
 
+pub mod activity;
 pub mod application;
 pub mod auto_replay;
+pub mod causes;
+pub mod check;
 pub mod edit;
 pub mod json_lines;
+pub mod message;
+pub mod messages;
 pub mod open;
 pub mod payload;
+pub mod progress;
+pub mod queue;
+pub mod queue_list;
 pub mod settlement;
 pub mod summary;
 pub mod text;
 pub mod uncertain;
+pub mod uncovered;
+pub mod why;
 pub mod yaml;
+
+use redrive_api::outcome::{Reason, Stage};
+
+/// The meaning of a color, most urgent first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Tone {
+    Attention,
+    Running,
+    Good,
+    Pending,
+    Plain,
+}
+
+impl Tone {
+    pub fn for_reason(reason: Option<Reason>) -> Self {
+        match reason.map(|reason| (reason, reason.stage())) {
+            Some((Reason::AllSettled | Reason::WithinTolerance, _)) => Self::Good,
+            Some((Reason::Suspended | Reason::DLQNotReady | Reason::WaitingForDLQ | Reason::KafkaUnreachable, _)) => {
+                Self::Attention
+            }
+            Some((_, Stage::Failed)) => Self::Attention,
+            Some((_, Stage::Working)) => Self::Running,
+            _ => Self::Plain,
+        }
+    }
+}

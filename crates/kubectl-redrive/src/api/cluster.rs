@@ -66,6 +66,8 @@ pub struct Cluster {
     pub namespace: String,
     /// See [`crate::args::ConnectionFlags::flags`].
     pub flags: String,
+    /// Whether the user is in a browser, and so cannot follow advice to add a flag.
+    pub is_for_dashboard: bool,
     /// The context's default namespace, which printed commands can omit.
     implied_namespace: Option<String>,
     pub(super) ambiguous: AmbiguousNames,
@@ -77,6 +79,7 @@ impl Cluster {
             client,
             namespace: namespace.into(),
             flags: flags.into(),
+            is_for_dashboard: false,
             implied_namespace: None,
             ambiguous: AmbiguousNames::default(),
         }
@@ -180,7 +183,8 @@ impl Cluster {
         let selector = format!("metadata.name={name}");
         let elsewhere = call("list names", all.list(&ListParams::default().fields(&selector))).await.ok()?;
         let namespace = elsewhere.items.first()?.namespace()?;
-        Some(format!(" There is one in {namespace}: add -n {namespace}."))
+        let remedy = if self.is_for_dashboard { String::new() } else { format!(": add -n {namespace}") };
+        Some(format!(" There is one in {namespace}{remedy}."))
     }
 
     /// Creates the object with a generated name that starts with the queue name.

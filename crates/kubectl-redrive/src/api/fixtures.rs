@@ -1,7 +1,9 @@
 //! Objects for unit tests.
 
-use redrive_api::dlq_query::MessageAnswer;
-use redrive_api::{DLQReplay, Progress, outcome::Reason};
+use super::QueueView;
+use super::queue::QueueObject;
+use redrive_api::dlq_query::{MessageAnswer, MessagesAnswer};
+use redrive_api::{DLQReplay, DlqRef, Progress, outcome::Reason};
 use serde_json::{Value, json};
 
 /// Builds a started replay of the queue `orders`. `spec` and `progress` hold the fields that differ from the defaults.
@@ -19,6 +21,24 @@ pub fn replay(name: &str, spec: Value, reason: &str, progress: Value) -> DLQRepl
         },
     });
     serde_json::from_value(object).expect("a DLQReplay")
+}
+
+/// Builds a condition that is true.
+pub fn condition(type_: &str, reason: &str, message: &str) -> Value {
+    json!({"type": type_, "status": "True", "reason": reason, "message": message, "lastTransitionTime": "2026-12-24T12:00:00Z"})
+}
+
+/// Builds a share group's queue, which is ready unless `status` has other conditions.
+pub fn queue(name: &str, status: Value) -> QueueView {
+    let object = json!({
+        "metadata": {"name": name, "namespace": "shop"},
+        "spec": {"groupId": name, "kafka": {"bootstrapServers": "kafka.invalid:9092"}},
+        "status": merge(json!({"conditions": [condition("Ready", "Ready", "")]}), status),
+    });
+    QueueView::new(
+        QueueObject::share(serde_json::from_value(object).expect("a ShareGroupDLQ")),
+        DlqRef::from(name).into(),
+    )
 }
 
 fn merge(mut base: Value, fields: Value) -> Value {
@@ -39,4 +59,10 @@ pub fn message(fields: Value) -> MessageAnswer {
         parent[name] = value.clone();
     }
     serde_json::from_value(answer).expect("a message")
+}
+
+/// Builds a list with the dead letter 0@7, whose message was produced as orders-1@5 and replayed as orders-1@81.
+pub fn returned_message_list() -> MessagesAnswer {
+    let fields = json!({"returns": 1, "firstSource": {"topic": "orders", "partition": 1, "offset": 5}});
+    MessagesAnswer { messages: vec![message(fields).message], ..MessagesAnswer::default() }
 }

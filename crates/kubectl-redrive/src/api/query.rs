@@ -5,7 +5,7 @@ use crate::args::{Address, Filters};
 use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::DeleteParams;
-use redrive_api::dlq_query::{MessagesQuestion, PagerError, QueryPager, Question};
+use redrive_api::dlq_query::{MessagesQuestion, PagerError, QueryPager, Question, WhyAnswer, WhyQuestion};
 use redrive_api::{DLQQuery, DlqRef, QueueKind, Selection};
 use serde_json::json;
 use std::time::{Duration, Instant};
@@ -72,6 +72,15 @@ impl Cluster {
                 queue.name()
             ))
         })
+    }
+
+    /// Compares the selected messages with neighbors that did not fail. Returns `None` if the installed Redrive is too old
+    /// for that. It requires the permission to read messages.
+    pub async fn why(&self, queue: &DlqRef, selection: Option<Selection>) -> Result<Option<WhyAnswer>, Failure> {
+        match self.query(queue, WhyQuestion { selection }).await {
+            Err(failure) if failure.is_unknown_query() => Ok(None),
+            result => result.map(Some),
+        }
     }
 
     async fn wait_for_result(&self, mut query: DLQQuery, mut on_wait: impl FnMut(&str)) -> Result<DLQQuery, Failure> {

@@ -1,22 +1,18 @@
-//! The plugin's view of a queue of either kind. No I/O.
+//! A queue of either kind, behind one set of accessors. No I/O.
 
 use super::new_queues::Template;
-use super::{AutoReplayView, OpenSummary, QueueId, object_json, qualified_name, status};
+use super::{QueueId, object_json, qualified_name, status};
 use crate::args::resolve_dead_letter_topic;
 use crate::failure::Failure;
-use crate::views::text::sentence;
 use jiff::Timestamp;
-use kube::ResourceExt;
-use redrive_api::dlq_query::OpenCount;
 use redrive_api::outcome::Reason;
 use redrive_api::{
-    Action, AutoReplay, Backlog, BrokerStatus, Condition, ConsumerGroupDLQ, CopyFidelity, DLQReplay, DLQReplaySpec,
-    DeadLetterFormat, DeadLetterTime, Kafka, Provisioner, QueueResource, Selection, ShareGroupDLQ, ShareGroupDLQStatus,
-    conditions,
+    Action, AutoReplay, AutoReplayStatus, Backlog, BrokerStatus, Condition, ConsumerGroupDLQ, CopyFidelity, DLQReplay,
+    DLQReplaySpec, DeadLetterFormat, DeadLetterTime, Kafka, Provisioner, QueueResource, Selection, ShareGroupDLQ,
+    ShareGroupDLQStatus, conditions,
 };
 use serde_json::Value;
 use std::borrow::Cow;
-use std::cmp::Reverse;
 
 pub(super) enum QueueObject {
     Share(Box<ShareGroupDLQ>),
@@ -96,7 +92,7 @@ impl QueueView {
         self.object.resource().kafka()
     }
 
-    pub(super) fn broker(&self) -> Option<&BrokerStatus> {
+    pub fn broker(&self) -> Option<&BrokerStatus> {
         self.status()?.broker.as_ref()
     }
 
@@ -152,11 +148,6 @@ impl QueueView {
         self.status()?.backlog.as_ref()
     }
 
-    /// Returns the open messages and their deadline, from a query's `live` count if there is one, or else from the status.
-    pub fn open(&self, live: Option<&OpenCount>, is_operator_down: bool) -> Option<OpenSummary> {
-        OpenSummary::new(live, self.backlog(), is_operator_down || self.not_ready_message().is_some())
-    }
-
     /// Makes addresses such as `dlq.orders-0@3` select offsets of this queue's dead-letter topic.
     pub fn resolve(&self, selection: Option<Selection>) -> Result<Option<Selection>, Failure> {
         let Some(mut selection) = selection else { return Ok(None) };
@@ -202,59 +193,22 @@ impl QueueView {
     }
 
     /// Returns `None` if automatic replay is off.
-    pub fn auto_replay(&self) -> Option<AutoReplayView<'_>> {
-        let status = self.status().and_then(|status| status.auto_replay.as_deref());
-        Some(AutoReplayView { policy: self.policy.as_ref()?, status, has_causes: !self.id.is_consumer_group() })
+    pub fn auto_replay_policy(&self) -> Option<&AutoReplay> {
+        self.policy.as_ref()
+    }
+
+    /// Returns `None` until the operator has seen the policy. An older operator never does.
+    pub fn auto_replay_status(&self) -> Option<&AutoReplayStatus> {
+        self.policy.as_ref().and(self.status()?.auto_replay.as_deref())
     }
 
     pub fn parked_count(&self) -> i64 {
-        self.auto_replay().map_or(0, AutoReplayView::parked)
+        self.auto_replay_status().map_or(0, |status| status.parked)
     }
 
     /// Whether setting `copyRecords` would keep messages from getting lost.
     pub fn lacks_copy_records(&self) -> bool {
         matches!(&self.object, QueueObject::Share(queue) if !queue.spec.copy_records)
-    }
-
-    /// Returns why the queue is not Ready, or why it needs attention even though it is Ready.
-    pub fn problem(&self) -> Option<&str> {
-        let caveat = self.condition(conditions::READY).filter(|ready| ready.reason != conditions::READY);
-        self.not_ready_message().or(caveat.map(|ready| ready.message.as_str()))
-    }
-
-    /// Returns the SchemasReady condition, which only a queue with payload settings has.
-    pub(super) fn schemas_ready(&self) -> Option<&Condition> {
-        self.condition(conditions::SCHEMAS_READY)
-    }
-
-    /// Returns the Degraded message, or else the message of a Ready condition that has a caveat.
-    pub fn warning(&self) -> Option<&str> {
-        let if_true = |type_| self.condition(type_).filter(|condition| condition.status == "True");
-        let caveat = if_true(conditions::READY).filter(|ready| ready.reason != "Ready");
-        if_true(conditions::DEGRADED).or(caveat).map(|condition| condition.message.as_str())
-    }
-
-    /// Warns that a replay started now would send later, possibly when nobody is watching.
-    pub fn delay_warning(&self, replays: &[DLQReplay]) -> Option<String> {
-        if let Some(cause) = self.not_ready_message() {
-            let cause = sentence(cause);
-            return Some(format!(
-                "{} is not ready. A replay waits until it is, then starts automatically.\n{cause}",
-                self.name()
-            ));
-        }
-        let running = self.latest_replay(replays).filter(|replay| !status::is_finished(replay))?;
-        Some(format!(
-            "{} has not finished. A replay waits for it, then starts automatically, unless that one has sent any of the same messages.",
-            running.name_any()
-        ))
-    }
-
-    /// Returns a sort key that puts the queues that most need attention first.
-    pub fn urgency(&self) -> impl Ord + use<> {
-        let is_not_ready = self.not_ready_message().is_some();
-        let severity = (is_not_ready, self.open_count().unwrap_or(i64::MAX), self.warning().is_some());
-        (Reverse(severity), self.namespace().to_owned(), self.name().to_owned())
     }
 
     /// Returns this queue's started replays: first the active one, then those waiting for it, then the finished ones.
@@ -277,7 +231,7 @@ impl QueueView {
         self.replays(all).first().copied()
     }
 
-    fn condition(&self, type_: &str) -> Option<&Condition> {
+    pub fn condition(&self, type_: &str) -> Option<&Condition> {
         conditions::find(self.object.resource().conditions(), type_)
     }
 
@@ -286,6 +240,6 @@ impl QueueView {
     }
 }
 
-pub(super) fn names_topics(selection: &Selection) -> bool {
+pub fn names_topics(selection: &Selection) -> bool {
     !selection.source_offsets.is_empty() || !selection.exclude_source_offsets.is_empty()
 }

@@ -4,19 +4,17 @@ use super::context::{MAX_CONCURRENT_REQUESTS, RequestContext, VisibleObjects};
 use super::events;
 use super::page::{Fragment, Page, render};
 use super::params::Params;
-use super::view::{self, Pager, Tone};
+use super::view::{self, Pager};
 use crate::api::{Cluster, QueueId, status};
 use crate::args::TypedName;
 use crate::failure::Failure;
+use crate::views::activity::{self, ActivityRow};
 use crate::views::summary;
 use askama::Template;
 use futures::{StreamExt, stream};
-use jiff::Timestamp;
-use kube::ResourceExt;
-use redrive_api::dlq_query::{Activity, ActivityQuestion, MAX_LIMIT};
+use redrive_api::dlq_query::{ActivityQuestion, MAX_LIMIT};
 use redrive_api::{Action, DLQReplay, DlqRef};
 use std::cmp::Reverse;
-use std::collections::HashSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 /// How many queues' ledgers are read for one page.
@@ -36,28 +34,9 @@ struct ActivityPage<'a> {
 #[derive(Template)]
 #[template(path = "log.html")]
 struct Log {
-    rows: Vec<Row>,
+    rows: Vec<ActivityRow>,
     pager: Pager,
     notes: Vec<String>,
-}
-
-struct Row {
-    uid: String,
-    at: Timestamp,
-    /// `None` if the DLQReplay was deleted and only the ledger entry remains.
-    link: Option<String>,
-    queue: String,
-    by: String,
-    summary: String,
-    reason: String,
-    tone: Tone,
-    outcome: String,
-}
-
-impl Row {
-    fn when(&self) -> String {
-        view::utc_time(self.at)
-    }
 }
 
 pub async fn page(context: RequestContext) -> Result<Page, Failure> {
@@ -108,69 +87,37 @@ async fn visible(context: &RequestContext) -> Result<VisibleObjects, Failure> {
 }
 
 /// Returns a queue's ledger entries, and a note if they are incomplete.
-async fn ledger(cluster: Cluster, id: QueueId, limit: i32) -> (Vec<Row>, Option<String>) {
+async fn ledger(cluster: Cluster, id: QueueId, limit: i32) -> (Vec<ActivityRow>, Option<String>) {
     let queue = format!("{}/{}", cluster.namespace, id.label());
     match cluster.query(&id, ActivityQuestion { limit: Some(limit), cursor: None }).await {
         Ok(answer) => {
             let truncation_note = (answer.replays.len() >= limit as usize)
                 .then(|| format!("Showing the last {limit} entries of {queue}."));
-            (answer.replays.iter().map(|entry| ledger_row(entry, &queue)).collect(), truncation_note)
+            (
+                answer.replays.iter().map(|entry| ActivityRow::from_ledger(entry, queue.clone(), &[])).collect(),
+                truncation_note,
+            )
         }
         Err(failure) => (Vec::new(), Some(format!("Deleted replays of {queue} are not shown. {failure}"))),
     }
 }
 
-fn log(mut rows: Vec<Row>, notes: Vec<String>, params: &Params) -> Log {
-    let mut seen = HashSet::new();
-    let search = params.text("find");
+fn log(mut rows: Vec<ActivityRow>, notes: Vec<String>, params: &Params) -> Log {
+    activity::arrange(&mut rows, |row| row);
     rows.retain(|row| {
-        seen.insert(row.uid.clone())
-            && view::matches_search(search, &[&row.queue, &row.by, &row.summary, &row.reason, &row.outcome])
+        let [by, reason] = [&row.by, &row.reason].map(|text| text.as_deref().unwrap_or_default());
+        view::matches_search(params.text("find"), &[&row.queue, by, &row.description, reason, &row.outcome])
     });
-    rows.sort_by_key(|row| Reverse(row.at));
     let (rows, pager) = view::paged(rows, params, "/activity");
     Log { rows, pager, notes }
 }
 
-fn replay_row(cluster: &Cluster, replay: &DLQReplay) -> Row {
+fn replay_row(cluster: &Cluster, replay: &DLQReplay) -> ActivityRow {
+    let namespace = replay.metadata.namespace.as_deref().unwrap_or_default();
+    let mut row = ActivityRow::from_replay(replay, format!("{namespace}/{}", cluster.queue_of(replay).label()));
     // A running replay is shown without counts. Each change of the outcome text makes the page reread the ledger.
-    let running = if status::is_running(replay) { status::reason(replay).map(summary::reason_label) } else { None };
-    Row {
-        uid: replay.uid().unwrap_or_default(),
-        at: status::start_time(replay).unwrap_or_default(),
-        link: Some(view::replay_path(replay)),
-        queue: format!("{}/{}", replay.namespace().unwrap_or_default(), cluster.queue_of(replay).label()),
-        by: status::requested_by(replay).unwrap_or_default().into(),
-        summary: summary(
-            replay.spec.action,
-            status::progress(replay).selected,
-            &view::targets(replay),
-            replay.spec.edit.is_some(),
-        ),
-        reason: replay.spec.reason.clone().unwrap_or_default(),
-        tone: Tone::for_reason(status::reason(replay)),
-        outcome: view::capitalize(running.unwrap_or(&summary::brief(replay))),
+    if let Some(reason) = status::reason(replay).filter(|_| status::is_running(replay)) {
+        row.outcome = summary::reason_label(reason).into();
     }
-}
-
-fn ledger_row(entry: &Activity, queue: &str) -> Row {
-    Row {
-        uid: entry.uid.clone(),
-        at: entry.started_at.0,
-        link: None,
-        queue: queue.into(),
-        by: status::recorded_requester(entry).unwrap_or_default().into(),
-        summary: summary(entry.action, entry.selected.cast_signed(), &entry.targets, entry.edit.is_some()),
-        reason: entry.reason.clone().unwrap_or_default(),
-        tone: Tone::for_reason(entry.end.as_ref().and_then(|end| end.reason.parse().ok())),
-        outcome: view::capitalize(&summary::brief_from_ledger(entry)),
-    }
-}
-
-fn summary(action: Action, selected: i64, targets: &[String], has_edit: bool) -> String {
-    match action {
-        Action::Dismiss => format!("Dismissal of {}", view::messages(selected)),
-        _ if has_edit => format!("Edited replay of {}{}", view::messages(selected), view::to_topics(targets)),
-        _ => format!("Replay of {}{}", view::messages(selected), view::to_topics(targets)),
-    }
+    row
 }

@@ -3,8 +3,8 @@
 use super::context::RequestContext;
 use super::page::{Fragment, Page, render};
 use crate::api::Scope;
-use crate::api::check::{Finding, Verdict};
 use crate::failure::Failure;
+use crate::views::check::{CheckResult, Verdict};
 use askama::Template;
 use axum::response::{IntoResponse, Response};
 
@@ -17,8 +17,8 @@ struct Check<'a> {
 
 #[derive(Template)]
 #[template(path = "findings.html")]
-struct Findings {
-    findings: Vec<Finding>,
+struct CheckResults {
+    findings: Vec<CheckResult>,
 }
 
 pub async fn page(mut context: RequestContext) -> Result<Page, Failure> {
@@ -34,7 +34,7 @@ pub async fn page(mut context: RequestContext) -> Result<Page, Failure> {
 }
 
 pub async fn fragment(context: RequestContext) -> Fragment {
-    render(&Findings { findings: context.cluster.check(None).await? })
+    render(&CheckResults { findings: context.cluster.check(None).await? })
 }
 
 pub async fn report(context: RequestContext) -> Result<Response, Failure> {

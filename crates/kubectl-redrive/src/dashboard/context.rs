@@ -59,7 +59,8 @@ impl FromRequestParts<Arc<Auth>> for RequestContext {
             Ok(Path(segments)) => segments,
             Err(_) => (params.get("namespace").unwrap_or(&login.cluster.namespace).trim().into(), String::new()),
         };
-        let cluster = login.cluster.in_namespace(&namespace);
+        let mut cluster = login.cluster.in_namespace(&namespace);
+        cluster.is_for_dashboard = true;
         let mut queue = DlqRef::from("").into();
         if parts.uri.path().starts_with("/queues/") {
             let typed = TypedName::from_url(&name);

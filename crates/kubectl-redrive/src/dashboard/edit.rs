@@ -9,14 +9,11 @@ use super::{flags, replace};
 use crate::api::{Permission, status};
 use crate::args::EditFlags;
 use crate::failure::Failure;
-use crate::views::payload::{Part, position};
+use crate::views::edit::{EditSamples, outcomes};
+use crate::views::messages::MessageLabel;
 use crate::views::text::number;
 use askama::Template;
-use redrive_api::dlq_query::{EditDiff, Message};
 use redrive_api::{DLQReplay, DLQReplaySpec, Edit, EditPreview, Preview};
-
-/// How many changed messages are shown at first.
-const FIRST_SHOWN: usize = 3;
 
 #[derive(Template)]
 #[template(path = "edit.html")]
@@ -85,19 +82,7 @@ fn fields(edit: Edit) -> [(&'static str, &'static str, &'static str, Vec<String>
 
 impl Counts {
     fn new(edit: &EditPreview, skip_unchanged: bool) -> Self {
-        let mut outcomes = vec![
-            (Tone::Good, "Changed", edit.changed, "to send with the edit"),
-            (
-                Tone::Pending,
-                "Unchanged",
-                edit.unchanged,
-                if skip_unchanged { "stay open" } else { "to send as they are" },
-            ),
-            (Tone::Attention, "Cannot be edited", edit.failed, "never sent unedited"),
-        ];
-        if edit.already_edited > 0 {
-            outcomes.insert(1, (Tone::Running, "Already edited", edit.already_edited, "to send again"));
-        }
+        let outcomes = outcomes(edit, skip_unchanged);
         Self {
             bar: Bar::stacked(outcomes.iter().map(|(tone, _, count, _)| (*tone, *count)).collect()),
             outcomes: outcomes
@@ -119,48 +104,26 @@ pub fn apply_form(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failure
 
 #[derive(Template)]
 #[template(path = "changes.html")]
-struct Changes {
-    changed: Vec<Row>,
-    total_changed: String,
-    more_url: Option<String>,
-    failed: Vec<Row>,
-    total_failed: String,
+struct Changes<'a> {
+    samples: EditSamples<'a>,
+    counts: EditPreview,
+    more_url: String,
+    queue_path: String,
 }
 
-struct Row {
-    key: String,
-    source: String,
-    url: String,
-    replace_url: String,
-    diff: EditDiff,
+impl Changes<'_> {
+    fn message_url(&self, label: &MessageLabel) -> String {
+        Params::default().with("open", &label.position).url(&self.queue_path)
+    }
 }
 
 pub async fn changes(context: RequestContext) -> Fragment {
     let replay = context.cluster.replay(&context.name).await?;
-    let counts = status::preview(&replay).and_then(|preview| preview.edit.clone()).unwrap_or_default();
-    let queue_path = context.queue_path_of(&replay);
     let samples = context.cluster.edit_samples(&replay).await?;
-    let (failed, mut changed): (Vec<_>, Vec<_>) =
-        samples.iter().filter_map(|message| row(message, &queue_path)).partition(|row| row.diff.error.is_some());
-    let has_more = changed.len() > FIRST_SHOWN && !context.params.has("more");
-    if has_more {
-        changed.truncate(FIRST_SHOWN);
-    }
     render(&Changes {
-        changed,
-        total_changed: number(counts.changed),
-        more_url: has_more.then(|| Params::default().with("more", "on").url(&view::replay_path(&replay))),
-        failed,
-        total_failed: number(counts.failed),
-    })
-}
-
-fn row(message: &Message, queue_path: &str) -> Option<Row> {
-    Some(Row {
-        key: Part::key(message).line(),
-        source: message.source.to_string(),
-        url: Params::default().with("open", position(message)).url(queue_path),
-        replace_url: replace::url(queue_path, &position(message)),
-        diff: message.edit.clone()?,
+        samples: EditSamples::new(&samples, context.params.has("more")),
+        counts: status::preview(&replay).and_then(|preview| preview.edit.clone()).unwrap_or_default(),
+        more_url: Params::default().with("more", "on").url(&view::replay_path(&replay)),
+        queue_path: context.queue_path_of(&replay),
     })
 }

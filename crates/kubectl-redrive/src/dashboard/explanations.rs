@@ -3,7 +3,7 @@
 
 use super::context::RequestContext;
 use super::queue;
-use crate::api::Permission;
+use crate::api::{Permission, QueueView};
 use crate::failure::{Failure, FailureKind};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
@@ -29,9 +29,9 @@ type Pending = Shared<BoxFuture<'static, Explanation>>;
 
 /// Oldest first.
 #[derive(Default)]
-pub struct Explanations(Mutex<VecDeque<Entry>>);
+pub struct Explanations(Mutex<VecDeque<CachedExplanation>>);
 
-struct Entry {
+struct CachedExplanation {
     /// The queue's UID.
     queue: String,
     version: String,
@@ -40,27 +40,27 @@ struct Entry {
 }
 
 #[derive(Clone, Copy)]
-enum Freshness {
+enum Reuse {
     Current,
     Recent,
 }
 
 impl RequestContext {
-    /// Explains the queue's open messages as they are now.
-    pub async fn explanation(&self, queue: &DlqRef) -> Explanation {
-        self.explain(queue, Freshness::Current).await
+    /// Returns the queue, and explains its open messages as they are now.
+    pub async fn explanation(&self, queue: &DlqRef) -> Result<(QueueView, Option<Arc<WhyAnswer>>), Failure> {
+        self.explain(queue, Reuse::Current).await
     }
 
     /// Returns findings that may be some minutes old. It returns none if they are slow or fail, which the findings'
     /// own fragment reports.
     pub async fn recent_findings(&self, queue: &DlqRef) -> Vec<Finding> {
-        match timeout(RECENT_TIMEOUT, self.explain(queue, Freshness::Recent)).await {
-            Ok(Ok(Some(answer))) => answer.findings.clone(),
+        match timeout(RECENT_TIMEOUT, self.explain(queue, Reuse::Recent)).await {
+            Ok(Ok((_, Some(answer)))) => answer.findings.clone(),
             _ => Vec::new(),
         }
     }
 
-    async fn explain(&self, id: &DlqRef, freshness: Freshness) -> Explanation {
+    async fn explain(&self, id: &DlqRef, reuse: Reuse) -> Result<(QueueView, Option<Arc<WhyAnswer>>), Failure> {
         // A cached result must not outlive the permission to read it.
         let (queue, denial) =
             tokio::try_join!(self.cluster.queue(id), self.missing_permission(Permission::ReadMessages, id))?;
@@ -70,7 +70,7 @@ impl RequestContext {
         let version = queue::version(&queue, &[]);
         let mut entries = self.login.explanations.0.lock().await;
         entries.retain(|entry| entry.started.elapsed() < RECENT_TTL);
-        let cached = entries.iter().find(|entry| entry.queue == queue.uid() && entry.is_usable(&version, freshness));
+        let cached = entries.iter().find(|entry| entry.queue == queue.uid() && entry.is_usable(&version, reuse));
         let result = match cached {
             Some(entry) => entry.result.clone(),
             None => {
@@ -79,7 +79,7 @@ impl RequestContext {
                 if entries.len() == MAX_CACHED_QUEUES {
                     entries.pop_front();
                 }
-                entries.push_back(Entry {
+                entries.push_back(CachedExplanation {
                     queue: queue.uid().into(),
                     version,
                     started: Instant::now(),
@@ -89,7 +89,7 @@ impl RequestContext {
             }
         };
         drop(entries);
-        result.await
+        Ok((queue, result.await?))
     }
 
     fn start_query(&self, queue: &DlqRef) -> Pending {
@@ -102,12 +102,12 @@ impl RequestContext {
     }
 }
 
-impl Entry {
-    fn is_usable(&self, version: &str, freshness: Freshness) -> bool {
-        match (freshness, self.result.peek()) {
-            (Freshness::Recent, _) => true,
-            (Freshness::Current, None) => self.version == version,
-            (Freshness::Current, Some(result)) => {
+impl CachedExplanation {
+    fn is_usable(&self, version: &str, reuse: Reuse) -> bool {
+        match (reuse, self.result.peek()) {
+            (Reuse::Recent, _) => true,
+            (Reuse::Current, None) => self.version == version,
+            (Reuse::Current, Some(result)) => {
                 result.is_ok() && self.version == version && self.started.elapsed() < CURRENT_TTL
             }
         }

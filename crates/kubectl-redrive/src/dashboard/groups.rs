@@ -1,15 +1,17 @@
 //! The queue page fragment that counts the matching messages: the timeline, the causes and the bulk actions.
 
-use super::causes::{CauseLink, MAX_CAUSES, causes, exceptions};
 use super::context::RequestContext;
-use super::open::OpenHeadline;
 use super::page::{Fragment, render};
 use super::params::Params;
+use super::queue::OpenHeadline;
 use super::timeline::{Series, Timeline, Window};
 use super::{export, flags, view};
-use crate::api::{OpenSummary, Permission, QueueView, Scope, status};
+use crate::api::{Permission, QueueView, Scope, status};
 use crate::failure::{Failure, unless_forbidden};
-use crate::views::{open, summary, text, uncertain};
+use crate::views::causes::{self, CauseRow, CauseTable, MAX_CAUSES};
+use crate::views::open::OpenSummary;
+use crate::views::queue::QueueSummary;
+use crate::views::{summary, text, uncertain};
 use askama::Template;
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Bucket, GroupsAnswer, GroupsQuestion};
@@ -21,11 +23,11 @@ const MAX_BACKGROUND_MESSAGES: i64 = 100_000;
 
 #[derive(Template)]
 #[template(path = "groups.html")]
-struct Groups {
+struct Groups<'a> {
     open: OpenHeadline,
     timeline: Option<Timeline>,
     is_consumer_group: bool,
-    causes: Vec<CauseLink>,
+    causes: Vec<CauseLink<'a>>,
     notes: Vec<String>,
     /// A warning about unconfirmed messages, and the URL that lists them.
     unconfirmed: Option<(String, String)>,
@@ -38,6 +40,13 @@ struct Groups {
     bulk: BulkActions,
     preview_denial: Option<String>,
     dismiss_denial: Option<String>,
+}
+
+struct CauseLink<'a> {
+    row: &'a CauseRow<'a>,
+    /// Filters by the cause, or removes that filter if it is applied.
+    link: String,
+    is_chosen: bool,
 }
 
 /// The buttons that act on all matching messages.
@@ -78,27 +87,24 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let window = Window::choose(params.text("range"), period, oldest_time(&queue, &selection), now);
     let (counts, background) = count_with_background(&context, &queue, &selection, &window).await?;
     let answer = &counts.answer;
-    let open = open_summary(&queue, &selection, &counts);
-    let lost = open.as_ref().map_or(0, |open| open.lost);
+    let open = OpenSummary::above_table(&queue, answer, !is_filtered(&selection) && counts.uncounted.is_none());
+    let summary = QueueSummary::new(&queue, open.clone(), now);
+    let table = CauseTable::new(&queue, &answer.groups, MAX_CAUSES);
     let path = context.queue_path();
     let series = series(&selection, answer, &background, open.as_ref());
     let events = events(&queue, &replays.unwrap_or_default());
     let has_failures = series.iter().any(|series| !series.buckets.is_empty());
     let title = if queue.has_original_timestamps() { "Failed messages, by time produced" } else { "Failures" };
     render(&Groups {
-        open: OpenHeadline::for_fragment(&queue, open.as_ref()),
+        open: OpenHeadline::new(&summary, true),
         timeline: has_failures.then(|| Timeline::new(window, &series, events, period, &params, &path).titled(title)),
         is_consumer_group: id.is_consumer_group(),
-        causes: if id.is_consumer_group() {
-            exceptions(&answer.groups, &params, &path)
-        } else {
-            causes(&answer.groups, &flags::parse(&params)?, &params, &path)
-        },
-        notes: notes(&counts, open.is_none()),
+        causes: cause_links(&table, &params, &path),
+        notes: notes(&table, &counts, open.is_none()),
         unconfirmed: unconfirmed_warning(&selection, answer, open.as_ref())
             .map(|warning| (warning, Params::default().with("unconfirmed", "on").url(&path))),
         lists_unconfirmed: selection.unconfirmed && answer.messages > 0,
-        lost: (lost > 0).then(|| (open::lost(lost), format!("{path}/lost"))),
+        lost: summary.lost_warning().map(|warning| (warning, format!("{path}/lost"))),
         matching: matching(&selection, &counts, open.as_ref()),
         filter_notes: view::filter_notes(answer.filters.as_ref()),
         bulk: bulk_actions(&counts, &params, &path),
@@ -190,18 +196,14 @@ fn events(queue: &QueueView, replays: &[DLQReplay]) -> Vec<(Timestamp, String)> 
     queue.replays(replays).into_iter().filter_map(event).collect()
 }
 
-/// Returns the queue's open count, made to agree with the counts on this screen if they cover the whole queue.
-fn open_summary(queue: &QueueView, selection: &Selection, counts: &Counts) -> Option<OpenSummary> {
-    let answer = &counts.answer;
-    let open = queue.open(answer.open.as_ref(), false);
-    let is_unknown = queue.backlog().is_some_and(|backlog| backlog.not_replayed.is_none());
-    // While the operator is still counting, its answer does not report the unconfirmed messages.
-    let knows_unconfirmed =
-        answer.open.is_some() || answer.uncertain.is_some() || open.as_ref().is_none_or(|open| open.unconfirmed == 0);
-    if is_filtered(selection) || is_unknown || !knows_unconfirmed || counts.uncounted.is_some() {
-        return open;
+fn cause_links<'a>(table: &'a CauseTable<'a>, params: &Params, path: &str) -> Vec<CauseLink<'a>> {
+    let mut links = Vec::new();
+    for row in table.rows.iter().filter(|row| !row.filters.is_empty()) {
+        let is_chosen = row.filters.iter().all(|(name, value)| params.all(name) == [*value]);
+        let target = if is_chosen { params.without(&causes::FILTER_NAMES) } else { params.with_all(&row.filters) };
+        links.push(CauseLink { row, link: target.url(path), is_chosen });
     }
-    Some(OpenSummary::agreeing_with(open, answer))
+    links
 }
 
 fn unconfirmed_warning(selection: &Selection, answer: &GroupsAnswer, open: Option<&OpenSummary>) -> Option<String> {
@@ -240,11 +242,8 @@ fn bulk_actions(counts: &Counts, params: &Params, path: &str) -> BulkActions {
     }
 }
 
-fn notes(counts: &Counts, is_open_unknown: bool) -> Vec<String> {
-    let mut notes = Vec::new();
-    if counts.answer.groups.len() > MAX_CAUSES {
-        notes.push(format!("Showing the {MAX_CAUSES} largest of {} causes.", counts.answer.groups.len()));
-    }
+fn notes(table: &CauseTable<'_>, counts: &Counts, is_open_unknown: bool) -> Vec<String> {
+    let mut notes = Vec::from_iter(table.truncation.clone());
     if let Some(left) = counts.uncounted {
         let left = view::messages(left);
         notes.push(format!("The oldest {left} are not in these counts or the timeline. A preview counts all."));

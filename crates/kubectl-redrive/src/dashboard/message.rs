@@ -1,22 +1,23 @@
 //! The detail view of one message.
 
 use super::context::RequestContext;
-use super::findings::FindingView;
 use super::page::{Fragment, render};
 use super::params::Params;
+use super::syntax::Code;
 use super::value::{self, Highlights, ValueView, View};
-use super::{columns, history, messages, replace, view};
-use crate::api::{Permission, QueueView};
+use super::{columns, replace, view};
+use crate::api::Permission;
 use crate::args::{Address, OffsetRange};
 use crate::failure::{Failure, FailureKind};
+use crate::views::message::{MessageDetails, origin};
 use crate::views::payload::{self, Part};
-use crate::views::{application, uncertain};
+use crate::views::text::{capitalize, number};
 use askama::Template;
 use axum::response::{IntoResponse, Response};
 use redrive_api::dlq_query::{
     Content, Finding, Message, MessageAnswer, MessageQuestion, MessageState, MessagesQuestion, Origin, QueryPager,
 };
-use redrive_api::{QueueKind, Selection, clip};
+use redrive_api::{Selection, clip};
 use redrive_payload::{Column, Filter};
 
 const MAX_HEADERS: usize = 100;
@@ -27,31 +28,17 @@ const MAX_TRACE_CHARS: usize = 32 * 1024;
 
 #[derive(Template)]
 #[template(path = "message.html")]
-struct MessageDetail {
-    key: String,
+struct MessagePanel<'a> {
+    details: &'a MessageDetails,
     key_warnings: Vec<String>,
-    position: String,
-    /// The record that failed, as the consumer's log names it.
-    source: String,
-    state_label: &'static str,
     /// The URL that previews a replay or a dismissal of this message alone.
     preview_url: String,
     edit_url: String,
-    is_closed: bool,
     preview_denial: Option<String>,
     dismiss_denial: Option<String>,
     value: Option<ValueView>,
-    origin: &'static str,
-    /// The broker's cause, or the class of the application's exception.
-    cause: String,
-    /// The exception's message. `None` if a broker wrote the dead letter.
-    exception: Option<String>,
-    notes: Vec<&'static str>,
-    trace: String,
     /// The findings that are true for this message.
-    findings: Vec<FindingView>,
-    /// The time and description of each event, oldest first.
-    history: Vec<(String, String)>,
+    findings: Vec<&'a Finding>,
     headers: Vec<(String, String)>,
     more_headers: usize,
     properties: Vec<(&'static str, String)>,
@@ -75,41 +62,23 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let results = candidates.iter().zip(&message.columns);
     let findings: Vec<_> = results.filter(|(_, result)| is_true(result.as_ref())).map(|(finding, _)| finding).collect();
     let path = context.queue_path();
-    let position = payload::position(message);
-    let is_closed = matches!(message.state, MessageState::Replayed | MessageState::Dismissed);
-    let origin = match message.origin {
-        Origin::Copy if id.is_consumer_group() => {
-            application::copy_note(queue.as_ref().and_then(QueueView::copy_fidelity))
-        }
-        other => origin(other),
-    };
-    let is_source_known = !queue.is_some_and(|queue| queue.is_unknown_source(&message.source.topic));
-    render(&MessageDetail {
-        key: clip(&Part::key(message).line(), MAX_LINE_CHARS),
+    let mut details = MessageDetails::new(&answer, id.kind, queue.as_ref());
+    details.label.key = clip(&details.label.key, MAX_LINE_CHARS);
+    details.trace = clip(&details.trace, MAX_TRACE_CHARS);
+    let position = &details.label.position;
+    render(&MessagePanel {
+        details: &details,
         key_warnings: Part::key(message).warnings(),
-        source: message.source.to_string(),
-        state_label: messages::state_label(message),
         preview_url: selection_params(message).url(&format!("{path}/preview")),
-        edit_url: replace::url(&path, &position),
-        is_closed,
+        edit_url: replace::url(&path, position),
         preview_denial,
-        dismiss_denial: if is_closed { Some("This message is already closed.".into()) } else { dismiss_denial },
+        dismiss_denial: if details.is_closed { Some("This message is already closed.".into()) } else { dismiss_denial },
         value: ValueView::new(Part::value(message), &highlights(params, &findings), params, &path),
-        origin,
-        cause: match id.kind {
-            QueueKind::ShareGroupDLQ => view::cause(message.cause).into(),
-            QueueKind::ConsumerGroupDLQ => message.error.clone(),
-        },
-        exception: id.is_consumer_group().then(|| application::text(message.error_message.as_ref())),
-        notes: notes(message, id.kind, is_source_known),
-        trace: clip(&root_cause_first(&application::text(answer.trace.as_ref())), MAX_TRACE_CHARS),
-        findings: findings.into_iter().map(FindingView::new).collect(),
-        history: history::events(&answer, is_source_known),
+        findings,
         headers: headers(&answer),
         more_headers: answer.headers.len().saturating_sub(MAX_HEADERS),
-        properties: properties(message, id.kind, origin, is_source_known),
+        properties: properties(&details, message.value.is_some()),
         commands: [cluster.command(&format!("message {id} {position}"))],
-        position,
     })
 }
 
@@ -198,18 +167,6 @@ fn highlights(params: &Params, findings: &[&Finding]) -> Highlights {
     highlights
 }
 
-fn origin(origin: Origin) -> &'static str {
-    match origin {
-        Origin::Source => "Read from the source topic.",
-        Origin::Copy => "Embedded in the dead letter, without its headers.",
-        Origin::Gone => "The record is gone from the source topic, and the dead letter has no embedded payload.",
-        Origin::Forbidden => {
-            "The dead letter has no embedded payload, and its source topic is not readable: the queue's Kafka user \
-             lacks access, or the group is not known to consume it."
-        }
-    }
-}
-
 fn headers(answer: &MessageAnswer) -> Vec<(String, String)> {
     let value = |content: &Content| {
         let start = Content { size: content.size, ..Content::excerpt(&content.bytes, MAX_LINE_CHARS) };
@@ -221,42 +178,14 @@ fn headers(answer: &MessageAnswer) -> Vec<(String, String)> {
         .collect()
 }
 
-/// The application's own frames are in the last cause, which the framework's frames would push out of view.
-fn root_cause_first(trace: &str) -> String {
-    match trace.rsplit_once("\nCaused by: ") {
-        Some((wrappers, root)) => format!("{}\n\nWrapped in: {wrappers}", root.trim_end()),
-        None => trace.into(),
-    }
-}
-
-fn notes(message: &Message, kind: QueueKind, is_source_known: bool) -> Vec<&'static str> {
-    if kind == QueueKind::ShareGroupDLQ {
-        return vec!["The broker records no reason. Search the consumer's log for the source offset above."];
-    }
-    let notes = [
-        (!application::has_exception(message), "The dead letter names no exception."),
-        (message.original_timestamp, "The dead letter does not record when the message failed."),
-        (!is_source_known, application::UNKNOWN_SOURCE),
-    ];
-    notes.into_iter().filter(|(applies, _)| *applies).map(|(_, note)| note).collect()
-}
-
-fn properties(message: &Message, kind: QueueKind, origin: &str, is_source_known: bool) -> Vec<(&'static str, String)> {
-    let state = match message.state {
-        MessageState::Uncertain => format!("Unconfirmed. {}", uncertain::cause(message.unconfirmed, kind)),
-        other => format!("{other:?}"),
-    };
+fn properties(details: &MessageDetails, has_value: bool) -> Vec<(&'static str, String)> {
+    let label = &details.label;
+    let state = capitalize(label.state.unwrap_or("open"));
     vec![
-        ("State", state),
-        (
-            "Source",
-            if is_source_known {
-                message.first_source.as_ref().unwrap_or(&message.source).to_string()
-            } else {
-                "Unknown".into()
-            },
-        ),
-        ("Dead letter", payload::position(message)),
-        ("Payload", if message.value.is_some() { origin } else { "" }.into()),
+        ("State", details.unconfirmed.map_or(state.clone(), |cause| format!("{state}. {cause}"))),
+        ("Source", if details.is_source_known { label.source.clone() } else { "Unknown".into() }),
+        ("Dead letter", label.position.clone()),
+        ("Replayed as", details.replayed_as.clone().unwrap_or_default()),
+        ("Payload", if has_value { details.origin } else { "" }.into()),
     ]
 }

@@ -5,22 +5,20 @@ use super::page::{Fragment, render};
 use super::params::Params;
 use super::syntax::Code;
 use super::{columns, flags, view};
-use crate::api::{Permission, QueueId};
+use crate::api::{Permission, names_topics};
 use crate::failure::Failure;
-use crate::views::payload::{self, Part};
-use crate::views::{application, text};
+use crate::views::messages::{MessageList, MessageRow};
+use crate::views::{payload, text};
 use askama::Template;
-use redrive_api::dlq_query::{
-    Content, Message, MessageState, MessagesAnswer, MessagesQuestion, Order, Origin, QueryPager,
-};
-use redrive_api::{Cause, Selection};
+use redrive_api::Selection;
+use redrive_api::dlq_query::{Content, MessagesQuestion, Order};
 
 const MAX_ROWS: i32 = 25;
 
 #[derive(Template)]
 #[template(path = "messages.html")]
-struct Messages {
-    table: Table,
+struct Messages<'a> {
+    table: MessageTable<'a>,
     is_filtered: bool,
     notes: Vec<String>,
     newest: Option<String>,
@@ -35,32 +33,14 @@ struct Messages {
 
 #[derive(Template)]
 #[template(path = "message_table.html")]
-struct Table {
-    /// The expression of each field column, and whether a filter or a finding names it.
-    columns: Vec<(String, bool)>,
-    /// The heading of the column with the start of the value or the search match. Chosen columns replace the value.
-    excerpt_heading: Option<&'static str>,
-    rows: Vec<Row>,
+struct MessageTable<'a> {
+    list: MessageList<'a>,
+    /// The columns that a filter or a finding names.
+    named: Vec<String>,
     has_checkboxes: bool,
-    /// Whether the rows show the application's exceptions in place of the broker's causes.
-    has_exceptions: bool,
-    has_causes: bool,
-    time_heading: &'static str,
-}
-
-struct Row {
-    position: String,
-    link: String,
-    key: String,
-    state_label: &'static str,
-    cells: Vec<Code>,
-    excerpt: String,
-    /// Why the value cannot be decoded.
-    error: Option<String>,
-    source: String,
-    cause: &'static str,
-    exception: String,
-    failed: String,
+    /// The parameters and the path of the page that opens a message.
+    params: &'a Params,
+    path: &'a str,
 }
 
 pub async fn fragment(context: RequestContext) -> Fragment {
@@ -75,13 +55,19 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         context.missing_permission(Permission::Preview, queue),
         context.missing_permission(Permission::Dismiss, queue)
     )?;
-    let notes = notes(&search);
+    let mut notes = Vec::new();
+    if search.next_query().is_some() {
+        let (scanned, remaining) = (view::messages(search.scanned), text::number(search.remaining));
+        notes.push(format!("Searched {scanned} so far; {remaining} older ones remain."));
+    }
     let answer = search.answer.unwrap_or_default();
+    let list = MessageList::new(&answer, queue.kind, &columns::names(&chosen));
+    notes.extend_from_slice(&list.warnings);
     let path = context.queue_path();
     // The selected rows replace the filters, except for those that decide which states can be selected.
     let ticked = params.only(&["include-replayed", "unconfirmed"]).with("ticked", "on");
     render(&Messages {
-        table: Table { has_checkboxes: true, ..Table::new(&answer, queue, &columns::names(&named), params, &path) },
+        table: MessageTable { list, named: columns::names(&named), has_checkboxes: true, params, path: &path },
         is_filtered,
         notes,
         newest: params.has("before").then(|| params.without(&["before"]).url(&path)),
@@ -99,19 +85,6 @@ async fn naming_expressions(context: &RequestContext) -> Vec<String> {
         return context.params.all("where");
     }
     context.recent_findings(&context.queue).await.into_iter().take(1).map(|finding| finding.expression).collect()
-}
-
-fn notes(search: &QueryPager<MessagesQuestion>) -> Vec<String> {
-    let mut notes = Vec::new();
-    if search.next_query().is_some() {
-        let (scanned, remaining) = (view::messages(search.scanned), text::number(search.remaining));
-        notes.push(format!("Searched {scanned} so far; {remaining} older ones remain."));
-    }
-    let unsearchable = search.answer.as_ref().map_or(0, |answer| answer.unsearchable.cast_signed());
-    if unsearchable > 0 {
-        notes.push(format!("{} could not be searched: the originals are gone.", view::messages(unsearchable)));
-    }
-    notes
 }
 
 /// Returns the URL of [`sample`] for these dead letters, or `None` if there are none. It shows the fields that the
@@ -135,17 +108,21 @@ pub async fn sample(context: RequestContext) -> Fragment {
     let columns = columns::names(&columns::chosen(&context.params)?);
     let question = MessagesQuestion { order: Order::Oldest, columns, ..question(&context).await? };
     let answer = context.search(&context.queue, question).await?.answer.unwrap_or_default();
-    let path = context.queue_path();
-    let mut table = Table::new(&answer, &context.queue, &answer.columns, &Params::default(), &path);
-    let order = |row: &Row| context.params.text("message").split(',').position(|position| position == row.position);
-    table.rows.sort_by_key(order);
-    render(&table)
+    let mut list = MessageList::new(&answer, context.queue.kind, &[]);
+    let positions: Vec<_> = context.params.text("message").split(',').collect();
+    list.rows.sort_by_key(|row| positions.iter().position(|position| *position == row.label.position));
+    let named = answer.columns.clone();
+    render(&MessageTable {
+        list,
+        named,
+        has_checkboxes: false,
+        params: &Params::default(),
+        path: &context.queue_path(),
+    })
 }
 
 async fn question(context: &RequestContext) -> Result<MessagesQuestion, Failure> {
     let mut selection = flags::selection(&context.params)?;
-    let names_topics =
-        |selection: &Selection| !selection.source_offsets.is_empty() || !selection.exclude_source_offsets.is_empty();
     if selection.as_ref().is_some_and(names_topics) {
         selection = context.cluster.queue(&context.queue).await?.resolve(selection)?;
     }
@@ -153,45 +130,13 @@ async fn question(context: &RequestContext) -> Result<MessagesQuestion, Failure>
     Ok(MessagesQuestion { selection, cursor, limit: Some(MAX_ROWS), ..MessagesQuestion::default() })
 }
 
-impl Table {
-    fn new(answer: &MessagesAnswer, queue: &QueueId, named: &[String], params: &Params, path: &str) -> Self {
-        let has_matches = answer.messages.iter().any(|message| !message.matches.is_empty());
-        let shows_value = answer.columns.is_empty() || !params.has("columns");
-        Self {
-            columns: answer.columns.iter().map(|name| (name.clone(), named.contains(name))).collect(),
-            excerpt_heading: if has_matches { Some("Match") } else { shows_value.then_some("Value") },
-            rows: answer.messages.iter().map(|message| row(message, answer.columns.len(), params, path)).collect(),
-            has_checkboxes: false,
-            has_exceptions: queue.is_consumer_group() && answer.messages.iter().any(application::has_exception),
-            has_causes: !queue.is_consumer_group(),
-            time_heading: if answer.messages.iter().any(|message| message.original_timestamp) {
-                "Produced"
-            } else {
-                "First failed"
-            },
-        }
+impl MessageTable<'_> {
+    fn link(&self, row: &MessageRow<'_>) -> String {
+        self.params.with("open", &row.label.position).url(self.path)
     }
-}
 
-fn row(message: &Message, columns: usize, params: &Params, path: &str) -> Row {
-    let position = payload::position(message);
-    let value = Part::value(message);
-    Row {
-        link: params.with("open", &position).url(path),
-        position,
-        key: Part::key(message).line(),
-        state_label: state_label(message),
-        cells: (0..columns).map(|index| cell(message.columns.get(index).and_then(Option::as_ref))).collect(),
-        excerpt: if message.matches.is_empty() { value.line() } else { payload::matches(message) },
-        error: value.decoded.and_then(|decoded| decoded.error.as_deref()).map(view::capitalize),
-        source: message.first_source.as_ref().unwrap_or(&message.source).to_string(),
-        cause: match message.cause {
-            Cause::Rejected => "Rejected",
-            Cause::DeliveryLimit => "Delivery limit",
-            Cause::Other => "Other",
-        },
-        exception: application::exception_line(message),
-        failed: view::utc_time(message.first_failed_at.as_ref().unwrap_or(&message.dead_lettered_at).0),
+    fn cells(&self, row: &MessageRow<'_>) -> Vec<Code> {
+        row.cells.iter().copied().map(cell).collect()
     }
 }
 
@@ -202,14 +147,21 @@ fn cell(json: Option<&Content>) -> Code {
     if is_plain_string { Code::plain(&text) } else { Code::colored(&text) }
 }
 
-pub fn state_label(message: &Message) -> &'static str {
-    match message.state {
-        MessageState::Open if message.origin == Origin::Gone => "lost",
-        MessageState::Open if message.returns > 0 => "returned",
-        MessageState::Open => "",
-        MessageState::Replayed => "replayed",
-        MessageState::Dismissed => "dismissed",
-        MessageState::Uncertain if message.unconfirmed.is_some() => "unconfirmed",
-        MessageState::Uncertain => "possibly sent",
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::fixtures;
+    use redrive_api::QueueKind;
+
+    #[test]
+    fn returned_message_has_its_position_and_its_first_source() {
+        let answer = fixtures::returned_message_list();
+        for has_checkboxes in [true, false] {
+            let list = MessageList::new(&answer, QueueKind::ShareGroupDLQ, &[]);
+            let table = MessageTable { list, named: Vec::new(), has_checkboxes, params: &Params::default(), path: "/" };
+            let html = table.render().expect("HTML");
+            assert!([">0@7<", ">orders-1@5<", ">returned<"].iter().all(|cell| html.contains(cell)), "{html}");
+            assert!(!html.contains("orders-1@81"), "{html}");
+        }
     }
 }

@@ -56,17 +56,8 @@ impl IntoResponse for Page {
 }
 
 impl IntoResponse for Failure {
-    fn into_response(mut self) -> Response {
-        self.message = without_connection_flags(&self.message);
+    fn into_response(self) -> Response {
         (status_and_title(self.kind).0, Extension(self.clone()), escape_unsafe(&self.message)).into_response()
-    }
-}
-
-/// Removes remedies that name the plugin's connection flags, which a browser cannot set.
-fn without_connection_flags(message: &str) -> String {
-    match message.rsplit_once(": add -n ") {
-        Some((cause, _)) => format!("{cause}."),
-        None => message.replace(", or use another --context", ""),
     }
 }
 

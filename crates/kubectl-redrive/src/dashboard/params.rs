@@ -53,6 +53,16 @@ impl Params {
         changed
     }
 
+    /// Sets a view's filters, in place of any others with their names.
+    pub fn with_all(&self, filters: &[(&str, impl AsRef<str>)]) -> Self {
+        let names: Vec<_> = filters.iter().map(|(name, _)| *name).collect();
+        filters.iter().fold(self.without(&names), |params, (name, value)| params.and(name, value.as_ref()))
+    }
+
+    pub fn includes(&self, filters: &[(&str, impl AsRef<str>)]) -> bool {
+        filters.iter().all(|(name, value)| self.0.iter().any(|pair| pair.0 == *name && pair.1 == value.as_ref()))
+    }
+
     pub fn without_value(&self, name: &str, value: &str) -> Self {
         Self(self.0.iter().filter(|pair| pair.0 != name || pair.1 != value).cloned().collect())
     }

@@ -1,19 +1,17 @@
 //! The page of one queue. Its timeline, findings, message list and open message load as fragments.
 
-use super::auto_replay::{self, AutoReplayFact};
 use super::context::RequestContext;
-use super::fact::Fact;
 use super::filter_bar::{self, FilterBar};
-use super::open::OpenHeadline;
 use super::page::Page;
 use super::params::Params;
-use super::view::{self, Tone};
-use super::{events, flags, health};
+use super::{events, flags, view};
 use crate::api::{Permission, QueueView, Scope, status};
 use crate::args::Filters;
 use crate::failure::{Failure, unless_forbidden};
-use crate::views::open::other_warnings;
-use crate::views::summary;
+use crate::views::activity::ActivityRow;
+use crate::views::auto_replay::ParkedMessages;
+use crate::views::open::{self, OpenPart};
+use crate::views::queue::{Notice, QueueSummary, notices, subtitle};
 use crate::views::text::shell_quote;
 use askama::Template;
 use axum::response::{IntoResponse, Redirect, Response};
@@ -31,17 +29,14 @@ struct QueuePage<'a> {
     /// The group and the dead-letter topic.
     subtitle: String,
     open: OpenHeadline,
-    /// These are ages, so they belong to the page, which refreshes even when no message changes.
-    last_failure: Option<Fact>,
+    /// Its times are ages, so they belong to the page, which refreshes even when no message changes.
+    summary: &'a QueueSummary<'a>,
     last_failure_label: &'static str,
-    oldest: Option<Fact>,
-    deadline: Option<Fact>,
-    auto_replay: AutoReplayFact,
     /// Set on the view that lists the parked messages.
-    parked: Option<String>,
-    replay: Option<LatestReplay>,
-    problem: Option<(&'static str, String)>,
-    warning: Option<String>,
+    parked: Option<&'a ParkedMessages>,
+    replay: Option<ActivityRow>,
+    is_replaying: bool,
+    notices: Vec<Notice>,
     /// Why the messages are not shown.
     denial: Option<String>,
     filter: FilterBar,
@@ -57,12 +52,19 @@ struct QueuePage<'a> {
     commands: Vec<String>,
 }
 
-struct LatestReplay {
-    link: String,
-    tone: Tone,
-    is_running: bool,
-    brief: String,
-    started: String,
+/// The open count at the top of the page. It comes from the queue's status, until the fragment that counts the failures
+/// replaces it. So the count and the buttons below it always come from the same query.
+#[derive(Template)]
+#[template(path = "open.html")]
+pub struct OpenHeadline {
+    /// Whether a fragment sends this element.
+    is_in_fragment: bool,
+    name: String,
+    count: String,
+    is_empty: bool,
+    /// The label and URL of each part of the count that needs a decision.
+    parts: Vec<(String, String)>,
+    caveat: Option<&'static str>,
 }
 
 pub async fn page(context: RequestContext) -> Result<Response, Failure> {
@@ -75,26 +77,26 @@ pub async fn page(context: RequestContext) -> Result<Response, Failure> {
         return Ok(Redirect::to(&params.url(&path)).into_response());
     }
     let replays = replays.unwrap_or_default();
-    let problem = queue.problem();
-    let sentence = |message: &str| view::sentence(&cluster.with_connection_flags(message));
+    let replay = queue.latest_replay(&replays);
+    // Lost messages appear with the counts, for a user who may see those.
+    let mut notices = notices(&queue, denial.is_none());
+    for notice in &mut notices {
+        notice.text = cluster.with_connection_flags(&notice.text);
+    }
     let list_params = params.without(&["open", "as", "limit", "q"]);
     let overview_params = list_params.without(&["before"]);
-    let open = queue.open(None, false);
-    let now = Timestamp::now();
+    let summary = QueueSummary::new(&queue, queue.open(None, false), Timestamp::now());
     let filter = FilterBar::new(&overview_params, params.text("q"), &path);
     let page = QueuePage {
         context: &context,
         subtitle: subtitle(&queue),
-        open: OpenHeadline::new(&queue, open.as_ref()),
-        last_failure: Fact::last_failure(&queue, now),
+        open: OpenHeadline::new(&summary, false),
+        summary: &summary,
         last_failure_label: if queue.has_original_timestamps() { "Newest message" } else { "Last failure" },
-        oldest: Fact::oldest_open(&queue, now),
-        deadline: open.as_ref().and_then(|open| Fact::deadline(open, now)),
-        auto_replay: AutoReplayFact::new(&queue, now),
-        parked: auto_replay::parked_note(&queue, params),
-        replay: queue.latest_replay(&replays).map(latest_replay),
-        problem: problem.map(|message| (health::problem_title(&queue), sentence(message))),
-        warning: warning(&queue, denial.is_none()).map(|warning| sentence(&warning)),
+        parked: summary.auto_replay.parked.as_ref().filter(|parked| params.includes(&parked.filters)),
+        replay: replay.map(|replay| ActivityRow::from_replay(replay, id.label())),
+        is_replaying: replay.is_some_and(status::is_running),
+        notices,
         denial,
         filter: if queue.has_original_timestamps() { filter.with_original_timestamps() } else { filter },
         ignored: flags::unknown::<Filters>(&params.without(&VIEW_PARAMS)).join(", "),
@@ -116,28 +118,27 @@ pub fn version(queue: &QueueView, replays: &[DLQReplay]) -> String {
     format!("{backlog:?} {:?} {} {ended}/{}", queue.open(None, false), queue.parked_count(), started.len())
 }
 
-/// Leaves out what the page shows elsewhere. Lost messages appear with the counts, for a user who may see those.
-fn warning(queue: &QueueView, shows_counts: bool) -> Option<String> {
-    let warnings = queue.warning().filter(|warnings| queue.problem() != Some(warnings))?;
-    let others = if shows_counts { other_warnings(warnings).join("\n") } else { warnings.into() };
-    (!others.is_empty()).then_some(others)
-}
-
-fn subtitle(queue: &QueueView) -> String {
-    let topic = queue.topic().map(|topic| format!(" · {topic}")).unwrap_or_default();
-    match queue.format() {
-        Some(format) => format!("Consumer group {}{topic} · {format} format", queue.group_id()),
-        None => format!("Share group {}{topic}", queue.group_id()),
-    }
-}
-
-fn latest_replay(replay: &DLQReplay) -> LatestReplay {
-    LatestReplay {
-        link: view::replay_path(replay),
-        tone: Tone::for_reason(status::reason(replay)),
-        is_running: status::is_running(replay),
-        brief: view::capitalize(&summary::brief(replay)),
-        started: status::start_time(replay).map(view::ago).unwrap_or_default(),
+impl OpenHeadline {
+    pub fn new(summary: &QueueSummary<'_>, is_in_fragment: bool) -> Self {
+        let QueueSummary { queue, open, .. } = summary;
+        let path = view::queue_path(queue.namespace(), queue.id());
+        let mut parts = Vec::new();
+        for (part, label) in &summary.parts {
+            let link = match (part, &summary.auto_replay.parked) {
+                (OpenPart::Unconfirmed, _) => Params::default().with("unconfirmed", "on").url(&path),
+                (OpenPart::Parked, Some(parked)) => Params::default().with_all(&parked.filters).url(&path),
+                _ => format!("{path}#{part}"),
+            };
+            parts.push((label.clone(), link));
+        }
+        Self {
+            is_in_fragment,
+            name: queue.name().into(),
+            count: if open.is_some() { format!("{} open", summary.count()) } else { "Open count unknown".into() },
+            is_empty: open.as_ref().is_some_and(|open| open.messages == 0),
+            parts,
+            caveat: open.as_ref().and_then(|open| open::freshness_note(open.freshness)),
+        }
     }
 }
 

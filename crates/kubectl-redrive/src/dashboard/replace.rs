@@ -6,6 +6,7 @@ use super::params::Params;
 use super::{actions, message};
 use crate::api::{Checked, MessageToEdit};
 use crate::failure::Failure;
+use crate::views::messages::MessageLabel;
 use crate::views::payload::{Part, position};
 use crate::views::text::is_unsafe_char;
 use askama::Template;
@@ -55,7 +56,7 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
     let page = ReplacePage {
         context: &context,
         key: Part::key(row).line(),
-        source: row.source.to_string(),
+        source: MessageLabel::new(row).source,
         format: Part::value(row).format().unwrap_or_default(),
         warnings: message.warnings(),
         is_unconfirmed: message.is_unconfirmed(),

@@ -5,36 +5,28 @@ use crate::api::{QueueId, status};
 use crate::views::{edit, text};
 use jiff::Timestamp;
 use kube::ResourceExt;
-use redrive_api::outcome::{Reason, Stage};
-use redrive_api::{Cause, DLQReplay, DLQReplaySpec, FilterReport, Preview};
+use redrive_api::{DLQReplay, DLQReplaySpec, Preview};
+use std::fmt;
+
+pub use crate::views::Tone;
+pub use crate::views::activity::{targets, to_topics};
+pub use crate::views::causes::label as cause;
+pub use crate::views::messages::filter_notes;
+pub use crate::views::text::{capitalize, sentence};
 
 /// Rows per page of a list.
 const PAGE_SIZE: usize = 50;
 
-/// The meaning of a color, most urgent first. It displays as its CSS class name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
-#[strum(serialize_all = "lowercase")]
-pub enum Tone {
-    #[strum(serialize = "needs")]
-    Attention,
-    Running,
-    Good,
-    #[strum(serialize = "ahead")]
-    Pending,
-    Plain,
-}
-
-impl Tone {
-    pub fn for_reason(reason: Option<Reason>) -> Self {
-        match reason.map(|reason| (reason, reason.stage())) {
-            Some((Reason::AllSettled | Reason::WithinTolerance, _)) => Self::Good,
-            Some((Reason::Suspended | Reason::DLQNotReady | Reason::WaitingForDLQ | Reason::KafkaUnreachable, _)) => {
-                Self::Attention
-            }
-            Some((_, Stage::Failed)) => Self::Attention,
-            Some((_, Stage::Working)) => Self::Running,
-            _ => Self::Plain,
-        }
+impl fmt::Display for Tone {
+    /// Writes the name of the CSS class.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Attention => "needs",
+            Self::Running => "running",
+            Self::Good => "good",
+            Self::Pending => "ahead",
+            Self::Plain => "plain",
+        })
     }
 }
 
@@ -50,50 +42,16 @@ pub fn replay_path_by_name(namespace: &str, name: &str) -> String {
     format!("/replays/{namespace}/{name}")
 }
 
-pub fn capitalize(text: &str) -> String {
-    let mut chars = text.chars();
-    chars.next().into_iter().flat_map(char::to_uppercase).chain(chars).collect()
-}
-
-/// Capitalizes an operator message, unless it starts with a field or object name.
-pub fn sentence(text: &str) -> String {
-    let is_word = text.split([' ', ':', ',']).next().is_some_and(|first| first.chars().all(|c| c.is_ascii_lowercase()));
-    if is_word { capitalize(text) } else { text.into() }
-}
-
 pub fn ago(time: Timestamp) -> String {
     text::ago(time, Timestamp::now())
 }
 
-/// Formats a time in UTC, with the date unless it is today.
 pub fn utc_time(time: Timestamp) -> String {
-    let day = |time: Timestamp| time.strftime("%F").to_string();
-    time.strftime(if day(time) == day(Timestamp::now()) { "%T" } else { "%b %-d, %T" }).to_string()
+    text::clock(time, Timestamp::now())
 }
 
 pub fn messages(count: i64) -> String {
     text::counted(count, "message")
-}
-
-pub fn cause(cause: Cause) -> &'static str {
-    match cause {
-        Cause::Rejected => "Rejected by the consumer",
-        Cause::DeliveryLimit => "Delivery limit reached",
-        Cause::Other => "Other failure",
-    }
-}
-
-/// Formats ` to orders`, or an empty string while the targets are unknown.
-pub fn to_topics(topics: &[String]) -> String {
-    match topics {
-        [] => String::new(),
-        [_] | [_, _] => format!(" to {}", topics.join(" and ")),
-        many => format!(" to {} topics", many.len()),
-    }
-}
-
-pub fn targets(replay: &DLQReplay) -> Vec<String> {
-    status::preview(replay).iter().flat_map(|preview| &preview.targets).map(|target| target.topic.clone()).collect()
 }
 
 pub fn target_topic(spec: &DLQReplaySpec) -> Option<&str> {
@@ -129,16 +87,7 @@ pub fn matches_search(search: &str, texts: &[&str]) -> bool {
 
 /// Formats `12 min ago by USER`.
 pub fn started(replay: &DLQReplay) -> String {
-    status::start_time(replay).map(ago).unwrap_or_default() + &by_user(status::requested_by(replay))
-}
-
-pub fn by_user(user: Option<&str>) -> String {
-    user.map(|user| format!(" by {user}")).unwrap_or_default()
-}
-
-/// Returns a sentence for each path that no message has, and for the messages that a filter could not be applied to.
-pub fn filter_notes(report: Option<&FilterReport>) -> Vec<String> {
-    report.iter().flat_map(|report| report.notes()).map(|note| format!("{}.", sentence(&note))).collect()
+    status::start_time(replay).map(ago).unwrap_or_default() + &text::by_user(status::requested_by(replay))
 }
 
 /// Lists what a replay selects. The payload filters come from the spec, because a status never quotes them.

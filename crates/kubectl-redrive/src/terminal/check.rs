@@ -2,10 +2,10 @@
 
 use super::{Exit, Printer, Session};
 use crate::api::Cluster;
-use crate::api::check::{Finding, VERSION, Verdict};
 use crate::args::{ConnectionFlags, TypedName};
 use crate::failure::Failure;
 use crate::terminal::{Page, Tone};
+use crate::views::check::{CheckResult, VERSION, Verdict};
 use jiff::Timestamp;
 use serde_json::json;
 use std::{fs::File, io::Write, path::PathBuf};
@@ -16,29 +16,26 @@ pub async fn check(session: &Session, queue: Option<&TypedName>) -> Result<Exit,
 
 /// Prints the plugin version even if the cluster is unreachable.
 pub async fn version(printer: Printer, connection: Option<&ConnectionFlags>) -> Result<Exit, Failure> {
-    let plugin = Verdict::Ok.finding("plugin", VERSION);
+    let plugin = Verdict::Ok.of("plugin", VERSION);
     let Some(connection) = connection else { return print(printer, &[plugin]) };
     let all = async { Cluster::connect(connection).await?.versions().await };
-    print(
-        printer,
-        &all.await.unwrap_or_else(|failure| vec![plugin, Verdict::Failed.finding("cluster", failure.message)]),
-    )
+    print(printer, &all.await.unwrap_or_else(|failure| vec![plugin, Verdict::Failed.of("cluster", failure.message)]))
 }
 
-fn print(printer: Printer, findings: &[Finding]) -> Result<Exit, Failure> {
+fn print(printer: Printer, results: &[CheckResult]) -> Result<Exit, Failure> {
     let mut page = Page::new();
-    let width = findings.iter().map(|finding| finding.label().len()).max().unwrap_or(0);
-    for finding in findings {
-        let (tone, verdict) = match finding.verdict {
+    let width = results.iter().map(|result| result.label().len()).max().unwrap_or(0);
+    for result in results {
+        let (tone, verdict) = match result.verdict {
             Verdict::Ok => (Tone::Plain, "ok"),
             Verdict::Denied => (Tone::Warning, "no"),
             Verdict::Unknown => (Tone::Warning, "?"),
             Verdict::Failed => (Tone::Bad, "FAIL"),
         };
-        page.colored(tone, format!("{:<width$}   {verdict:<4} {}", finding.label(), finding.message).trim_end());
+        page.colored(tone, format!("{:<width$}   {verdict:<4} {}", result.label(), result.message).trim_end());
     }
-    printer.print(&page, &json!({"items": findings}), [])?;
-    Ok(if findings.iter().any(|finding| finding.verdict == Verdict::Failed) { Exit::Error } else { Exit::Success })
+    printer.print(&page, &json!({"items": results}), [])?;
+    Ok(if results.iter().any(|result| result.verdict == Verdict::Failed) { Exit::Error } else { Exit::Success })
 }
 
 pub async fn report(session: &Session, file: Option<PathBuf>) -> Result<Exit, Failure> {

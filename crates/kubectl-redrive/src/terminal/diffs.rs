@@ -3,14 +3,13 @@
 use super::hints;
 use crate::api::Cluster;
 use crate::terminal::{Page, Tone};
-use crate::views::edit;
-use crate::views::payload::{Part, position};
+use crate::views::edit::{self, ChangedMessage, EditSamples};
 use crate::views::text::{counted, number, sanitize};
-use redrive_api::dlq_query::{EditDiff, Message};
+use redrive_api::dlq_query::Message;
 use redrive_api::{DLQReplaySpec, Preview};
 
-/// How many changed messages are shown, and how many that cannot be edited.
-const MAX_SHOWN: usize = 3;
+/// Keeps the prompt that follows on the screen.
+const MAX_FAILURES: usize = 3;
 
 /// `samples` may be empty, which leaves out the payloads.
 pub fn add(page: &mut Page, cluster: &Cluster, spec: &DLQReplaySpec, preview: &Preview, samples: &[Message]) {
@@ -18,31 +17,28 @@ pub fn add(page: &mut Page, cluster: &Cluster, spec: &DLQReplaySpec, preview: &P
     for line in edit::lines(edit) {
         page.verbatim(sanitize(&format!("Edit: {line}")));
     }
-    let diffs = samples.iter().filter_map(|message| Some((message, message.edit.as_ref()?)));
-    let changed: Vec<_> = diffs.clone().filter(|(_, diff)| !diff.changes.is_empty()).take(MAX_SHOWN).collect();
-    for (message, diff) in &changed {
-        add_diff(page, message, diff);
+    let EditSamples { changed, failed, .. } = EditSamples::new(samples, false);
+    for message in &changed {
+        add_diff(page, message);
     }
     if !changed.is_empty() {
         let more = counts.changed - changed.len() as i64;
         page.text(if more > 0 { format!("And {} more.", number(more)) } else { String::new() }).blank_line();
     }
-    let failed: Vec<_> = diffs.filter_map(|(message, diff)| Some((message, diff.error.as_ref()?))).collect();
-    for (message, error) in failed.iter().take(MAX_SHOWN) {
-        page.colored(Tone::Warning, sanitize(&format!("{} cannot be edited: {error}", position(message))));
-    }
-    // A tombstone has no value to replace.
-    if let Some((message, _)) = failed.iter().find(|(message, _)| message.value.is_some()) {
-        hints::add(
-            page,
-            cluster,
-            &[("Replace its value", format!("edit {} {}", cluster.queue_id(&spec.dlq_ref), position(message)))],
+    for message in failed.iter().take(MAX_FAILURES) {
+        page.colored(
+            Tone::Warning,
+            sanitize(&format!("{} cannot be edited: {}", message.label.position, message.error)),
         );
+    }
+    if let Some(message) = failed.iter().find(|message| message.has_value) {
+        let words = format!("edit {} {}", cluster.queue_id(&spec.dlq_ref), message.label.position);
+        hints::add(page, cluster, &[("Replace its value", words)]);
     }
 }
 
-fn add_diff(page: &mut Page, message: &Message, diff: &EditDiff) {
-    page.blank_line().verbatim(format!("{}   {}   {}", position(message), message.source, Part::key(message).line()));
+fn add_diff(page: &mut Page, ChangedMessage { label, diff }: &ChangedMessage<'_>) {
+    page.blank_line().verbatim(format!("{}   {}   {}", label.position, label.source, label.key));
     for change in &diff.changes {
         let label = if change.path == "." { String::new() } else { format!("{}: ", change.path) };
         for (tone, sign, value) in [(Tone::Bad, '-', &change.before), (Tone::Good, '+', &change.after)] {
@@ -67,7 +63,7 @@ mod tests {
         let changes = json!([{"path": ".a", "before": "\"x\u{1b}\"", "after": "1"}, {"path": ".b", "before": "2"}]);
         let message = fixtures::message(json!({"edit": {"changes": changes, "omitted": 2}})).message;
         let mut page = Page::new();
-        add_diff(&mut page, &message, message.edit.as_ref().expect("a diff"));
+        add_diff(&mut page, &EditSamples::new(&[message], false).changed[0]);
         let text = page.plain();
         assert!(text.ends_with("  - .a: \"x·\"\n  + .a: 1\n  - .b: 2\n  and 2 more changes"), "{text}");
     }

@@ -3,8 +3,9 @@
 use super::advice::Advice;
 use super::hints::{self, Hint};
 use super::{Exit, advice, operator_text};
-use crate::api::{Cluster, Freshness, OpenSummary, Scope, Successor, status, successor};
+use crate::api::{Cluster, Scope, Successor, status, successor};
 use crate::terminal::{Page, Tone};
+use crate::views::open::{Freshness, OpenSummary};
 use crate::views::text::{self, counted, number};
 use crate::views::{open, settlement, summary};
 use jiff::{SignedDuration, Timestamp};

@@ -3,7 +3,6 @@
 mod csv;
 mod progress;
 
-use super::empty_columns::EmptyColumns;
 use super::{Exit, Session, filter_notes, hints};
 use crate::api::QueueView;
 use crate::args::{ExportArgs, Filters, Output};
@@ -11,6 +10,7 @@ use crate::failure::{Failure, FailureKind};
 use crate::terminal::flags;
 use crate::terminal::{Page, Stream, Tone};
 use crate::views::json_lines;
+use crate::views::messages::{self, EmptyColumns};
 use crate::views::payload::{self, Part, position};
 use crate::views::text::{counted, number};
 use jiff::Timestamp;
@@ -216,9 +216,9 @@ impl Export<'_> {
                 format!("{count} without a payload: the original records are no longer readable."),
             );
         }
-        self.counts.empty_columns.add_warnings(&mut page, &self.columns);
+        page.colored(Tone::Warning, self.counts.empty_columns.warnings(&self.columns, &self.columns).join("\n"));
         filter_notes::add(&mut page, self.counts.filters.as_ref());
-        hints::add_unsearchable(&mut page, unsearchable);
+        page.colored(Tone::Warning, messages::unsearchable(unsearchable).unwrap_or_default());
         if is_default_state && unconfirmed > 0 {
             hints::add_unconfirmed(&mut page, &self.session.cluster, self.queue.id(), unconfirmed.cast_signed());
         }

@@ -3,14 +3,12 @@
 use crate::api::{Cluster, status};
 use crate::failure::{Failure, unless_forbidden};
 use crate::terminal::{Page, Stream, Tone};
-use crate::views::text::sentence;
+use crate::views::messages::filter_notes;
 use redrive_api::dlq_query::{GroupsQuestion, QueryPager};
 use redrive_api::{DLQReplay, FilterReport, Selection};
 
 pub fn add(page: &mut Page, report: Option<&FilterReport>) {
-    for note in report.iter().flat_map(|report| report.notes()) {
-        page.colored(Tone::Warning, format!("{}.", sentence(&note)));
-    }
+    page.colored(Tone::Warning, filter_notes(report).join("\n"));
 }
 
 /// Returns a copy for display whose missing paths have their nearest existing ones. A status cannot name those, because field

@@ -3,7 +3,6 @@
 use crate::api::{Cluster, QueueId};
 use crate::terminal::flags;
 use crate::terminal::{Page, Tone};
-use crate::views::text::counted;
 use crate::views::uncertain;
 use redrive_api::{QueueKind, Target};
 
@@ -40,15 +39,5 @@ pub fn add_unconfirmed(page: &mut Page, cluster: &Cluster, queue: &QueueId, coun
     if count > 0 {
         page.blank_line().colored(Tone::Warning, uncertain::describe(count)).text(check_unconfirmed(queue.kind));
         add(page, cluster, &for_unconfirmed(queue, "", None));
-    }
-}
-
-pub fn add_unsearchable(page: &mut Page, count: u64) {
-    if count > 0 {
-        let messages = counted(count, "message");
-        page.colored(
-            Tone::Warning,
-            format!("{messages} could not be searched: the original records are no longer readable."),
-        );
     }
 }

@@ -1,40 +1,24 @@
 //! The `log` command. It reads the ledger, which also covers replays whose objects were deleted.
 
 use super::{Exit, Session, or_dash};
-use crate::api::{Cluster, QueueView, Scope, status};
+use crate::api::{Cluster, QueueId, QueueView, Scope};
 use crate::args::TypedName;
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Stream, Table};
+use crate::views::activity::{self, ActivityRow};
+use crate::views::summary;
 use crate::views::text::ago;
-use crate::views::{edit, summary};
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
-use redrive_api::QueueKind;
 use redrive_api::dlq_query::{Activity, ActivityQuestion};
-use serde::{Serialize, Serializer};
-use serde_json::json;
-use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use serde_json::{Value, json};
 
 const MAX_CONCURRENT_QUERIES: usize = 8;
 
-#[derive(Serialize)]
-struct Entry {
-    queue: String,
-    #[serde(rename = "queueKind")]
-    queue_kind: QueueKind,
-    #[serde(skip)]
-    queue_label: String,
-    /// Taken from the DLQReplay if it still exists, because the ledger misses messages that settle or return after the
-    /// end.
-    #[serde(serialize_with = "serialize_outcome")]
-    outcome: String,
-    #[serde(flatten)]
-    activity: Activity,
-}
-
-fn serialize_outcome<S: Serializer>(brief: &str, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_str(&summary::json_outcome(brief))
+struct LogEntry {
+    row: ActivityRow,
+    queue: QueueId,
+    recorded: Activity,
 }
 
 pub async fn log(session: &Session, queue: Option<&TypedName>, limit: u16) -> Result<Exit, Failure> {
@@ -45,33 +29,39 @@ pub async fn log(session: &Session, queue: Option<&TypedName>, limit: u16) -> Re
     if queues.is_empty() && session.scope == Scope::Namespace {
         session.cluster.ensure_namespace_exists().await?;
     }
-    let (mut entries, exit) = read_ledgers(&session.cluster, &queues, i32::from(limit) + 1).await?;
-    // Two queues on one topic and group read the same history.
-    let mut seen = BTreeSet::new();
-    entries.retain(|entry| seen.insert(entry.activity.uid.clone()));
-    entries.sort_by_key(|entry| Reverse(entry.activity.started_at.0));
-    let mut page = Page::new();
+    let (ledger, exit) = read_ledgers(&session.cluster, &queues, i32::from(limit) + 1).await?;
+    let replays = session.cluster.replays(session.scope).await?;
+    let mut entries = Vec::new();
+    for (queue, recorded) in ledger {
+        entries.push(LogEntry { row: ActivityRow::from_ledger(&recorded, queue.label(), &replays), queue, recorded });
+    }
+    activity::arrange(&mut entries, |entry| &entry.row);
     let has_more = entries.len() > limit.into();
     entries.truncate(limit.into());
-    for replay in session.cluster.replays(session.scope).await? {
-        let is_same_replay = |entry: &&mut Entry| replay.metadata.uid.as_ref() == Some(&entry.activity.uid);
-        entries.iter_mut().filter(is_same_replay).for_each(|entry| entry.outcome = summary::brief(&replay));
-    }
+    let mut page = Page::new();
     if !entries.is_empty() {
         page.table(table(session, &entries, queues.len() > 1));
     } else if exit == Exit::Success {
-        page.text("No replays or dismissals yet.");
+        page.text(activity::NO_ACTIVITY);
     }
     if has_more {
         page.text("To see older entries, increase --limit.");
     }
-    let names = entries.iter().map(|entry| format!("dlqreplay.redrive.dev/{}", entry.activity.name));
-    session.printer.print(&page, &json!({"items": entries, "more": has_more}), names)?;
+    let names = entries.iter().map(|entry| format!("dlqreplay.redrive.dev/{}", entry.row.name));
+    session.printer.print(
+        &page,
+        &json!({"items": entries.iter().map(LogEntry::data).collect::<Value>(), "more": has_more}),
+        names,
+    )?;
     Ok(exit)
 }
 
 /// Reads each queue's ledger. A failing queue is reported on stderr and does not hide the others.
-async fn read_ledgers(cluster: &Cluster, queues: &[QueueView], limit: i32) -> Result<(Vec<Entry>, Exit), Failure> {
+async fn read_ledgers(
+    cluster: &Cluster,
+    queues: &[QueueView],
+    limit: i32,
+) -> Result<(Vec<(QueueId, Activity)>, Exit), Failure> {
     let query = async |queue: &QueueView| {
         let question = ActivityQuestion { limit: Some(limit), ..ActivityQuestion::default() };
         (queue.id().clone(), cluster.in_namespace(queue.namespace()).query(queue.id(), question).await)
@@ -81,13 +71,7 @@ async fn read_ledgers(cluster: &Cluster, queues: &[QueueView], limit: i32) -> Re
     let mut exit = Exit::Success;
     while let Some((queue, answer)) = answers.next().await {
         match answer {
-            Ok(answer) => entries.extend(answer.replays.into_iter().map(|activity| Entry {
-                queue: queue.name.clone(),
-                queue_kind: queue.kind,
-                queue_label: queue.label(),
-                outcome: summary::brief_from_ledger(&activity),
-                activity,
-            })),
+            Ok(answer) => entries.extend(answer.replays.into_iter().map(|entry| (queue.clone(), entry))),
             Err(failure) => {
                 Stream::Err.show(Page::new().text(format!("Could not read the log of {queue}. {failure}")))?;
                 exit = Exit::Error;
@@ -97,7 +81,7 @@ async fn read_ledgers(cluster: &Cluster, queues: &[QueueView], limit: i32) -> Re
     Ok((entries, exit))
 }
 
-fn table(session: &Session, entries: &[Entry], has_several_queues: bool) -> Table {
+fn table(session: &Session, entries: &[LogEntry], has_several_queues: bool) -> Table {
     let namespace = Name("NAMESPACE").only_if(session.scope == Scope::AllNamespaces);
     let queue = Optional("QUEUE").only_if(has_several_queues);
     let columns = [
@@ -109,20 +93,32 @@ fn table(session: &Session, entries: &[Entry], has_several_queues: bool) -> Tabl
         Optional("REASON"),
         queue,
         Wide("TO"),
-        Wide("EDIT").only_if(entries.iter().any(|entry| entry.activity.edit.is_some())),
+        Wide("EDIT").only_if(entries.iter().any(|entry| entry.row.edit.is_some())),
     ];
-    let row = |Entry { queue_label, outcome, activity, .. }: &Entry| {
+    Table::new(columns, entries.iter().map(LogEntry::cells), session.printer.is_wide())
+}
+
+impl LogEntry {
+    fn cells(&self) -> [String; 9] {
+        let row = &self.row;
         [
-            activity.namespace.clone(),
-            activity.name.clone(),
-            or_dash(status::recorded_requester(activity)),
-            ago(activity.started_at.0, Timestamp::now()),
-            if activity.edit.is_some() { format!("{outcome} (edited)") } else { outcome.clone() },
-            or_dash(activity.reason.as_ref()),
-            queue_label.clone(),
-            activity.targets.join(","),
-            or_dash(activity.edit.as_ref().map(edit::recorded)),
+            row.namespace.clone(),
+            row.name.clone(),
+            or_dash(row.by.as_ref()),
+            or_dash(row.started.map(|time| ago(time, Timestamp::now()))),
+            if row.edit.is_some() { format!("{} (edited)", row.outcome) } else { row.outcome.clone() },
+            or_dash(row.reason.as_ref()),
+            row.queue.clone(),
+            self.recorded.targets.join(","),
+            or_dash(row.edit.as_ref()),
         ]
-    };
-    Table::new(columns, entries.iter().map(row), session.printer.is_wide())
+    }
+
+    fn data(&self) -> Value {
+        let mut data = json!(self.recorded);
+        data["queue"] = json!(self.queue.name);
+        data["queueKind"] = json!(self.queue.kind);
+        data["outcome"] = json!(summary::json_outcome(&self.row.outcome));
+        data
+    }
 }

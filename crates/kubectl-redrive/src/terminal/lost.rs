@@ -1,9 +1,9 @@
 //! Reports lost messages, whose original record is gone and whose dead letter has no payload.
 
 use super::hints::{self, Hint};
-use crate::api::{Cluster, OpenSummary, QueueView};
+use crate::api::Cluster;
 use crate::terminal::{Page, Tone};
-use crate::views::open;
+use crate::views::queue::QueueSummary;
 use crate::views::text::number;
 use redrive_api::dlq_query::{MessagesQuestion, Order, Origin};
 
@@ -13,13 +13,10 @@ const MAX_INSPECTED: i32 = 500;
 const MAX_RANGES: usize = 30;
 
 /// `can_query` is false if an earlier query has already failed and been reported.
-pub async fn add(page: &mut Page, cluster: &Cluster, view: &QueueView, open: &OpenSummary, can_query: bool) {
-    if open.lost == 0 {
-        return;
-    }
-    let queue = view.id();
-    let prevention = if view.lacks_copy_records() { " To prevent this, set the queue's copyRecords." } else { "" };
-    page.blank_line().colored(Tone::Warning, open::lost(open.lost) + prevention);
+pub async fn add(page: &mut Page, cluster: &Cluster, summary: &QueueSummary<'_>, can_query: bool) {
+    let (Some(open), Some(warning)) = (&summary.open, summary.lost_warning()) else { return };
+    let queue = summary.queue.id();
+    page.blank_line().colored(Tone::Warning, warning);
     let mut hints: Vec<Hint> = Vec::new();
     if open.messages > open.lost + open.unconfirmed {
         hints.push(("Send the others", format!("replay {queue} --skip-unsendable")));

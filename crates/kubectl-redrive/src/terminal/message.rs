@@ -5,12 +5,11 @@ use crate::api::QueueView;
 use crate::args::MessageArgs;
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Stream, Table, Tone};
+use crate::views::message::MessageDetails;
 use crate::views::payload::{self, Part, content_line, position};
-use crate::views::text::{ago, counted, sanitize, valid_time, without_unknown_times};
-use crate::views::{application, uncertain};
+use crate::views::text::{ago, counted, exact_time, sanitize, without_unknown_times};
 use jiff::Timestamp;
-use redrive_api::dlq_query::{Attempt, Message, MessageAnswer, MessageQuestion, MessageState, Origin, RecordLocation};
-use redrive_api::{Cause, CopyFidelity, QueueKind};
+use redrive_api::dlq_query::{Message, MessageAnswer, MessageQuestion, Origin};
 use serde_json::json;
 
 pub async fn show(session: &Session, args: &MessageArgs) -> Result<Exit, Failure> {
@@ -46,24 +45,17 @@ fn raw(message: &Message) -> Result<(), Failure> {
 fn page(answer: &MessageAnswer, queue: &QueueView, as_hex: bool) -> Page {
     let mut page = Page::new();
     let message = &answer.message;
-    let now = Timestamp::now();
-    let kind = queue.id().kind;
-    page.text(sanitize(&format!("{} {}", describe_source(message, queue, now), describe_failure(message, kind, now))));
-    if queue.id().is_consumer_group() {
-        add_exception(&mut page, message);
+    let details = MessageDetails::new(answer, queue.id().kind, Some(queue));
+    add_failure(&mut page, &details);
+    page.blank_line();
+    for event in &details.history {
+        let time = event.time.map(|time| format!("{} ({})", exact_time(time), ago(time, Timestamp::now())));
+        page.text(sanitize(&format!("{:<34}  {}", time.as_deref().unwrap_or("Unknown time"), event.text)));
     }
-    page.text(exact_times(answer));
-    for attempt in &answer.attempts {
-        page.text(sanitize(&describe_attempt(attempt, kind, now)));
+    page.colored(Tone::Warning, details.unconfirmed.unwrap_or_default()).blank_line();
+    if message.origin != Origin::Source {
+        page.colored(if details.is_original { Tone::Plain } else { Tone::Warning }, details.origin);
     }
-    if message.state == MessageState::Uncertain {
-        page.colored(Tone::Warning, uncertain::cause(message.unconfirmed, kind));
-    }
-    match (message.origin, queue.copy_fidelity()) {
-        (Origin::Copy, exact @ Some(CopyFidelity::Exact)) => page.text(application::copy_note(exact)),
-        (Origin::Copy, inexact @ Some(_)) => page.colored(Tone::Warning, application::copy_note(inexact)),
-        (origin, _) => page.colored(Tone::Warning, origin_note(origin)),
-    };
     let key = Part::key(message);
     let key_format = key.decoded.and_then(|decoded| decoded.schema_id.as_ref()).and(key.format());
     page.verbatim(format!(
@@ -84,41 +76,33 @@ fn page(answer: &MessageAnswer, queue: &QueueView, as_hex: bool) -> Page {
     if let (Some(format), Some(raw)) = (value.format(), value.raw) {
         page.text(format!("Value: {format}, {}", counted(raw.size, "byte")));
     }
-    if answer.attempts.iter().any(|attempt| attempt.edited && !attempt.came_back) {
-        page.text("This is the value before the edit.");
-    }
     add_warnings(&mut page, value);
     page.verbatim(match value.raw {
         Some(raw) if raw.size > 0 && as_hex => payload::hex(&raw.bytes),
         _ => value.pretty(),
     });
-    if answer.trace.is_some() {
-        page.blank_line().text("Stack trace:").verbatim(application::text(answer.trace.as_ref()).replace('\t', "    "));
+    if !details.trace.is_empty() {
+        page.blank_line().text("Stack trace:").verbatim(details.trace.replace('\t', "    "));
     }
     page
 }
 
-/// Returns the times to look for in a consumer's log.
-fn exact_times(answer: &MessageAnswer) -> String {
-    let message = &answer.message;
-    let own = &message.dead_lettered_at;
-    let (produced, failed) =
-        if message.original_timestamp { (Some(own), None) } else { (answer.produced_at.as_ref(), Some(own)) };
-    let sentences = [("Produced", produced), ("Dead-lettered", failed)].into_iter().filter_map(|(event, time)| {
-        Some(match valid_time(time?) {
-            Some(time) => format!("{event} at {time:.0}."),
-            None => format!("{event} at an unknown time: the timestamp is out of range."),
-        })
-    });
-    sentences.collect::<Vec<_>>().join(" ")
-}
-
-fn add_exception(page: &mut Page, message: &Message) {
-    let class = if message.error.is_empty() { application::NO_EXCEPTION } else { &message.error };
-    page.verbatim(sanitize(&format!("Exception: {class}")));
-    if message.error_message.is_some() {
-        page.verbatim(sanitize(&format!("  {}", application::text(message.error_message.as_ref()))));
+fn add_failure(page: &mut Page, details: &MessageDetails) {
+    let label = &details.label;
+    let state = label.state.map(|state| format!(" ({state})")).unwrap_or_default();
+    let source = if details.is_source_known { &label.source } else { "an unknown source" };
+    let replayed_as =
+        details.replayed_as.as_ref().map(|address| format!(", replayed as {address}")).unwrap_or_default();
+    page.text(sanitize(&format!("{}{state}: from {source}{replayed_as}.", label.position)));
+    if let Some(text) = &details.exception {
+        page.verbatim(sanitize(&format!("Exception: {}", details.cause)));
+        if !text.is_empty() {
+            page.verbatim(sanitize(&format!("  {text}")));
+        }
+    } else {
+        page.text(sanitize(&format!("{}.", details.cause)));
     }
+    page.text(sanitize(&details.notes.join(" ")));
 }
 
 fn add_warnings(page: &mut Page, part: Part<'_>) {
@@ -127,62 +111,21 @@ fn add_warnings(page: &mut Page, part: Part<'_>) {
     }
 }
 
-fn describe_source(message: &Message, queue: &QueueView, now: Timestamp) -> String {
-    let RecordLocation { topic, partition, offset } = message.first_source.as_ref().unwrap_or(&message.source);
-    if queue.is_unknown_source(topic) {
-        return format!("{}: {}", position(message), application::UNKNOWN_SOURCE);
-    }
-    let verb = if message.original_timestamp { "produced" } else { "failed" };
-    let first_failure = message.first_failed_at.as_ref().map(|time| format!(" First {verb} {}.", ago(time.0, now)));
-    let replayed_as = message.first_source.as_ref().map(|_| format!(" Replayed as {}.", message.source));
-    let history: String = first_failure.into_iter().chain(replayed_as).collect();
-    format!("{}: from {topic}, partition {partition}, offset {offset}.{history}", position(message))
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::fixtures;
 
-fn describe_failure(message: &Message, kind: QueueKind, now: Timestamp) -> String {
-    let when = ago(message.dead_lettered_at.0, now);
-    if message.original_timestamp {
-        let produced = valid_time(&message.dead_lettered_at).map(|_| format!("Produced {when}. ")).unwrap_or_default();
-        return format!("{produced}The dead letter does not record when it failed.");
-    }
-    let cause = match message.cause {
-        _ if kind == QueueKind::ConsumerGroupDLQ => "Failed".into(),
-        Cause::Rejected => "Rejected".into(),
-        Cause::DeliveryLimit => "Reached the delivery limit".into(),
-        Cause::Other if message.error.is_empty() => "Dead-lettered".into(),
-        Cause::Other => format!("Dead-lettered ({})", message.error),
-    };
-    let delivery = message.deliveries.map(|count| format!(", on delivery attempt {count}")).unwrap_or_default();
-    format!("{cause} {when}{delivery}.")
-}
+    #[test]
+    fn returned_message_starts_with_its_addresses_and_its_history() {
+        let mut answer = fixtures::message(json!({}));
+        answer.message = fixtures::returned_message_list().messages.remove(0);
+        let text = page(&answer, &fixtures::queue("orders", json!({})), false).plain();
+        let start = "0@7 (returned): from orders-1@5, replayed as orders-1@81.
+Rejected by the consumer.
+The broker records no reason. Search the consumer's log for orders-1@81.
 
-fn describe_attempt(attempt: &Attempt, kind: QueueKind, now: Timestamp) -> String {
-    let verb = if attempt.cut_off { "Interrupted while sending" } else { "Sent" };
-    let action = attempt.target.as_ref().map_or("Dismissed".into(), |target| format!("{verb} to {}", target.topic));
-    let edit = if attempt.edited { " with an edit" } else { "" };
-    let by = attempt.by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
-    let reason = attempt.reason.as_ref().map(|reason| format!(", \"{reason}\"")).unwrap_or_default();
-    let outcome = match (attempt.came_back, attempt.cut_off) {
-        (true, _) => " It returned.",
-        (false, true) if kind == QueueKind::ConsumerGroupDLQ => {
-            " Most consumers read uncommitted records, so it probably arrived."
-        }
-        (false, true) => " Consumers with read_committed did not receive that record.",
-        (false, false) if attempt.all_settled => " That replay finished without a failure.",
-        (false, false) if attempt.target.is_some() => " If it returned, it has a newer dead letter.",
-        (false, false) => "",
-    };
-    // The ledger's time is that of the replay's start, which can be long before this message was sent.
-    format!("{action}{edit}{by} ({}, started {}{reason}).{outcome}", attempt.replay, ago(attempt.at.0, now))
-}
-
-fn origin_note(origin: Origin) -> &'static str {
-    match origin {
-        Origin::Source => "",
-        Origin::Copy => "This is the payload embedded in the dead letter, which lacks the original headers.",
-        Origin::Gone => "The original record no longer exists, and the dead letter has no embedded payload.",
-        Origin::Forbidden => {
-            "The dead letter has no embedded payload, and its source topic is not readable: the queue's Kafka user lacks access, or the group is not known to consume it."
-        }
+2026-12-24T12:00:00Z (";
+        assert!(text.starts_with(start) && text.contains(" Failed again.\n\nKey: (null)"), "{text}");
     }
 }

@@ -4,6 +4,7 @@ use super::ending::{self, Aftermath};
 use super::{Exit, Session, operator_text, preview};
 use crate::api::{Cluster, status};
 use crate::terminal::{Page, Tone};
+use crate::views::progress::{ReplaySteps, StepProgress};
 use crate::views::summary;
 use crate::views::text::{self, ago, duration, number, sanitize};
 use jiff::Timestamp;
@@ -11,11 +12,7 @@ use kube::ResourceExt;
 use redrive_api::outcome::Reason;
 use redrive_api::{Action, DLQReplay, Step, StepVerdict};
 
-/// How many of the latest steps are shown.
-const MAX_STEPS: usize = 8;
 const BAR_WIDTH: i64 = 10;
-/// Phrases in the operator's status message during a normal step. Only the text after the phrase is shown.
-const ROUTINE_PHRASES: [&str; 3] = ["preparing to send", "sent: sending", "waiting for the group to settle it"];
 
 /// Renders a replay in any state. For a finished one, this looks up what has happened since.
 pub async fn report(session: &Session, replay: &DLQReplay, show_bars: bool) -> Page {
@@ -57,39 +54,19 @@ fn heading(replay: &DLQReplay) -> String {
 }
 
 fn steps(replay: &DLQReplay, show_bars: bool) -> Vec<String> {
-    let progress = status::progress(replay);
-    let all = status::steps(replay);
-    let width = number(progress.selected).len();
-    // Step counts do not include uncertain messages.
-    let unsent = if progress.uncertain + progress.in_doubt > 0 { "not sent or uncertain" } else { "not sent" };
-    let line = |step: &&Step| {
-        let bar = if show_bars { bar(step) + "   " } else { String::new() };
-        format!("  {:>width$}   {bar}{}", number(step.size), step_status(step, unsent))
-    };
-    all[all.len().saturating_sub(MAX_STEPS)..].iter().map(line).collect()
+    let width = number(status::progress(replay).selected).len();
+    let mut lines = Vec::new();
+    for StepProgress { step, results } in ReplaySteps::new(replay).begun {
+        let bar = if show_bars { bar(&step) + "   " } else { String::new() };
+        let results: Vec<_> = results.into_iter().map(|(_, text)| text).collect();
+        lines.push(format!("  {:>width$}   {bar}{}", number(step.size), results.join(", ")));
+    }
+    lines
 }
 
 fn bar(step: &Step) -> String {
     let finished = if step.verdict == Some(StepVerdict::Unchecked) { step.sent } else { step.settled };
     (1..=BAR_WIDTH).map(|part| if part * step.size <= finished * BAR_WIDTH { '█' } else { '░' }).collect()
-}
-
-fn step_status(step: &Step, unsent: &str) -> String {
-    let pending_label = match step.verdict {
-        Some(StepVerdict::Settled) if step.returned == 0 => return "settled".into(),
-        Some(StepVerdict::Unchecked) if step.returned == 0 => return "sent".into(),
-        Some(_) => "still pending when the step ended",
-        None => "not settled yet",
-    };
-    let parts = [
-        (step.settled, "settled"),
-        (step.returned, "returned"),
-        (step.sent - step.settled - step.returned, pending_label),
-        (step.size - step.sent, unsent),
-    ];
-    let labels =
-        parts.iter().filter(|(count, _)| *count > 0).map(|(count, label)| format!("{} {label}", number(*count)));
-    labels.collect::<Vec<_>>().join(", ")
 }
 
 fn counts(replay: &DLQReplay) -> String {
@@ -108,27 +85,28 @@ fn add_progress(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
             Tone::Warning,
             format!("Paused. Resume:   {}", cluster.command(&format!("resume {}", replay.name_any()))),
         );
-    } else if let Some(reason) = status_note(cluster, replay) {
-        page.colored(Tone::Warning, reason);
-    } else if replay.spec.action == Action::Replay {
+        return;
+    }
+    let note = status_note(cluster, replay);
+    let is_routine =
+        pending_request(replay).is_none() && matches!(status::reason(replay), Some(Reason::Sending | Reason::Settling));
+    if replay.spec.action == Action::Replay && (is_routine || note.is_none()) {
         let left = status::time_left(replay).map(|time| format!(" About {} left.", duration(time))).unwrap_or_default();
         page.text(format!("Up to {} per second.{left}", number(replay.spec.messages_per_second.into())));
     }
+    page.colored(if is_routine { Tone::Plain } else { Tone::Warning }, note.unwrap_or_default());
 }
 
-/// Returns the part of the operator's message that adds something to the counts.
+/// Returns the operator's message, unless the reason says it all. Only the message tells that a step lacks a consumer.
 fn status_note(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
     use Reason::*;
     if let Some(request) = pending_request(replay) {
         return Some(format!("The {request} request is saved, but the operator has not confirmed it yet."));
     }
-    let message = status::message(replay);
-    let note = match status::reason(replay) {
-        Some(Previewing | AwaitingReplay | Dismissing | Suspended) => "",
-        _ => ROUTINE_PHRASES.iter().find_map(|routine| message.split_once(routine)).map_or(message, |(_, after)| after),
-    };
-    (!note.is_empty())
-        .then(|| text::sentence(&operator_text(cluster, note.trim_start_matches(['.', ';', ',', ':', ' ']))))
+    match (status::reason(replay), status::message(replay)) {
+        (Some(Previewing | AwaitingReplay | Dismissing | Suspended), _) | (_, "") => None,
+        (_, message) => Some(text::sentence(&operator_text(cluster, message))),
+    }
 }
 
 /// Returns a pause or cancel request that the operator has not observed yet.

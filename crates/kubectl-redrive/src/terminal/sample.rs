@@ -5,8 +5,8 @@ use crate::api::{Cluster, status};
 use crate::args::{OffsetRange, by_partition};
 use crate::failure::{Failure, unless_forbidden};
 use crate::terminal::{Column::*, Page, Stream, Table};
+use crate::views::causes;
 use crate::views::payload::Part;
-use crate::views::{application, text};
 use redrive_api::dlq_query::{Message, MessagesQuestion};
 use redrive_api::{DLQReplay, Preview, SampleMessage, Selection};
 
@@ -61,12 +61,7 @@ pub fn add(page: &mut Page, preview: &Preview, messages: &[Message]) {
         [
             format!("{}@{}", sample.partition, sample.offset),
             or_dash(sample.origin.as_ref().or(sample.source.as_ref())),
-            if preview.format.is_some() {
-                application::short_class(&sample.message)
-            } else {
-                text::cause(sample.cause)
-            }
-            .into(),
+            causes::keyword(preview.format.is_some(), sample.cause, &sample.message).into(),
             or_dash(message.map(|message| Part::key(message).line())),
             or_dash(message.map(|message| Part::value(message).line())),
         ]

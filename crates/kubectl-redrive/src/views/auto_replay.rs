@@ -1,14 +1,87 @@
-//! Words for a queue's automatic replay. They name no flags, so the commands and the dashboard share them.
+//! A queue's automatic replay.
 
-use super::text::{counted, duration, number, sanitize};
-use crate::api::AutoReplayView;
+use super::Tone;
+use super::text::{self, counted, duration, number, pluralize, sanitize};
+use crate::api::QueueView;
 use jiff::Timestamp;
-use redrive_api::{AutoReplayState as State, AutoReplayStatus, ProblemType};
+use redrive_api::{AutoReplay, AutoReplayState as State, AutoReplayStatus, ProblemType};
 
-/// Returns a few words for a table cell, and a note that may be empty.
-pub fn brief(view: AutoReplayView<'_>, now: Timestamp) -> (String, String) {
-    let Some(status) = view.status else { return ("not started".into(), "the operator may be down or too old".into()) };
-    let attempts = view.policy.max_attempts;
+pub struct AutoReplaySummary {
+    pub is_on: bool,
+    /// A few words for a table cell.
+    pub value: String,
+    pub note: String,
+    pub tone: Tone,
+    /// Sentences that count the messages that it will send, and those that it will not.
+    pub counts: Vec<String>,
+    /// The cause and the remedy, if it is blocked.
+    pub problem: Option<String>,
+    /// The replay that is running, paused or blocked.
+    pub replay: Option<String>,
+    pub parked: Option<ParkedMessages>,
+}
+
+pub struct ParkedMessages {
+    pub explanation: String,
+    /// The names and values of the filters that select them. They are flags and URL parameters alike.
+    pub filters: Vec<(&'static str, String)>,
+}
+
+impl AutoReplaySummary {
+    /// `open` is the count on the same screen. The status can lag behind it, and no part may exceed it.
+    pub fn new(queue: &QueueView, open: Option<i64>, now: Timestamp) -> Self {
+        let policy = queue.auto_replay_policy();
+        let mut summary = Self {
+            is_on: policy.is_some(),
+            value: "off".into(),
+            note: String::new(),
+            tone: Tone::Plain,
+            counts: Vec::new(),
+            problem: None,
+            replay: None,
+            parked: None,
+        };
+        let Some(policy) = policy else { return summary };
+        let Some(status) = queue.auto_replay_status() else {
+            return Self { value: "not started".into(), note: "the operator may be down or too old".into(), ..summary };
+        };
+        (summary.value, summary.note) = brief(status, policy.max_attempts, now);
+        let [waiting, outside, parked] =
+            [status.waiting, status.outside_selection, status.parked].map(|count| count.min(open.unwrap_or(count)));
+        if waiting > 0 {
+            summary.counts.push(format!("Waiting for an attempt: {}.", number(waiting)));
+        }
+        if outside > 0 {
+            summary
+                .counts
+                .push(format!("Outside its selection, and left for you to replay or dismiss: {}.", number(outside)));
+        }
+        if parked > 0 {
+            summary.parked = Some(ParkedMessages {
+                explanation: explain_parked(parked, policy.max_attempts),
+                filters: parked_filters(policy, !queue.id().is_consumer_group()),
+            });
+        }
+        Self { tone: tone(status), problem: blocked(status), replay: status.replay.clone(), ..summary }
+    }
+}
+
+/// Whether the operator is working on all `open` messages, so that no user needs to.
+pub fn is_recovering(status: &AutoReplayStatus, open: i64) -> bool {
+    let is_held = status.is_blocked() || status.state == State::Suspended;
+    !is_held && status.waiting >= open && (open > 0 || status.state == State::Running)
+}
+
+fn tone(status: &AutoReplayStatus) -> Tone {
+    match status.state {
+        _ if status.is_blocked() => Tone::Attention,
+        State::Idle if status.parked > 0 => Tone::Attention,
+        State::Running | State::Scheduled | State::StillFailing | State::BackingOff => Tone::Running,
+        _ => Tone::Plain,
+    }
+}
+
+fn brief(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String, String) {
     let replay = sanitize(status.replay.as_deref().unwrap_or_default());
     let (value, note) = match status.state {
         State::Idle if status.parked > 0 => {
@@ -42,14 +115,15 @@ fn next_run(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String
     (value, format!("attempt {} of {attempts}{cause}", status.next_attempt.unwrap_or(1)))
 }
 
-/// Gives the cause and the remedy if automatic replay is blocked.
-pub fn blocked(view: AutoReplayView<'_>) -> Option<String> {
-    let status = view.status.filter(|status| status.is_blocked())?;
+fn blocked(status: &AutoReplayStatus) -> Option<String> {
+    if !status.is_blocked() {
+        return None;
+    }
     let replay = status.replay.as_deref().unwrap_or_default();
     let text = match (status.state, &status.blocked_by) {
         (State::NoConsumer, _) => "The group has no consumer. Start one, and the replay follows.".into(),
         (State::ReplayPaused, _) => format!("The replay {replay} is paused, and no other can start. Resume or cancel it."),
-        (State::Blocked, _) if status.replay.is_none() => super::text::sentence(&status.message),
+        (State::Blocked, _) if status.replay.is_none() => text::sentence(&status.message),
         (_, Some(cause)) if *cause == ProblemType::OtherReaders.to_string() => {
             "Other groups would receive the messages again. If that is safe, add them to the queue's autoReplay.allowOtherReaders."
                 .into()
@@ -62,18 +136,34 @@ pub fn blocked(view: AutoReplayView<'_>) -> Option<String> {
     Some(sanitize(&text))
 }
 
-pub fn parked(count: i64, view: AutoReplayView<'_>) -> String {
-    let (verb, them) = if count == 1 { ("is", "it") } else { ("are", "them") };
-    format!(
-        "{} {verb} parked after {}. Fix the cause and replay {them}, or dismiss {them}.",
-        counted(count, "message"),
-        counted(view.policy.max_attempts, "attempt")
-    )
+fn explain_parked(count: i64, attempts: u32) -> String {
+    let (messages, attempts) = (counted(count, "message"), counted(attempts, "attempt"));
+    let text = format!(
+        "{messages} <is|are> parked after {attempts}. Fix the cause and replay <it|them>, or dismiss <it|them>."
+    );
+    pluralize(count, &text)
+}
+
+/// Only a share group's dead letters differ in their cause.
+fn parked_filters(policy: &AutoReplay, has_causes: bool) -> Vec<(&'static str, String)> {
+    let selection = policy.parked();
+    let mut filters = Vec::new();
+    filters.extend(selection.min_attempts.map(|count| ("min-attempts", count.to_string())));
+    if has_causes {
+        filters.extend(selection.causes.iter().map(|value| ("cause", text::cause(*value).to_owned())));
+    }
+    filters.extend(selection.source_topics.into_iter().map(|topic| ("source-topic", topic)));
+    filters.extend(selection.source_partitions.iter().map(|number| ("source-partition", number.to_string())));
+    filters.extend(selection.error_contains.map(|text| ("error-contains", text)));
+    filters.extend(selection.min_deliveries.map(|count| ("min-deliveries", count.to_string())));
+    filters
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::args::Filters;
+    use clap::{Args, Command, FromArgMatches};
     use serde_json::{Value, json};
 
     fn words(mut status: Value) -> (String, bool) {
@@ -82,11 +172,26 @@ mod tests {
         }
         status["outsideSelection"] = json!(0);
         status["stoppedRuns"] = json!(0);
-        let policy = serde_json::from_value(json!({})).expect("a policy");
         let status = serde_json::from_value(status).expect("a status");
-        let view = AutoReplayView { policy: &policy, status: Some(&status), has_causes: true };
-        let (value, note) = brief(view, Timestamp::UNIX_EPOCH);
-        (format!("{value}: {note}"), blocked(view).is_some())
+        let (value, note) = brief(&status, 5, Timestamp::UNIX_EPOCH);
+        (format!("{value}: {note}"), blocked(&status).is_some())
+    }
+
+    #[test]
+    fn parked_filters_reproduce_the_selection() {
+        let selection = json!({
+            "causes": ["Rejected", "DeliveryLimit", "Other"], "sourceTopics": ["a", "b"], "sourcePartitions": [1],
+            "errorContains": "-x, y", "minDeliveries": 2,
+        });
+        for policy in [json!({}), json!({"maxAttempts": 2, "selection": selection})] {
+            let policy: AutoReplay = serde_json::from_value(policy).expect("a policy");
+            let filters = parked_filters(&policy, true);
+            let flags = filters.iter().map(|(name, value)| format!("--{name}={value}"));
+            let matches = Filters::augment_args(Command::new("").no_binary_name(true)).get_matches_from(flags);
+            let parsed =
+                Filters::from_arg_matches(&matches).expect("valid flags").selection(jiff::Timestamp::UNIX_EPOCH);
+            assert_eq!(parsed.expect("a selection"), Some(policy.parked()));
+        }
     }
 
     #[test]

@@ -1,8 +1,65 @@
-//! Describes an edit.
+//! An edit, and what it changes in a preview's messages.
 
+use super::Tone;
+use super::messages::MessageLabel;
 use super::text::{number, shell_quote};
-use redrive_api::Edit;
-use redrive_api::dlq_query::ActivityEdit;
+use redrive_api::dlq_query::{ActivityEdit, EditDiff, Message};
+use redrive_api::{Edit, EditPreview};
+
+/// How many changed messages are shown at first.
+const FIRST_SHOWN: usize = 3;
+
+pub struct EditSamples<'a> {
+    pub changed: Vec<ChangedMessage<'a>>,
+    pub failed: Vec<UneditableMessage<'a>>,
+    /// Whether some samples were left out.
+    pub has_more: bool,
+}
+
+pub struct ChangedMessage<'a> {
+    pub label: MessageLabel,
+    pub diff: &'a EditDiff,
+}
+
+pub struct UneditableMessage<'a> {
+    pub label: MessageLabel,
+    pub error: &'a str,
+    /// A tombstone has no value to replace.
+    pub has_value: bool,
+}
+
+impl<'a> EditSamples<'a> {
+    pub fn new(samples: &'a [Message], shows_all: bool) -> Self {
+        let (mut changed, mut failed) = (Vec::new(), Vec::new());
+        for message in samples {
+            let Some(diff) = &message.edit else { continue };
+            let label = MessageLabel::new(message);
+            if let Some(error) = &diff.error {
+                failed.push(UneditableMessage { label, error, has_value: message.value.is_some() });
+            } else if !diff.changes.is_empty() {
+                changed.push(ChangedMessage { label, diff });
+            }
+        }
+        let has_more = !shows_all && changed.len() > FIRST_SHOWN;
+        if has_more {
+            changed.truncate(FIRST_SHOWN);
+        }
+        Self { changed, failed, has_more }
+    }
+}
+
+/// Returns the tone, label, count and consequence of each outcome of an edit.
+pub fn outcomes(edit: &EditPreview, skip_unchanged: bool) -> Vec<(Tone, &'static str, i64, &'static str)> {
+    let mut outcomes = vec![
+        (Tone::Good, "Changed", edit.changed, "to send with the edit"),
+        (Tone::Pending, "Unchanged", edit.unchanged, if skip_unchanged { "stay open" } else { "to send as they are" }),
+        (Tone::Attention, "Cannot be edited", edit.failed, "never sent unedited"),
+    ];
+    if edit.already_edited > 0 {
+        outcomes.insert(1, (Tone::Running, "Already edited", edit.already_edited, "to send again"));
+    }
+    outcomes
+}
 
 /// Describes an edit from the ledger: `1 rule by alice, 24 changed, digest 3fa2c81b07de`.
 pub fn recorded(edit: &ActivityEdit) -> String {

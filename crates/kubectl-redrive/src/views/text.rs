@@ -16,6 +16,17 @@ pub fn ago(time: Timestamp, now: Timestamp) -> String {
     format!("{} ago", duration(now.duration_since(time)))
 }
 
+/// Formats a time in UTC, with the date unless it is today.
+pub fn clock(time: Timestamp, now: Timestamp) -> String {
+    let is_today = time.strftime("%F").to_string() == now.strftime("%F").to_string();
+    time.strftime(if is_today { "%T" } else { "%b %-d, %T" }).to_string()
+}
+
+/// Formats a time as the filters take it: `2026-11-30T08:00:00Z`.
+pub fn exact_time(time: Timestamp) -> String {
+    time.strftime("%FT%TZ").to_string()
+}
+
 /// Returns `None` for the epoch, which the operator reports if a record's timestamp is out of range, as one in microseconds is.
 pub fn valid_time(time: &Time) -> Option<Timestamp> {
     (time.0 != Timestamp::UNIX_EPOCH).then_some(time.0)
@@ -96,6 +107,16 @@ pub fn cause(cause: Cause) -> &'static str {
         Cause::DeliveryLimit => "delivery-limit",
         Cause::Other => "other",
     }
+}
+
+/// Formats ` by alice`, or an empty string if the user is unknown.
+pub fn by_user(user: Option<&str>) -> String {
+    user.map(|user| format!(" by {user}")).unwrap_or_default()
+}
+
+pub fn capitalize(text: &str) -> String {
+    let mut chars = text.chars();
+    chars.next().into_iter().flat_map(char::to_uppercase).chain(chars).collect()
 }
 
 /// Capitalizes an operator message, unless it starts with a field or object name.

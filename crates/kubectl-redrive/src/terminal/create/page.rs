@@ -5,6 +5,7 @@ use crate::api::{Cluster, QueueView};
 use crate::args::CreateArgs;
 use crate::terminal::hints;
 use crate::terminal::{Column::*, Page, Table, Tone};
+use crate::views::queue::notices;
 use crate::views::text::{counted, number};
 
 /// Limits each list of groups and of problems.
@@ -97,7 +98,13 @@ pub fn outcome(cluster: &Cluster, queues: &[QueueView]) -> Page {
     let ready = queues.len() - not_ready.len();
     let tone = if not_ready.is_empty() { Tone::Good } else { Tone::Warning };
     page.colored(tone, format!("Ready: {} of {}.", number(ready as i64), number(queues.len() as i64)));
-    let warned: Vec<_> = queues.iter().filter_map(|queue| Some((queue.name(), queue.warning()?))).collect();
+    let mut warned = Vec::new();
+    for queue in queues.iter().filter(|queue| queue.not_ready_message().is_none()) {
+        let texts: Vec<_> = notices(queue, false).into_iter().map(|notice| notice.text).collect();
+        if !texts.is_empty() {
+            warned.push((queue.name(), texts.join(". ")));
+        }
+    }
     if let [(name, warning), others @ ..] = warned.as_slice() {
         page.colored(Tone::Warning, format!("{name} has a warning: {}", cluster.with_connection_flags(warning)));
         if !others.is_empty() {

@@ -1,9 +1,9 @@
-//! The share groups that have no queue, from the statuses of the queues that exist. No I/O.
+//! The share groups that have no queue, from the statuses of the queues that exist.
 
-use super::QueueView;
-use super::new_queues::{NewQueue, Planner};
+use super::text::{counted, number, pluralize};
+use crate::api::QueueView;
+use crate::api::new_queues::{NewQueue, Planner};
 use crate::args::CreateArgs;
-use crate::views::text::{counted, number};
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoveredGroup};
 use redrive_api::{BrokerStatus, QueueKind};
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,7 +52,7 @@ impl<'q> Uncovered<'q> {
     /// Returns a sentence without its period, such as "30 share groups have no queue".
     pub fn headline(&self) -> String {
         let groups = counted(self.count, "share group");
-        let verb = if self.count == 1 { "has" } else { "have" };
+        let verb = pluralize(self.count, "<has|have>");
         format!("{}{groups} {verb} no queue", if self.is_lower_bound { "At least " } else { "" })
     }
 

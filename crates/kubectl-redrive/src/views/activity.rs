@@ -1,0 +1,107 @@
+//! Who replayed or dismissed what, from DLQReplays and from the ledger.
+
+use super::text::counted;
+use super::{Tone, edit, summary};
+use crate::api::status;
+use jiff::Timestamp;
+use kube::ResourceExt;
+use redrive_api::dlq_query::Activity;
+use redrive_api::{Action, DLQReplay};
+use std::cmp::Reverse;
+use std::collections::HashSet;
+
+pub const NO_ACTIVITY: &str = "No replays or dismissals found.";
+
+pub struct ActivityRow {
+    pub uid: String,
+    pub namespace: String,
+    pub name: String,
+    /// The queue's label.
+    pub queue: String,
+    pub started: Option<Timestamp>,
+    pub by: Option<String>,
+    pub reason: Option<String>,
+    /// What was done, such as `Replay of 3 messages to orders`.
+    pub description: String,
+    pub outcome: String,
+    pub tone: Tone,
+    /// The edit as the ledger records it.
+    pub edit: Option<String>,
+    /// Whether the DLQReplay still exists.
+    pub has_object: bool,
+}
+
+impl ActivityRow {
+    pub fn from_replay(replay: &DLQReplay, queue: String) -> Self {
+        let spec = &replay.spec;
+        Self {
+            uid: replay.uid().unwrap_or_default(),
+            namespace: replay.namespace().unwrap_or_default(),
+            name: replay.name_any(),
+            queue,
+            started: status::start_time(replay),
+            by: status::requested_by(replay).map(String::from),
+            reason: spec.reason.clone(),
+            description: describe(
+                spec.action,
+                status::progress(replay).selected,
+                &targets(replay),
+                spec.edit.is_some(),
+            ),
+            outcome: summary::brief(replay),
+            tone: Tone::for_reason(status::reason(replay)),
+            edit: None,
+            has_object: true,
+        }
+    }
+
+    /// Takes the outcome from the DLQReplay if it is among `replays`, because the ledger misses messages that settle or
+    /// return after the end.
+    pub fn from_ledger(entry: &Activity, queue: String, replays: &[DLQReplay]) -> Self {
+        let replay = replays.iter().find(|replay| replay.metadata.uid.as_ref() == Some(&entry.uid));
+        let recorded_reason = entry.end.as_ref().and_then(|end| end.reason.parse().ok());
+        Self {
+            uid: entry.uid.clone(),
+            namespace: entry.namespace.clone(),
+            name: entry.name.clone(),
+            queue,
+            started: Some(entry.started_at.0),
+            by: status::recorded_requester(entry).map(String::from),
+            reason: entry.reason.clone(),
+            description: describe(entry.action, entry.selected.cast_signed(), &entry.targets, entry.edit.is_some()),
+            outcome: replay.map_or_else(|| summary::brief_from_ledger(entry), summary::brief),
+            tone: Tone::for_reason(replay.map_or(recorded_reason, status::reason)),
+            edit: entry.edit.as_ref().map(edit::recorded),
+            has_object: replay.is_some(),
+        }
+    }
+}
+
+/// Sorts newest first, and keeps the first row of each replay. Two queues on one topic and group read the same history.
+pub fn arrange<T>(items: &mut Vec<T>, row: fn(&T) -> &ActivityRow) {
+    let mut seen = HashSet::new();
+    items.retain(|item| seen.insert(row(item).uid.clone()));
+    items.sort_by_key(|item| Reverse(row(item).started));
+}
+
+fn describe(action: Action, selected: i64, targets: &[String], has_edit: bool) -> String {
+    let messages = counted(selected, "message");
+    match action {
+        Action::Dismiss => format!("Dismissal of {messages}"),
+        _ if has_edit => format!("Edited replay of {messages}{}", to_topics(targets)),
+        _ => format!("Replay of {messages}{}", to_topics(targets)),
+    }
+}
+
+/// Formats ` to orders`, or an empty string while the targets are unknown.
+pub fn to_topics(topics: &[String]) -> String {
+    match topics {
+        [] => String::new(),
+        [_] | [_, _] => format!(" to {}", topics.join(" and ")),
+        many => format!(" to {} topics", many.len()),
+    }
+}
+
+pub fn targets(replay: &DLQReplay) -> Vec<String> {
+    status::preview(replay).iter().flat_map(|preview| &preview.targets).map(|target| target.topic.clone()).collect()
+}

@@ -1,0 +1,94 @@
+//! The results of checking the installation and the user's permissions.
+
+use super::text::counted;
+use crate::api::{Permission, QueueView};
+use crate::failure::Failure;
+use k8s_openapi::api::apps::v1::Deployment;
+use kube::ResourceExt;
+use redrive_api::{QueueKind, conditions};
+use serde::Serialize;
+
+pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// Identifies the test query in JSON output.
+pub const QUERY_CHECK: &str = "question";
+
+#[derive(Clone, Debug, Serialize)]
+pub struct CheckResult {
+    #[serde(rename = "what")]
+    pub name: String,
+    pub verdict: Verdict,
+    pub message: String,
+}
+
+impl CheckResult {
+    /// Returns the name to display for this check.
+    pub fn label(&self) -> &str {
+        if self.name == QUERY_CHECK { "query" } else { &self.name }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum Verdict {
+    Ok,
+    /// The user lacks a permission. The installation itself is fine.
+    Denied,
+    Unknown,
+    Failed,
+}
+
+impl Verdict {
+    pub fn of(self, name: &str, message: impl Into<String>) -> CheckResult {
+        CheckResult { name: name.into(), verdict: self, message: message.into() }
+    }
+}
+
+/// `denied` holds the kinds of queue on which the user lacks the permission, out of this many `kinds`.
+pub fn permission(permission: Permission<'_>, denied: &[QueueKind], kinds: usize) -> CheckResult {
+    let remedy = format!("requires the role {}", permission.role());
+    let (verdict, message) = match denied {
+        [] => (Verdict::Ok, String::new()),
+        [kind] if kinds > 1 => (Verdict::Denied, format!("for a {kind}, this {remedy}")),
+        _ => (Verdict::Denied, remedy),
+    };
+    verdict.of(&permission.operation(), message)
+}
+
+/// Returns one result for each queue that has payload settings.
+pub fn schemas(queues: &Result<Vec<QueueView>, Failure>) -> Vec<CheckResult> {
+    match queues {
+        Ok(queues) => queues.iter().filter_map(schemas_result).collect(),
+        // Other checks report a missing CRD, queue or permission.
+        Err(failure) if failure.is_invisible() => vec![],
+        Err(failure) => vec![Verdict::Unknown.of("schemas", &failure.message)],
+    }
+}
+
+fn schemas_result(queue: &QueueView) -> Option<CheckResult> {
+    let condition = queue.condition(conditions::SCHEMAS_READY)?;
+    let verdict = match condition.status.as_str() {
+        "True" => Verdict::Ok,
+        "False" => Verdict::Failed,
+        _ => Verdict::Unknown,
+    };
+    Some(verdict.of("schemas", format!("{}: {}", queue.id().label(), condition.message)))
+}
+
+pub fn operator(deployment: &Deployment) -> CheckResult {
+    let ready = deployment.status.as_ref().and_then(|status| status.ready_replicas).unwrap_or(0);
+    let namespace = deployment.namespace().unwrap_or_default();
+    let pods = counted(ready, "pod");
+    let image_tag = || {
+        let image = deployment.spec.as_ref()?.template.spec.as_ref()?.containers.first()?.image.as_ref()?;
+        Some(image.split('@').next()?.rsplit('/').next()?.split_once(':')?.1)
+    };
+    let version = deployment.labels().get("app.kubernetes.io/version").map(String::as_str).or_else(image_tag);
+    let description = format!("{} in {namespace}, {pods} ready", version.unwrap_or("no version"));
+    let is_same_minor = version
+        .is_some_and(|version| version.trim_start_matches('v').split('.').take(2).eq(VERSION.split('.').take(2)));
+    if !is_same_minor {
+        return Verdict::Unknown.of("operator", format!("{description}; differs from the plugin version"));
+    }
+    // An unready Deployment may belong to another team. The test query shows whether this namespace is served.
+    let verdict = if ready > 0 { Verdict::Ok } else { Verdict::Unknown };
+    verdict.of("operator", description)
+}

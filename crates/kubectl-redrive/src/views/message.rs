@@ -1,0 +1,176 @@
+//! One message in full: why it failed, where its payload comes from, and what has happened to it.
+
+use super::messages::MessageLabel;
+use super::text::{by_user, valid_time};
+use super::{application, causes, uncertain};
+use crate::api::QueueView;
+use jiff::Timestamp;
+use redrive_api::dlq_query::{Attempt, Message, MessageAnswer, MessageState, Origin};
+use redrive_api::{Cause, CopyFidelity, QueueKind};
+
+pub struct MessageDetails {
+    pub label: MessageLabel,
+    pub is_closed: bool,
+    pub is_source_known: bool,
+    /// The address of the record that failed, if a replay wrote it.
+    pub replayed_as: Option<String>,
+    /// The broker's cause, or the class of the application's exception.
+    pub cause: String,
+    /// The exception's message. `None` if a broker wrote the dead letter.
+    pub exception: Option<String>,
+    pub trace: String,
+    pub notes: Vec<String>,
+    /// Why the message is unconfirmed.
+    pub unconfirmed: Option<&'static str>,
+    /// Where the payload comes from, or why there is none.
+    pub origin: &'static str,
+    /// Whether the payload is certain to be the one that failed, with all its headers.
+    pub is_original: bool,
+    /// Oldest first.
+    pub history: Vec<HistoryEvent>,
+}
+
+pub struct HistoryEvent {
+    pub time: Option<Timestamp>,
+    pub text: String,
+}
+
+impl MessageDetails {
+    /// `queue` adds detail about an application's dead letter. It is `None` if the user may not get it.
+    pub fn new(answer: &MessageAnswer, kind: QueueKind, queue: Option<&QueueView>) -> Self {
+        let message = &answer.message;
+        let has_exception = kind == QueueKind::ConsumerGroupDLQ;
+        let source = message.first_source.as_ref().unwrap_or(&message.source);
+        let is_source_known = !queue.is_some_and(|queue| queue.is_unknown_source(&source.topic));
+        let fidelity = queue.and_then(QueueView::copy_fidelity);
+        let is_copy = message.origin == Origin::Copy;
+        Self {
+            label: MessageLabel::new(message),
+            is_closed: matches!(message.state, MessageState::Replayed | MessageState::Dismissed),
+            is_source_known,
+            replayed_as: message.first_source.as_ref().map(|_| message.source.to_string()),
+            cause: cause(message, has_exception),
+            exception: has_exception.then(|| application::text(message.error_message.as_ref())),
+            trace: root_cause_first(&application::text(answer.trace.as_ref())),
+            notes: notes(answer, has_exception, is_source_known),
+            unconfirmed: (message.state == MessageState::Uncertain)
+                .then(|| uncertain::cause(message.unconfirmed, kind)),
+            origin: if is_copy && has_exception { application::copy_note(fidelity) } else { origin(message.origin) },
+            is_original: message.origin == Origin::Source || (is_copy && fidelity == Some(CopyFidelity::Exact)),
+            history: history(answer, kind, is_source_known.then_some(&source.topic)),
+        }
+    }
+}
+
+fn cause(message: &Message, has_exception: bool) -> String {
+    match (has_exception, message.error.as_str()) {
+        (true, "") => format!("({})", application::NO_EXCEPTION),
+        (true, class) => class.into(),
+        (false, error) if message.cause == Cause::Other && !error.is_empty() => {
+            format!("{} ({error})", causes::label(message.cause))
+        }
+        (false, _) => causes::label(message.cause).into(),
+    }
+}
+
+pub fn origin(origin: Origin) -> &'static str {
+    match origin {
+        Origin::Source => "Read from the source topic.",
+        Origin::Copy => "This is the payload embedded in the dead letter, which lacks the original headers.",
+        Origin::Gone => "The original record no longer exists, and the dead letter has no embedded payload.",
+        Origin::Forbidden => {
+            "The dead letter has no embedded payload, and its source topic is not readable: the queue's Kafka user lacks access, or the group is not known to consume it."
+        }
+    }
+}
+
+/// The application's own frames are in the last cause, which the framework's frames would push out of view.
+fn root_cause_first(trace: &str) -> String {
+    match trace.rsplit_once("\nCaused by: ") {
+        Some((wrappers, root)) => format!("{}\n\nWrapped in: {wrappers}", root.trim_end()),
+        None => trace.into(),
+    }
+}
+
+fn notes(answer: &MessageAnswer, has_exception: bool, is_source_known: bool) -> Vec<String> {
+    let message = &answer.message;
+    let mut notes = Vec::new();
+    if !has_exception {
+        notes.push(format!("The broker records no reason. Search the consumer's log for {}.", message.source));
+    }
+    if message.original_timestamp {
+        notes.push("The dead letter does not record when the message failed.".into());
+    }
+    if !is_source_known {
+        notes.push(application::UNKNOWN_SOURCE.into());
+    }
+    if answer.attempts.iter().any(|attempt| attempt.edited && !attempt.came_back) {
+        notes.push("The value shown is the one from before the edit.".into());
+    }
+    notes
+}
+
+fn history(answer: &MessageAnswer, kind: QueueKind, topic: Option<&String>) -> Vec<HistoryEvent> {
+    let message = &answer.message;
+    let own_time = &message.dead_lettered_at;
+    let (produced, failed) = if message.original_timestamp {
+        (Some(own_time), None)
+    } else {
+        (answer.produced_at.as_ref(), valid_time(own_time))
+    };
+    let mut events = Vec::new();
+    // A replayed record has the time of its replay, which the attempts show.
+    if let Some(time) = produced.filter(|_| message.returns == 0).map(valid_time) {
+        let topic = topic.map(|topic| format!(" to {topic}")).unwrap_or_default();
+        let caveat = if time.is_none() { " The timestamp is out of range." } else { "" };
+        events.push(HistoryEvent { time, text: format!("Produced{topic}.{caveat}") });
+    }
+    if let Some(time) = &message.first_failed_at {
+        let text = if message.original_timestamp { "First produced." } else { "First failed." };
+        events.push(HistoryEvent { time: valid_time(time), text: text.into() });
+    }
+    let (earlier, later): (Vec<_>, Vec<_>) = answer.attempts.iter().partition(|attempt| attempt.came_back);
+    events.extend(earlier.into_iter().map(|attempt| attempt_event(attempt, kind)));
+    let again = if message.returns > 0 { " again" } else { "" };
+    let delivery = message.deliveries.map(|count| format!(", on delivery {count}")).unwrap_or_default();
+    events.push(HistoryEvent { time: failed, text: format!("Failed{again}{delivery}.") });
+    events.extend(later.into_iter().map(|attempt| attempt_event(attempt, kind)));
+    events
+}
+
+fn attempt_event(attempt: &Attempt, kind: QueueKind) -> HistoryEvent {
+    let verb = if attempt.cut_off { "Interrupted while sending" } else { "Sent" };
+    let action = attempt.target.as_ref().map_or("Dismissed".into(), |target| format!("{verb} to {}", target.topic));
+    let edit = if attempt.edited { " with an edit" } else { "" };
+    let by = by_user(attempt.by.as_deref());
+    let reason = attempt.reason.as_ref().map(|reason| format!(", \"{reason}\"")).unwrap_or_default();
+    let outcome = match (attempt.came_back, attempt.cut_off) {
+        (true, _) => " It returned.",
+        (false, true) if kind == QueueKind::ConsumerGroupDLQ => {
+            " Most consumers read uncommitted records, so it probably arrived."
+        }
+        (false, true) => " Consumers with read_committed did not receive that record.",
+        (false, false) if attempt.all_settled => " That replay finished without a failure.",
+        (false, false) if attempt.target.is_some() => " If it returned, it has a newer dead letter.",
+        (false, false) => "",
+    };
+    // The ledger's time is that of the replay's start, which can be long before this message was sent.
+    let text = format!("{action}{edit}{by} ({}, started then{reason}).{outcome}", attempt.replay);
+    HistoryEvent { time: Some(attempt.at.0), text }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::fixtures;
+
+    #[test]
+    fn returned_message_keeps_the_addresses_of_the_list() {
+        let mut answer = fixtures::message(serde_json::json!({}));
+        answer.message = fixtures::returned_message_list().messages.remove(0);
+        let details = MessageDetails::new(&answer, QueueKind::ShareGroupDLQ, None);
+        assert_eq!([details.label.position, details.label.source], ["0@7", "orders-1@5"]);
+        assert_eq!(details.replayed_as.as_deref(), Some("orders-1@81"));
+        assert!(details.notes[0].ends_with("Search the consumer's log for orders-1@81."));
+    }
+}

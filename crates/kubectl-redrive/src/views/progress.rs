@@ -1,0 +1,136 @@
+//! How far a replay has come: its counts and its steps.
+
+use super::Tone;
+use super::text::number;
+use crate::api::status;
+use redrive_api::{Action, DLQReplay, Step, StepVerdict};
+
+const MAX_PAST_STEPS: usize = 8;
+const MAX_PLANNED_STEPS: usize = 5;
+
+pub struct ReplaySteps {
+    /// The latest steps that have begun.
+    pub begun: Vec<StepProgress>,
+    /// The number and size of each of the next steps.
+    pub planned: Vec<(i32, i64)>,
+    /// How many steps follow those.
+    pub later: usize,
+}
+
+pub struct StepProgress {
+    pub step: Step,
+    pub results: Vec<(Tone, String)>,
+}
+
+/// Returns the labeled counts, which add up to the number of selected messages.
+pub fn counts(replay: &DLQReplay) -> Vec<(Tone, &'static str, String)> {
+    if replay.spec.action != Action::Replay {
+        return Vec::new();
+    }
+    let progress = status::progress(replay);
+    let is_finished = status::is_finished(replay);
+    let unconfirmed = status::unconfirmed(replay);
+    // Uncertain messages are unconfirmed too, but were never counted as sent.
+    let unconfirmed_sends = unconfirmed - progress.uncertain;
+    let unsettled = (progress.sent - progress.settled - progress.returned - unconfirmed_sends).max(0);
+    // During a replay, every send briefly puts messages in doubt, so they are shown as in progress.
+    let (in_progress, in_doubt) = if is_finished { (0, progress.in_doubt) } else { (progress.in_doubt, 0) };
+    // Each count is followed by whether it is shown at zero.
+    let counts = [
+        (Tone::Good, "Settled", progress.settled, true),
+        (
+            Tone::Running,
+            if is_finished { "Sent, not settled" } else { "In progress" },
+            unsettled + in_progress,
+            !is_finished,
+        ),
+        (Tone::Attention, "Returned", progress.returned, true),
+        (Tone::Pending, "Not sent", progress.remaining, true),
+        (Tone::Plain, "Skipped", progress.skipped, false),
+        (Tone::Plain, "Unconfirmed", unconfirmed, false),
+        (Tone::Plain, "Possibly sent", in_doubt, false),
+    ];
+    let shown = counts.into_iter().filter(|(.., count, is_shown_at_zero)| *count > 0 || *is_shown_at_zero);
+    shown.map(|(tone, label, count, _)| (tone, label, number(count))).collect()
+}
+
+impl ReplaySteps {
+    pub fn new(replay: &DLQReplay) -> Self {
+        let progress = status::progress(replay);
+        let mut all = with_late_results(replay);
+        let begun = all.split_off(all.len().saturating_sub(MAX_PAST_STEPS));
+        let last = begun.last().map_or(0, |step| step.number);
+        let has_remaining = replay.spec.action == Action::Replay && progress.remaining > 0;
+        let messages = if has_remaining { progress.selected - progress.skipped } else { 0 };
+        let mut sizes = status::planned_steps(&replay.spec, messages).skip(last as usize);
+        // A step does not count the messages of an aborted or open transaction.
+        let unsent = if progress.uncertain + progress.in_doubt > 0 { "not sent or possibly sent" } else { "not sent" };
+        Self {
+            begun: begun.into_iter().map(|step| StepProgress { results: results(&step, unsent), step }).collect(),
+            planned: (last + 1..).zip(sizes.by_ref().take(MAX_PLANNED_STEPS)).collect(),
+            later: sizes.count(),
+        }
+    }
+}
+
+/// A step's counts stop when the replay ends, but the totals keep changing. Later results belong to the last step.
+fn with_late_results(replay: &DLQReplay) -> Vec<Step> {
+    let progress = status::progress(replay);
+    let mut steps: Vec<Step> = status::steps(replay).into_iter().cloned().collect();
+    let is_complete = steps.first().is_some_and(|first| first.number == 1);
+    if status::is_finished(replay)
+        && (is_complete || replay.spec.canary.max_returned.is_zero())
+        && let Some((last, earlier)) = steps.split_last_mut()
+    {
+        let returned_earlier: i64 = earlier.iter().map(|step| step.returned).sum();
+        let without_result = progress.sent - progress.settled - progress.returned;
+        last.returned = last.returned.max(progress.returned - returned_earlier).min(last.sent);
+        last.settled = last.settled.max(last.sent - last.returned - without_result);
+    }
+    steps
+}
+
+fn results(step: &Step, unsent: &str) -> Vec<(Tone, String)> {
+    let (tone, pending) = match step.verdict {
+        Some(StepVerdict::Settled) if step.returned == 0 => return vec![(Tone::Plain, "settled".into())],
+        Some(StepVerdict::Unchecked) if step.returned == 0 => return vec![(Tone::Plain, "sent, not checked".into())],
+        Some(_) => (Tone::Plain, "still pending when the step ended"),
+        None => (Tone::Running, "not settled yet"),
+    };
+    let parts = [
+        (tone, step.settled, "settled"),
+        (Tone::Attention, step.returned, "returned"),
+        (Tone::Plain, step.sent - step.settled - step.returned, pending),
+        (Tone::Plain, step.size - step.sent, unsent),
+    ];
+    let shown = parts.into_iter().filter(|(_, count, _)| *count > 0);
+    shown.map(|(tone, count, label)| (tone, format!("{} {label}", number(count)))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::fixtures::replay;
+    use serde_json::json;
+
+    #[test]
+    fn last_step_includes_late_results() {
+        let progress = json!({"selected": 30, "sent": 30, "settled": 28, "returned": 2});
+        let mut stopped = replay("a", json!({}), "MessagesReturned", progress);
+        let steps = json!([
+            {"number": 1, "size": 10, "sent": 10, "settled": 10, "returned": 0},
+            {"number": 2, "size": 20, "sent": 20, "settled": 0, "returned": 1},
+        ]);
+        stopped.status.as_mut().expect("a status").steps = serde_json::from_value(steps).expect("steps");
+        let results: Vec<_> = with_late_results(&stopped).iter().map(|step| (step.settled, step.returned)).collect();
+        assert_eq!(results, [(10, 0), (18, 2)]);
+    }
+
+    #[test]
+    fn unconfirmed_messages_are_counted_once() {
+        let progress = json!({"selected": 20, "sent": 10, "settled": 4, "expired": 2, "uncertain": 3, "unconfirmed": 8, "remaining": 7});
+        let counts = counts(&replay("a", json!({}), "Unconfirmed", progress));
+        let counts: Vec<_> = counts.iter().map(|(_, label, count)| format!("{label} {count}")).collect();
+        assert_eq!(counts, ["Settled 4", "Sent, not settled 1", "Returned 0", "Not sent 7", "Unconfirmed 8"]);
+    }
+}

@@ -1,0 +1,178 @@
+//! The state of one queue: its open count, its times, its automatic replay and what is wrong with it.
+
+use super::auto_replay::AutoReplaySummary;
+use super::open::{self, OpenPart, OpenSummary};
+use super::text::{self, sentence};
+use crate::api::{QueueView, status};
+use jiff::{SignedDuration, Timestamp};
+use kube::ResourceExt;
+use redrive_api::{DLQReplay, DlqReason, conditions};
+
+pub const FAILING_NOW: SignedDuration = SignedDuration::from_secs(60);
+pub const EXPIRY_WARNING: SignedDuration = SignedDuration::from_hours(24);
+
+pub struct QueueSummary<'a> {
+    pub queue: &'a QueueView,
+    pub open: Option<OpenSummary>,
+    pub parts: Vec<(OpenPart, String)>,
+    pub last_failure: Option<Fact>,
+    pub oldest: Option<Fact>,
+    pub deadline: Option<Fact>,
+    pub auto_replay: AutoReplaySummary,
+}
+
+/// A value with its explanation.
+pub struct Fact {
+    pub value: String,
+    pub note: String,
+    pub is_urgent: bool,
+}
+
+/// Something that is wrong with a queue. The text may quote the operator, with its commands.
+pub struct Notice {
+    pub title: String,
+    pub text: String,
+    /// Whether the queue may not work at all.
+    pub is_severe: bool,
+}
+
+impl<'a> QueueSummary<'a> {
+    pub fn new(queue: &'a QueueView, open: Option<OpenSummary>, now: Timestamp) -> Self {
+        let last_failure = queue
+            .newest_time()
+            .map(|time| Fact { is_urgent: now.duration_since(time) < FAILING_NOW, ..Fact::past(queue, time, now) });
+        Self {
+            queue,
+            parts: open.as_ref().map(|open| open.parts(queue)).unwrap_or_default(),
+            last_failure,
+            oldest: open.as_ref().and_then(|open| open.oldest_time).map(|time| Fact::past(queue, time, now)),
+            deadline: open.as_ref().and_then(|open| Fact::deadline(open, now)),
+            auto_replay: AutoReplaySummary::new(queue, open.as_ref().map(|open| open.messages), now),
+            open,
+        }
+    }
+
+    /// Returns the open count, or `?` if it is unknown.
+    pub fn count(&self) -> String {
+        self.open.as_ref().map_or("?".into(), |open| text::number(open.messages))
+    }
+
+    /// Gives the count, the oldest message and the deadline as a paragraph.
+    pub fn paragraph(&self, now: Timestamp) -> String {
+        let name = self.queue.id().label();
+        let Some(open) = &self.open else { return format!("The number of open messages in {name} is unknown.") };
+        let verb = if self.queue.has_original_timestamps() { "was" } else { "failed" };
+        let mut sentences = vec![open::total(open, &name)];
+        sentences.extend(self.oldest.as_ref().map(|oldest| format!("The oldest {verb} {}.", oldest.value)));
+        sentences.extend(open::deadline(open, now));
+        sentences.join(" ")
+    }
+
+    pub fn lost_warning(&self) -> Option<String> {
+        let lost = self.open.as_ref().map(|open| open.lost).filter(|lost| *lost > 0)?;
+        let prevention =
+            if self.queue.lacks_copy_records() { " To prevent this, set the queue's copyRecords." } else { "" };
+        Some(open::lost(lost) + prevention)
+    }
+}
+
+impl Fact {
+    fn past(queue: &QueueView, time: Timestamp, now: Timestamp) -> Self {
+        let verb = if queue.has_original_timestamps() { "produced " } else { "" };
+        Self {
+            value: format!("{verb}{}", text::ago(time, now)),
+            note: format!("{} UTC", text::clock(time, now)),
+            is_urgent: false,
+        }
+    }
+
+    /// Says when retention makes the first open message impossible to replay, and which topic's retention that is.
+    fn deadline(open: &OpenSummary, now: Timestamp) -> Option<Self> {
+        let left = open.expiry_time.map(|time| time.duration_since(now));
+        let when =
+            left.map(|left| if left.is_positive() { format!("in {}", text::duration(left)) } else { "now".into() });
+        let value = match (when, open.size_limited_topic.is_some()) {
+            (Some(when), true) => format!("{when} or sooner"),
+            (Some(when), false) => when,
+            (None, true) => "when the topic is full".into(),
+            (None, false) => return None,
+        };
+        let by_time = open.expiry_topic.iter().map(|topic| format!("{topic} retention"));
+        let by_size = open.size_limited_topic.iter().map(|topic| format!("{topic} retention.bytes"));
+        let note = by_time.chain(by_size).collect::<Vec<_>>().join(", ");
+        Some(Self { value, note, is_urgent: left.is_some_and(|left| left < EXPIRY_WARNING) })
+    }
+}
+
+/// Returns what the queue's conditions report, most severe first. `shows_lost` means that the screen has its own
+/// [warning](QueueSummary::lost_warning) about lost messages.
+pub fn notices(queue: &QueueView, shows_lost: bool) -> Vec<Notice> {
+    let mut notices = Vec::new();
+    if let Some(message) = queue.not_ready_message() {
+        notices.push(Notice { title: "Not ready".into(), text: sentence(message), is_severe: true });
+    } else if let Some(ready) = queue.condition(conditions::READY).filter(|ready| ready.reason != conditions::READY) {
+        notices.push(Notice { title: "Ready, with a warning".into(), text: sentence(&ready.message), is_severe: true });
+    }
+    if let Some(degraded) = queue.condition(conditions::DEGRADED).filter(|degraded| degraded.status == "True") {
+        // The message has one warning on each line, and the reason is that of the first.
+        let skips_first = shows_lost && degraded.reason == DlqReason::MessagesLost.to_string();
+        for text in degraded.message.lines().skip(usize::from(skips_first)).map(sentence) {
+            if notices.iter().all(|notice| notice.text != text) {
+                notices.push(Notice { title: "Warning".into(), text, is_severe: false });
+            }
+        }
+    }
+    notices
+}
+
+/// Names the group and the dead-letter topic.
+pub fn subtitle(queue: &QueueView) -> String {
+    let topic = queue.topic().map(|topic| format!(" · {topic}")).unwrap_or_default();
+    match queue.format() {
+        Some(format) => format!("Consumer group {}{topic} · {format} format", queue.group_id()),
+        None => format!("Share group {}{topic}", queue.group_id()),
+    }
+}
+
+impl QueueView {
+    /// Warns that a replay started now would send later, possibly when nobody is watching.
+    pub fn delay_warning(&self, replays: &[DLQReplay]) -> Option<String> {
+        if let Some(cause) = self.not_ready_message() {
+            let cause = sentence(cause);
+            return Some(format!(
+                "{} is not ready. A replay waits until it is, then starts automatically.\n{cause}",
+                self.name()
+            ));
+        }
+        let running = self.latest_replay(replays).filter(|replay| !status::is_finished(replay))?;
+        Some(format!(
+            "{} has not finished. A replay waits for it, then starts automatically, unless that one has sent any of the same messages.",
+            running.name_any()
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::fixtures;
+    use serde_json::json;
+
+    fn texts(ready: (&str, &str), degraded: (&str, &str), shows_lost: bool) -> Vec<String> {
+        let conditions =
+            [fixtures::condition("Ready", ready.0, ready.1), fixtures::condition("Degraded", degraded.0, degraded.1)];
+        let queue = fixtures::queue("orders", json!({"conditions": conditions}));
+        notices(&queue, shows_lost).into_iter().map(|notice| format!("{}: {}", notice.title, notice.text)).collect()
+    }
+
+    #[test]
+    fn each_warning_is_said_once() {
+        let lost = ("MessagesLost", "lost\nother");
+        assert_eq!(texts(("Ready", ""), lost, true), ["Warning: Other"]);
+        assert_eq!(texts(("Ready", ""), lost, false), ["Warning: Lost", "Warning: Other"]);
+        assert_eq!(
+            texts(("Odd", "odd"), ("Odd", "odd\nother"), true),
+            ["Ready, with a warning: Odd", "Warning: Other"]
+        );
+    }
+}

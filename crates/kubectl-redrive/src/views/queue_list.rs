@@ -1,0 +1,265 @@
+//! The list of queues: which need attention, why, and in which order.
+
+use super::open::{self, Freshness, OpenPart};
+use super::queue::{self, EXPIRY_WARNING, FAILING_NOW, Notice, QueueSummary};
+use super::text::{self, capitalize, counted, number, pluralize};
+use super::{Tone, auto_replay, summary};
+use crate::api::{QueueView, status};
+use jiff::{SignedDuration, Timestamp};
+use redrive_api::DLQReplay;
+use redrive_api::dlq_query::OpenCount;
+use std::cmp::Reverse;
+
+/// The words of the command that creates the first queues.
+pub const CREATE_COMMAND: &str = "create --all --bootstrap-server HOST:PORT";
+const RECENT: SignedDuration = SignedDuration::from_hours(1);
+
+/// Ordered from most to least urgent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Health {
+    Unhealthy,
+    ReplayStalled,
+    Expiring,
+    AutoReplayBlocked,
+    ReplayFailed,
+    Unconfirmed,
+    Lost,
+    Parked,
+    FailingNow,
+    Failing,
+    Replaying,
+    Recovering,
+    /// The dead letters do not say when their messages failed, so it may be right now.
+    Undated,
+    Open,
+    Empty,
+}
+
+pub struct QueueRow<'a> {
+    pub summary: QueueSummary<'a>,
+    /// The running replay, or else the latest one.
+    pub replay: Option<&'a DLQReplay>,
+    pub health: Health,
+    /// The most important thing that is wrong.
+    pub notice: Option<Notice>,
+}
+
+/// Returns a row for each queue, most urgent first. The order depends only on statuses, so every surface has the same.
+pub fn rank<'a>(
+    queues: impl IntoIterator<Item = &'a QueueView>,
+    replays: &'a [DLQReplay],
+    now: Timestamp,
+) -> Vec<QueueRow<'a>> {
+    let mut rows = Vec::new();
+    for queue in queues {
+        rows.push(QueueRow::new(
+            QueueSummary::new(queue, queue.open(None, false), now),
+            queue.latest_replay(replays),
+            now,
+        ));
+    }
+    rows.sort_by_cached_key(|row| {
+        let queue = row.summary.queue;
+        let severity =
+            (queue.not_ready_message().is_some(), queue.open_count().unwrap_or(i64::MAX), row.notice.is_some());
+        (row.health, Reverse(severity), queue.namespace(), queue.name())
+    });
+    rows
+}
+
+impl<'a> QueueRow<'a> {
+    fn new(summary: QueueSummary<'a>, replay: Option<&'a DLQReplay>, now: Timestamp) -> Self {
+        let reported = queue::notices(summary.queue, false).into_iter().next();
+        let is_unhealthy = reported.as_ref().is_some_and(|notice| notice.is_severe);
+        let health = if is_unhealthy { Health::Unhealthy } else { Health::assess(&summary, replay, now) };
+        Self { notice: health.notice(&summary, replay).or(reported), summary, replay, health }
+    }
+
+    /// Returns the row with what the operator answered, or with the news that it did not.
+    pub fn recounted(&self, live: Option<&OpenCount>, is_operator_down: bool, now: Timestamp) -> Self {
+        let queue = self.summary.queue;
+        Self::new(QueueSummary::new(queue, queue.open(live, is_operator_down), now), self.replay, now)
+    }
+
+    pub fn is_quiet(&self) -> bool {
+        self.health == Health::Empty && self.notice.is_none()
+    }
+
+    pub fn is_provisional(&self) -> bool {
+        self.summary.open.as_ref().is_some_and(|open| open.freshness == Freshness::Provisional)
+    }
+
+    /// Returns a caveat if the count may be out of date, and its parts.
+    pub fn count_notes(&self) -> Vec<&str> {
+        let caveat = self.summary.open.as_ref().and_then(|open| match open.freshness {
+            Freshness::Provisional => Some("provisional"),
+            Freshness::Stale => Some("may be stale"),
+            Freshness::Live | Freshness::Status => None,
+        });
+        caveat.into_iter().chain(self.summary.parts.iter().map(|(_, label)| label.as_str())).collect()
+    }
+
+    /// Returns the parts of the count that the notice does not mention.
+    pub fn other_parts(&self) -> Vec<&str> {
+        let others = self.summary.parts.iter().filter(|(part, _)| {
+            !matches!(
+                (part, self.health),
+                (OpenPart::Unconfirmed, Health::Unconfirmed) | (OpenPart::Lost, Health::Lost)
+            )
+        });
+        others.map(|(_, label)| label.as_str()).collect()
+    }
+
+    /// Returns the replay if it is what the row is about.
+    pub fn running_replay(&self) -> Option<&'a DLQReplay> {
+        self.replay.filter(|_| matches!(self.health, Health::Replaying | Health::ReplayStalled))
+    }
+
+    /// Says how fast messages are failing, if that is news.
+    pub fn rate(&self) -> Option<String> {
+        if self.summary.queue.has_original_timestamps() {
+            return Some("failure time unknown".into());
+        }
+        let count = self.summary.queue.backlog()?.last_hour.filter(|count| *count > 0)?;
+        Some(format!("{} in the last hour", number(count)))
+    }
+}
+
+impl Health {
+    fn assess(summary: &QueueSummary<'_>, replay: Option<&DLQReplay>, now: Timestamp) -> Self {
+        let (queue, open) = (summary.queue, summary.open.as_ref());
+        let is_running = replay.is_some_and(status::is_running);
+        let is_stuck = replay.is_some_and(|replay| Tone::for_reason(status::reason(replay)) == Tone::Attention);
+        let is_automatic = replay.is_some_and(|replay| replay.auto_replay_run().is_some());
+        let is_open = open.is_none_or(|open| open.messages > 0);
+        let time_left = open.and_then(|open| open.expiry_time).map(|time| time.duration_since(now));
+        let quiet_time = queue.newest_time().map_or(SignedDuration::MAX, |time| now.duration_since(time));
+        let is_recovering = queue
+            .auto_replay_status()
+            .zip(open)
+            .is_some_and(|(status, open)| auto_replay::is_recovering(status, open.messages));
+        let rules = [
+            (is_running && is_stuck, Self::ReplayStalled),
+            (is_running && !is_automatic, Self::Replaying),
+            (time_left.is_some_and(|left| left < EXPIRY_WARNING), Self::Expiring),
+            (summary.auto_replay.problem.is_some(), Self::AutoReplayBlocked),
+            (is_recovering, Self::Recovering),
+            (is_open && is_stuck && !is_automatic, Self::ReplayFailed),
+            (open.is_some_and(|open| open.unconfirmed > 0), Self::Unconfirmed),
+            (open.is_some_and(|open| open.lost > 0), Self::Lost),
+            (summary.auto_replay.parked.is_some(), Self::Parked),
+            (is_open && quiet_time < FAILING_NOW, Self::FailingNow),
+            (is_open && quiet_time < RECENT, Self::Failing),
+            (is_open && queue.has_original_timestamps(), Self::Undated),
+            (is_open, Self::Open),
+        ];
+        rules.into_iter().find(|(applies, _)| *applies).map_or(Self::Empty, |(_, health)| health)
+    }
+
+    /// Returns the section of the queue list that the queue belongs in.
+    pub fn heading(self) -> (Tone, &'static str) {
+        match self {
+            Self::FailingNow => (Tone::Attention, "Failing now"),
+            Self::Failing => (Tone::Attention, "Failed in the last hour"),
+            Self::Replaying => (Tone::Running, "Being replayed"),
+            Self::Recovering => (Tone::Running, "Recovering automatically"),
+            Self::Undated => (Tone::Attention, "Failed at an unknown time"),
+            Self::Open => (Tone::Plain, "Failed earlier"),
+            Self::Empty => (Tone::Plain, "Quiet"),
+            _ => (Tone::Attention, "Needs attention"),
+        }
+    }
+
+    fn notice(self, summary: &QueueSummary<'_>, replay: Option<&DLQReplay>) -> Option<Notice> {
+        let (title, text) = match self {
+            Self::ReplayStalled => ("A replay is paused or waiting".into(), replay_sentence(replay?)),
+            Self::ReplayFailed => ("The last replay failed".into(), replay_sentence(replay?)),
+            Self::Expiring => {
+                ("Kafka may soon delete open messages".into(), "Replay or dismiss them before the deadline.".into())
+            }
+            Self::AutoReplayBlocked => ("Automatic replay is blocked".into(), summary.auto_replay.problem.clone()?),
+            Self::Unconfirmed => (
+                format!("{} may never have been processed", counted(summary.open.as_ref()?.unconfirmed, "message")),
+                "Send or dismiss the unconfirmed messages.".into(),
+            ),
+            Self::Lost => ("Retention has deleted originals".into(), open::lost(summary.open.as_ref()?.lost)),
+            _ => return None,
+        };
+        Some(Notice { title, text, is_severe: false })
+    }
+}
+
+pub fn replay_sentence(replay: &DLQReplay) -> String {
+    format!("{}.", capitalize(&summary::brief(replay)))
+}
+
+/// Says how many of the queues need attention.
+pub fn title(rows: &[QueueRow<'_>], has_uncovered_groups: bool) -> String {
+    match rows.iter().filter(|row| row.health.heading().0 == Tone::Attention).count() {
+        0 if has_uncovered_groups => "Not every group has a queue".into(),
+        0 if rows.iter().any(|row| matches!(row.health, Health::Open | Health::Recovering)) => {
+            "Nothing is urgent".into()
+        }
+        0 => "Nothing needs attention".into(),
+        count => format!("{} {} attention", counted(count, "queue"), pluralize(count, "need<s|>")),
+    }
+}
+
+/// Says how many queues are failing, and when the next deadline is. It may be empty.
+pub fn lead(rows: &[QueueRow<'_>], now: Timestamp) -> String {
+    let with_messages = rows.iter().filter(|row| row.summary.queue.open_count() != Some(0));
+    let failing =
+        with_messages.filter(|row| row.summary.last_failure.as_ref().is_some_and(|fact| fact.is_urgent)).count();
+    let mut sentences = Vec::new();
+    if failing > 0 {
+        sentences.push(format!("{} {} failing right now.", number(failing as i64), pluralize(failing, "<is|are>")));
+    }
+    match rows.iter().filter_map(|row| row.summary.queue.expiry_time()).min() {
+        Some(time) if time > now => {
+            sentences.push(format!("The next replay deadline is in {}.", text::duration(time.duration_since(now))));
+        }
+        Some(_) => sentences.push("A replay deadline has passed.".into()),
+        None => {}
+    }
+    sentences.join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::fixtures;
+    use serde_json::json;
+
+    fn queue(name: &str, open: i64, newest: &str, expiry: &str) -> QueueView {
+        let backlog = json!({"messages": open, "notReplayed": open, "newestTime": newest, "expiryTime": expiry});
+        fixtures::queue(name, json!({"backlog": backlog}))
+    }
+
+    #[test]
+    fn urgency_comes_before_size() {
+        let (yesterday, next_week) = ("2026-12-23T12:00:00Z", "2026-12-30T12:00:00Z");
+        let queues = [
+            queue("empty", 0, yesterday, next_week),
+            queue("small", 5, yesterday, next_week),
+            queue("large", 9000, yesterday, next_week),
+            queue("failing", 2, "2026-12-24T11:59:50Z", next_week),
+            queue("expiring", 1, yesterday, "2026-12-24T13:00:00Z"),
+            fixtures::queue("unready", json!({"conditions": []})),
+        ];
+        let rows = rank(&queues, &[], "2026-12-24T12:00:00Z".parse().expect("a time"));
+        let names: Vec<_> = rows.iter().map(|row| row.summary.queue.name()).collect();
+        assert_eq!(names, ["unready", "expiring", "failing", "large", "small", "empty"]);
+        assert_eq!(title(&rows, false), "3 queues need attention");
+    }
+
+    #[test]
+    fn live_count_withdraws_a_notice_that_is_out_of_date() {
+        let queues = [fixtures::queue("a", json!({"backlog": {"messages": 3, "notReplayed": 3, "unconfirmed": 3}}))];
+        let row = rank(&queues, &[], Timestamp::UNIX_EPOCH).remove(0);
+        assert_eq!(
+            (row.health, row.count_notes(), row.other_parts()),
+            (Health::Unconfirmed, vec!["3 unconfirmed"], vec![])
+        );
+        assert!(row.recounted(Some(&OpenCount::default()), false, Timestamp::UNIX_EPOCH).is_quiet());
+    }
+}
