@@ -16,13 +16,14 @@ cluster_tools := kubernetes openssl setpriv
 kafka_tools := java javac mvn setpriv
 programs := etcd kube-apiserver kubectl kube-controller-manager helm
 
-.PHONY: help demo test test-pods test-cargo-install test-version bench test-environment cluster helm kafka old-kafka frameworks registry test-tools gitops released build test-build \
+.PHONY: help demo test test-unit test-pods test-cargo-install test-version bench test-environment cluster helm kafka old-kafka frameworks registry test-tools gitops released build test-build \
   release dist publish crds lint audit sbom clean rust-tools
 
 help:
 	@echo "make demo              Run an incident on a real API server and Kafka broker"
 	@echo "make demo KEEP=1       Run the demo and leave it running"
 	@echo "make test              Run the tests, downloading what they need"
+	@echo "make test-unit         Run the tests that need only Rust"
 	@echo "make test-pods         Test the chart with real pods on two nodes (needs root and containerd)"
 	@echo "make test-cargo-install   Install the plugin from a clone with cargo"
 	@echo "make test-version KUBERNETES=1.30   Run a short end-to-end test on that Kubernetes version"
@@ -47,6 +48,12 @@ demo:
 test: rust-tools
 	@$(MAKE) --keep-going test-environment released || echo "Part of the test environment is missing. The tests that need it are skipped."
 	@tests/run.sh
+
+# The comparisons with jq need that program, and two of the simulation's modules need a real broker.
+test-unit: rust-tools
+	cargo test --workspace --no-fail-fast --lib --bins --test usage --test memory -- --skip jq
+	cargo test --workspace --doc
+	cargo test --workspace --test redrive -- simulation:: --skip simulation::conformance:: --skip simulation::schemas::
 
 # The upgrade test starts from the released commit, which a shallow clone lacks. PODS=hung_leader runs only the tests with that prefix.
 has_release = $(shell git cat-file -t $$(cat tests/env/released/commit) 2>/dev/null)

@@ -144,8 +144,10 @@ async function unconfirmedMessageCanBeDismissedAfterCrash() {
   await user.press("Show them, to send or dismiss");
   await user.sees("0@11", "1 of 1", "may never have been processed");
   await user.open(`/replays/${NAME}/cut`);
-  await user.sees("Send the unconfirmed message again", "Only this replay's messages are open");
+  await user.sees("Check the unconfirmed message", "check in your application", "Only this replay's messages are open");
   await user.audit("unconfirmed");
+  await user.press("Show it");
+  await user.sees("0@11", "1 of 1");
   await user.press("Dismiss 1…");
   await user.press("Dismiss 1 message");
   await user.sees("Dismissed 1 message");

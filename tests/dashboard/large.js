@@ -112,8 +112,12 @@ async function queueQualifiesItsCountAndDeadline() {
 
 async function previewOffersDismissalAndPartitioningFix() {
   const received = { messages: 3, replay: "shop/mail-1", offsets: [{ partition: 0, ranges: "4-6" }] };
-  const message = "12 keys would move to another partition; set target.partitioning: Key and target.keyHash: Crc32";
-  const problems = [{ type: "PartitionsDiffer", blocking: false, messages: 12, message }];
+  const settings = [{ field: "target.partitioning", values: ["Key"] }, { field: "target.keyHash", values: ["Crc32"] }];
+  const readers = [{ field: "allowOtherReaders", values: ["cache-*"] }];
+  const problems = [
+    { type: "PartitionsDiffer", blocking: false, messages: 12, message: "unused", cause: "12 keys would move to another partition", remedies: [{ description: "keep keys together", settings }] },
+    { type: "OtherReaders", blocking: true, messages: 30, message: "unused", cause: "cache-* (2 groups)", remedies: [{ description: "allow that", settings: readers }] },
+  ];
   const status = { observedGeneration: 1, conditions: [condition("Succeeded", "Unknown", "AwaitingReplay")], preview: { ...preview(30), received, problems } };
   await createWithStatus(object("DLQReplay", "seen", { dlqRef: { name: "returns" }, target: { topic: "wider" } }, status));
   const specAfter = async (button) => {
@@ -123,11 +127,12 @@ async function previewOffersDismissalAndPartitioningFix() {
     return (await get(`dlqreplay ${user.name} -n shop`)).spec;
   };
   await user.open("/replays/shop/seen");
-  await user.sees("The group has received 3 messages", "shop/mail-1", "12 keys would move to another partition.");
+  await user.sees("The group has received 3 messages", "shop/mail-1", "12 keys would move to another partition", "Allow cache-* to receive");
+  assert.ok(await user.button("Replay 30 messages").isEnabled());
   await user.audit("received");
   assert.deepEqual((await specAfter("Dismiss 3 messages instead")).selection.offsets, received.offsets);
   assert.match(user.page.url(), /do=dismiss/);
-  assert.deepEqual((await specAfter("Partition by key with Crc32")).target, { topic: "wider", partitioning: "Key", keyHash: "Crc32" });
+  assert.deepEqual((await specAfter("Keep keys together")).target, { topic: "wider", partitioning: "Key", keyHash: "Crc32" });
   await kubectl("delete sharegroupdlq returns -n shop");
 }
 

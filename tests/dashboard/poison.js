@@ -46,7 +46,7 @@ async function stoppedReplayBlamesTheMessage() {
   await user.sees("Replay stopped: 1 message returned", "probably this message, not the consumer");
   await user.sees("order-29 returned", `${NAME}-0@29`, "3 other messages are still open", `Show all 34 open in ${NAME}`);
   // The choices follow results that arrive after the replay has stopped.
-  await user.sees("processed 29 others", "Send the rest");
+  await user.sees("processed 29 others", "Send the others");
   await until("the suggested tolerance", async () => (await user.page.getByLabel("Tolerate").inputValue()) === "10%");
   await user.audit("stopped-by-message");
   stopped = user.name;

@@ -22,8 +22,9 @@ pub static DOCUMENTED_COMMANDS: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
     entries
 });
 
-const MESSAGE_SOURCES: [&str; 5] = [
+const MESSAGE_SOURCES: [&str; 6] = [
     "src",
+    "crates/core/src",
     "crates/kafka/src",
     "crates/ledger/src",
     "charts/redrive/templates/NOTES.txt",
@@ -37,7 +38,8 @@ const TOOLS: &str = "kubectl|helm|openssl|keytool|[a-z/-]+[.]sh";
 const PAGE_TOOLS: &str = "redrive|make|cargo|docker|git|curl|flux|argocd|kustomize|promtool";
 
 /// The placeholders in message templates, and the values from the documentation's examples that replace them.
-const PLACEHOLDERS: [(&str, &str); 11] = [
+const PLACEHOLDERS: [(&str, &str); 12] = [
+    ("{arguments}", "show orders"),
     ("{FIELD_MANAGER_FLAG}", FIELD_MANAGER_FLAG),
     ("{ORPHAN}", ORPHAN),
     ("{DLQ_ENABLED}", DLQ_ENABLED),

@@ -95,3 +95,27 @@ async fn other_readers_block_but_a_lost_message_does_not() {
     assert_eq!((status.waiting, status.parked, status.blocked_by), (0, 0, None));
     assert_eq!(scenario.clients.read(name, "read_committed").await.len(), 3 + 3);
 }
+
+#[tokio::test]
+async fn newer_values_and_tombstones_of_a_compacted_topic_are_never_overwritten() {
+    let (scenario, user) = set_up("kr-compacted").await;
+    let name = &scenario.name;
+    scenario.clients.request("alterConfig", json!({"topic": name, "set": {"cleanup.policy": "compact"}})).await;
+    let scenario = scenario.add_dead_letters(3, json!({})).await;
+    let name = &scenario.name;
+    let newer = json!([
+        {"partition": 0, "key": base64("k0"), "value": base64("newer")},
+        {"partition": 1, "key": base64("k1"), "value": null},
+    ]);
+    scenario.clients.request("produce", json!({"topic": name, "records": newer})).await;
+    scenario.start_consumer(crate::support::accept()).await;
+    apply_policy(&scenario, json!({"delay": "1s", "maxDelay": "2s", "selection": {"causes": ["Rejected"]}})).await;
+    let status = until_status(&scenario, "a blocked run", |status| status.state == State::Blocked).await;
+    assert_eq!(status.blocked_by.as_deref(), Some("NewerRecordSameKey"));
+    assert_eq!(super::replaying::times_sent(&scenario, 3).await, [0, 0, 0]);
+
+    // Once a user has closed those two, automatic replay sends the third.
+    user.run(&format!("dismiss {name} --key k0 --key k1 --yes"), 0).await;
+    until_status(&scenario, "the recovery", |status| status.state == State::Idle && status.waiting == 0).await;
+    assert_eq!(super::replaying::times_sent(&scenario, 3).await, [0, 0, 1]);
+}

@@ -38,7 +38,7 @@ async fn one_command_covers_a_cluster() {
     user.expect_output(
         &format!("create orders {bootstrap} --sasl-secret absent"),
         1,
-        &["--sasl-secret:", "Secret absent", "Nothing was created"],
+        &["--sasl-secret (sasl.secret)", "Secret absent", "Nothing was created"],
     )
     .await;
     user.expect_output(&format!("create ordrs {bootstrap}"), 1, &["Did you mean orders?", "Add --yes"]).await;

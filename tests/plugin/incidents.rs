@@ -93,12 +93,12 @@ async fn skipped_messages_stay_open_until_sent_again() {
     let skip = json!({"group": scenario.name, "topic": scenario.name, "partition": 0, "offset": 10});
     scenario.clients.request("alterShareOffsets", skip).await;
     let ended = user.run("status unread --watch", 5).await;
-    assert_contains(&ended, &["Needs attention:", "Unconfirmed: 5 messages.", "dismiss kr-skipped --unconfirmed"]);
+    assert_contains(&ended, &["Needs attention:", "5 messages are unconfirmed.", "dismiss kr-skipped --unconfirmed"]);
     user.expect_output("show kr-skipped", 0, &["5 open in kr-skipped.", "5 open messages are unconfirmed"]).await;
     user.expect_output("", 0, &["kr-skipped needs attention: 5 unconfirmed"]).await;
 
     scenario.start_consumer(accept()).await;
-    user.expect_output(&format!("{} --yes", suggested_command(&ended, "replay")), 0, &["Done: 5 messages."]).await;
+    user.expect_output(&format!("{} --yes", suggested_command(&ended, "rest")), 0, &["Done: 5 messages."]).await;
     assert!(!user.run("status unread", 5).await.contains("--unconfirmed"));
 }
 

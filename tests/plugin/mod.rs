@@ -7,6 +7,7 @@ mod consumer_groups;
 mod creating;
 mod credentials;
 mod editing;
+mod endings;
 mod explaining;
 mod exporting;
 mod filtering;

@@ -10,6 +10,7 @@ mod kafka_topic;
 mod leader_election;
 pub mod obstacles;
 mod ownership;
+mod panics;
 mod spec_input;
 mod states;
 mod suspend;

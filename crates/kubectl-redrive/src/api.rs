@@ -5,11 +5,11 @@ mod cluster;
 pub mod connect;
 mod create;
 pub mod credentials;
-mod diagnosis;
 mod edit;
 #[cfg(test)]
 pub mod fixtures;
 mod kubectl;
+mod leftovers;
 mod live;
 mod lookup;
 pub mod new_queues;
@@ -24,8 +24,8 @@ pub mod status;
 mod watch;
 
 pub use cluster::{Cluster, OPERATOR_TIMEOUT, Object, Scope, call, object_json, qualified_name};
-pub use diagnosis::diagnose;
 pub use edit::{Checked, MAX_DOCUMENT_BYTES, MessageToEdit};
+pub use leftovers::is_countable;
 pub use live::{Liveness, ping_queues};
 pub use lookup::QueueList;
 pub use permissions::Permission;

@@ -1,6 +1,5 @@
 //! The commands. Each calls the [`Cluster`] and prints the result as a [`Page`] or as structured data.
 
-mod advice;
 mod check;
 pub mod complete;
 mod control;
@@ -10,7 +9,6 @@ mod edit;
 mod ending;
 mod export;
 mod filter_notes;
-mod flags;
 mod follow;
 mod hints;
 mod log;
@@ -22,7 +20,6 @@ mod page;
 mod preview;
 mod progress;
 mod queues;
-mod remedies;
 mod replay;
 mod sample;
 mod show;
@@ -184,8 +181,7 @@ impl Session {
         let mut live = LiveView::on(Stream::Err);
         // The result is still useful if stderr cannot be written.
         let mut note = |text: &str| drop(live.show(Page::new().text(text)));
-        let with_flags = |failure: Failure| failure.kind.with_message(flags::instead_of_fields(&failure.message));
-        while self.cluster.query_page(&mut pager, &mut note).await.map_err(with_flags)? {
+        while self.cluster.query_page(&mut pager, &mut note).await? {
             if Stream::Err.can_redraw() && pager.remaining > 0 {
                 note(&format!("Scanned {} of {}.", number(pager.scanned), number(pager.scanned + pager.remaining)));
             }
@@ -193,11 +189,6 @@ impl Session {
         live.clear()?;
         Ok((pager.answer.ok_or_else(|| self.cluster.operator_timeout())?, pager.cursor))
     }
-}
-
-/// Adapts a message of the operator to this command line.
-fn operator_text(cluster: &Cluster, message: &str) -> String {
-    cluster.with_connection_flags(&flags::instead_of_fields(message))
 }
 
 /// Formats an optional table cell.

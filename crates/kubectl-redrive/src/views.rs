@@ -12,6 +12,7 @@ pub mod message;
 pub mod messages;
 pub mod open;
 pub mod payload;
+pub mod problems;
 pub mod progress;
 pub mod queue;
 pub mod queue_list;

@@ -8,7 +8,7 @@ mod tests;
 
 use super::replay_status::{self as status, progress, reason};
 use super::successor::{Successor, left_over};
-use super::{Action, DLQReplay, Diagnosis, Setting, Tolerance, Watch, addresses};
+use super::{Action, DLQReplay, Diagnosis, Setting, Tolerance, Watch};
 use crate::outcome::Reason;
 use crate::text::{counted, pluralize};
 use crate::{QueueKind, schema};
@@ -231,8 +231,7 @@ impl Adviser<'_> {
     }
 
     fn list_sent(&mut self, count: i64) {
-        let Some(status) = &self.replay.status else { return };
-        let offsets = addresses(&[&status.unsettled[..], &status.uncertain, &status.expired].concat());
+        let offsets = status::unsettled_addresses(self.replay);
         let is_listed = self.advice.steps.iter().any(|step| step.type_ == NextStepType::ListSent);
         if (1..=MAX_ADDRESS_BYTES).contains(&offsets.len()) && !is_listed {
             let command = format!("messages {} --message {offsets} --include-replayed", self.queue);
@@ -247,7 +246,10 @@ impl Adviser<'_> {
         if count == 0 {
             return;
         }
-        if self.replay.auto_replay_run().is_some() {
+        if self.replay.auto_replay_run().is_some() && reason(self.replay) == Some(Reason::Blocked) {
+            self.note(1, "Automatic replay sends nothing until that is fixed, or until you replay or dismiss the affected messages");
+            self.step(NextStepType::ShowQueue, "See what is open", count, format!("show {}", self.queue));
+        } else if self.replay.auto_replay_run().is_some() {
             // A user who dismissed what an automatic replay left would discard messages that have attempts left.
             self.note(1, "While automatic replay is on, the messages that are left are retried until they are parked");
             self.step(NextStepType::ShowQueue, "See what is next", count, format!("show {}", self.queue));

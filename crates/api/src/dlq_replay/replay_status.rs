@@ -93,3 +93,9 @@ pub fn cause(replay: &DLQReplay) -> &str {
 pub fn target_topic(replay: &DLQReplay) -> Option<&str> {
     replay.spec.target.as_ref()?.topic.as_deref()
 }
+
+/// Formats the dead letters of the messages that were sent but not seen to settle, for `--message`.
+pub fn unsettled_addresses(replay: &DLQReplay) -> String {
+    let Some(status) = &replay.status else { return String::new() };
+    super::addresses(&[&status.unsettled[..], &status.uncertain, &status.expired].concat())
+}

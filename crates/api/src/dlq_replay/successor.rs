@@ -89,7 +89,7 @@ pub fn has_started_after(other: &DLQReplay, replay: &DLQReplay) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Progress, outcome};
+    use crate::Progress;
     use serde_json::{Value, json};
 
     fn replay(name: &str, mut spec: Value, counts: Value) -> DLQReplay {

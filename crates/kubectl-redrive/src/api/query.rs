@@ -13,6 +13,10 @@ use std::time::{Duration, Instant};
 /// How long a query may stay queued after the operator has observed it.
 const QUEUED_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// After this time a search fetches no more pages, unless at most [`FINISH_SEARCH_BELOW`] messages remain to scan.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(8);
+const FINISH_SEARCH_BELOW: i64 = 2000;
+
 impl Cluster {
     /// Fetches as many pages as needed to reach the query's limit.
     pub async fn query<Q: Question>(&self, queue: &DlqRef, question: Q) -> Result<Q::Answer, Failure> {
@@ -23,6 +27,16 @@ impl Cluster {
     pub async fn query_pages<Q: Question>(&self, queue: &DlqRef, question: Q) -> Result<QueryPager<Q>, Failure> {
         let mut pager = QueryPager::new(queue.clone(), question);
         while self.query_page(&mut pager, |_| ()).await? {}
+        Ok(pager)
+    }
+
+    /// Runs a query for about [`SEARCH_TIMEOUT`] and returns the possibly partial result.
+    pub async fn search<Q: Question>(&self, queue: &DlqRef, question: Q) -> Result<QueryPager<Q>, Failure> {
+        let mut pager = QueryPager::new(queue.clone(), question);
+        let started = Instant::now();
+        while self.query_page(&mut pager, |_| ()).await?
+            && (started.elapsed() < SEARCH_TIMEOUT || pager.remaining <= FINISH_SEARCH_BELOW)
+        {}
         Ok(pager)
     }
 

@@ -4,9 +4,9 @@ use crate::failure::Failure;
 use crate::views::text::shell_quote;
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::dlq_query::Activity;
-use redrive_api::outcome::{self, Reason};
+use redrive_api::outcome::Reason;
 use redrive_api::{Action, Condition, DLQReplay, DLQReplaySpec, Preview, Progress, Selection, Step, Strategy};
-use redrive_api::{Problem, ProblemType, REPLAY_REQUESTED_BY, Returned, SettlementStrength, conditions};
+use redrive_api::{REPLAY_REQUESTED_BY, SettlementStrength, conditions};
 use std::time::Duration;
 
 pub use redrive_api::replay_status::*;
@@ -87,32 +87,6 @@ pub fn requested_by(replay: &DLQReplay) -> Option<&str> {
 
 pub fn is_blocked(preview: &Preview) -> bool {
     preview.problems.iter().any(|problem| problem.blocking)
-}
-
-/// Returns whether the problem affects only some messages, so that `onUnsendable: Skip` can send the others.
-pub fn is_skippable(problem: &Problem, preview: &Preview) -> bool {
-    use ProblemType::*;
-    let kinds =
-        [TargetMissing, NotAuthorized, PayloadUnavailable, TooLarge, KeyRequired, SourceRecreated, UnknownSource];
-    let affects_messages = kinds.contains(&problem.type_) || Subtype::of(problem) == Some(Subtype::NotCommitted);
-    affects_messages && problem.messages < preview.messages
-}
-
-/// The subtypes of problems that only a ConsumerGroupDLQ has. The remedies for their types do not apply to them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::EnumString)]
-pub enum Subtype {
-    InexactCopy,
-    NotCommitted,
-    NoCoordinates,
-    InternalTopic,
-    BelowCommitInterval,
-    RetryTopicsUnknown,
-}
-
-impl Subtype {
-    pub fn of(problem: &Problem) -> Option<Self> {
-        problem.subtype.as_ref()?.parse().ok()
-    }
 }
 
 /// Returns what it means that a message has settled, if the group of a ConsumerGroupDLQ settles it.

@@ -9,6 +9,7 @@ use crate::failure::Failure;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use kube::ResourceExt;
+use redrive_api::Target;
 use redrive_api::dlq_query::{MessagesQuestion, Order, Origin};
 use redrive_api::{Action, DLQReplay, DLQReplaySpec, KeyHash, Selection};
 
@@ -46,7 +47,7 @@ pub async fn dismiss_lost(context: RequestContext) -> ActionResult {
         max_value_bytes: Some(0),
         ..MessagesQuestion::default()
     };
-    let messages = context.search(&context.queue, question).await?.answer.unwrap_or_default().messages;
+    let messages = context.cluster.search(&context.queue, question).await?.answer.unwrap_or_default().messages;
     let lost = messages.iter().filter(|message| message.origin == Origin::Gone);
     let mut lost: Vec<_> = lost.map(|message| (message.partition, message.offset)).collect();
     if lost.is_empty() {
@@ -85,53 +86,66 @@ pub async fn preview_again(context: RequestContext, form: String) -> ActionResul
     if spec.action != Action::Preview {
         return Err(Failure::new("This preview has already been started."));
     }
-    flags::parse::<Overrides>(&form)?.apply(&mut spec);
-    flags::parse::<StepFlags>(&form)?.apply(&mut spec);
-    if form.has("strategy") {
-        apply_limit(&mut spec, &form)?;
+    // The settings form has every field, and an empty one clears its setting.
+    if form.has("strategy") && !form.has("remedy") {
+        clear_settings(&mut spec, &form)?;
     }
-    if form.has("strategy") || form.has("to") {
-        apply_target(&mut spec, &form)?;
-    }
+    apply_remedy(&mut spec, &form)?;
     if form.has("editing") {
         edit::apply_form(&mut spec, &form)?;
-    }
-    apply_partitioning(&mut spec, &flags::parse(&form)?);
-    if flags::parse::<Filters>(&form)?.skip_superseded {
-        spec.selection.get_or_insert_default().skip_superseded = true;
     }
     show_preview(&context, spec, intent(&context.params)).await
 }
 
-fn apply_limit(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failure> {
-    let limit = flags::parse::<Filters>(form)?.limit;
-    let selection = Selection { limit, ..spec.selection.take().unwrap_or_default() };
-    spec.selection = (selection != Selection::default()).then_some(selection);
-    Ok(())
-}
-
-fn apply_target(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failure> {
-    let target_flags = flags::parse::<TargetFlags>(form)?;
-    let mut target = spec.target.take().unwrap_or_default();
-    let topic = target_flags.to.map(|topic| topic.trim().to_owned());
-    if topic != target.topic {
+fn clear_settings(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failure> {
+    spec.selection.get_or_insert_default().limit = flags::parse::<Filters>(form)?.limit;
+    let TargetFlags { to, group, .. } = flags::parse(form)?;
+    let target = spec.target.get_or_insert_default();
+    target.group_id = group;
+    if to.is_none() && target.topic.take().is_some() {
         // These readers were allowed for the previous target topic only.
         spec.allow_other_readers.clear();
     }
-    target.topic = topic;
-    target.group_id = target_flags.group;
-    spec.target = (target != Default::default()).then_some(target);
     Ok(())
 }
 
-fn apply_partitioning(spec: &mut DLQReplaySpec, flags: &TargetFlags) {
+/// Sets what the form names, and leaves the rest of the spec as it is.
+pub fn apply_remedy(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failure> {
     let mut target = spec.target.take().unwrap_or_default();
-    target.partitioning = flags.partitioning.unwrap_or(target.partitioning);
-    // The settings form always sends a hash, which must not turn an omitted field into its default.
-    if flags.key_hash.is_some_and(|hash| hash != target.key_hash.unwrap_or(KeyHash::Murmur2)) {
-        target.key_hash = flags.key_hash;
+    // A group can only be parsed together with its topic.
+    let with_topic = match &target.topic {
+        Some(topic) if !form.has("to") => form.with("to", topic),
+        _ => form.clone(),
+    };
+    let given: TargetFlags = flags::parse(&with_topic)?;
+    let topic = given.to.map(|topic| topic.trim().to_owned());
+    if topic != target.topic {
+        // The readers and the group belong to the previous target topic.
+        spec.allow_other_readers.clear();
+        target = Target { topic, group_id: None, ..target };
     }
-    spec.target = (target != Default::default()).then_some(target);
+    target.group_id = given.group.or(target.group_id);
+    target.partitioning = given.partitioning.unwrap_or(target.partitioning);
+    target.timestamp = given.timestamp.or(target.timestamp);
+    target.error_headers = given.error_headers.or(target.error_headers);
+    // The settings form always sends a hash, which must not turn an omitted field into its default.
+    if given.key_hash.is_some_and(|hash| hash != target.key_hash.unwrap_or(KeyHash::Murmur2)) {
+        target.key_hash = given.key_hash;
+    }
+    spec.target = (target != Target::default()).then_some(target);
+
+    let given = flags::selection(form)?.unwrap_or_default();
+    let mut selection = spec.selection.take().unwrap_or_default();
+    selection.skip_superseded |= given.skip_superseded;
+    selection.exclude_offsets = by_partition(selection.exclude_offsets.into_iter().chain(given.exclude_offsets));
+    if !given.source_topics.is_empty() {
+        selection.source_topics = given.source_topics;
+    }
+    spec.selection = (selection != Selection::default()).then_some(selection);
+
+    flags::parse::<Overrides>(form)?.apply(spec);
+    flags::parse::<StepFlags>(form)?.apply(spec);
+    Ok(())
 }
 
 pub async fn start(context: RequestContext, form: String) -> ActionResult {

@@ -11,7 +11,6 @@ use futures::{StreamExt, TryStreamExt, stream};
 use http::request::Parts;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, ResourceExt, api::ListParams};
-use redrive_api::dlq_query::{QueryPager, Question};
 use redrive_api::{DLQReplay, DlqRef, QueueKind};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,9 +18,6 @@ use std::time::{Duration, Instant};
 
 /// The cache only enables and disables buttons. The API server still authorizes every action.
 const PERMISSION_CACHE_TTL: Duration = Duration::from_secs(10);
-/// After this time a search fetches no more pages, unless at most [`FINISH_SEARCH_BELOW`] messages remain to scan.
-const SEARCH_TIMEOUT: Duration = Duration::from_secs(8);
-const FINISH_SEARCH_BELOW: i64 = 2000;
 /// How many namespaces are tried for a user who cannot list queues cluster-wide.
 const MAX_PROBED_NAMESPACES: u32 = 100;
 pub const MAX_CONCURRENT_REQUESTS: usize = 8;
@@ -114,16 +110,6 @@ impl RequestContext {
         let denial = self.cluster.missing_permission(permission, queue).await?;
         self.login.permissions.lock().await.insert(key, (Instant::now(), denial.clone()));
         Ok(denial)
-    }
-
-    /// Runs a query for about [`SEARCH_TIMEOUT`] and returns the possibly partial result.
-    pub async fn search<Q: Question>(&self, queue: &DlqRef, question: Q) -> Result<QueryPager<Q>, Failure> {
-        let mut pager = QueryPager::new(queue.clone(), question);
-        let started = Instant::now();
-        while self.cluster.query_page(&mut pager, |_| ()).await?
-            && (started.elapsed() < SEARCH_TIMEOUT || pager.remaining <= FINISH_SEARCH_BELOW)
-        {}
-        Ok(pager)
     }
 
     /// Lists the queues and replays in the URL's namespace, or else in every namespace that the user can see.

@@ -1,19 +1,18 @@
 //! What an ended replay has left open, and what else is open in its queue. The page starts with the counts in the
 //! replay's status. A fragment replaces them with live ones, because the messages may have been handled since.
 
-use super::choices::{self, Choice, Leftovers};
+use super::choices::{self, Choice};
 use super::context::RequestContext;
 use super::page::{Fragment, render};
 use super::params::Params;
-use super::{headline, queue, view};
-use crate::api::{Permission, QueueId, QueueView, Scope, Successor, status, successor};
+use super::{queue, view};
+use crate::api::{Permission, QueueId, QueueView, Scope, Successor, is_countable, status, successor};
 use crate::failure::{Failure, FailureKind, unless_forbidden};
 use crate::views::open::OpenSummary;
 use crate::views::{open, summary, text};
 use askama::Template;
 use kube::ResourceExt;
-use redrive_api::dlq_query::{GroupsAnswer, GroupsQuestion, OpenCount};
-use redrive_api::{Action, DLQReplay, Diagnosis, DlqRef, Selection};
+use redrive_api::{Action, Advice, DLQReplay, Diagnosis, Leftovers};
 
 pub struct Ending {
     /// Whether later replays have taken everything that this one left.
@@ -28,6 +27,7 @@ pub struct Ending {
 #[template(path = "next_steps.html")]
 pub struct NextSteps {
     later: Option<LaterReplay>,
+    notes: Vec<String>,
     choices: Vec<Choice>,
     /// Whether the replay left messages, and all of them are closed now.
     is_resolved: bool,
@@ -78,7 +78,7 @@ pub async fn from_objects(context: &RequestContext, replay: &DLQReplay) -> Resul
             let version = format!("{} {:?}", queue::version(queue, &neighbors.replays), status::progress(replay));
             // Results that arrive after the end can change the diagnosis. A new URL replaces the choices at once, whereas a new
             // version waits, and until then they would contradict the headline.
-            let is_consumer_at_fault = headline::blame(replay) == Some(Diagnosis::Consumer);
+            let is_consumer_at_fault = Diagnosis::of_stopped(replay) == Some(Diagnosis::Consumer);
             let query = if is_consumer_at_fault { "?fault=consumer" } else { "" };
             Some((format!("{}/ending{query}", view::replay_path(replay)), version))
         }
@@ -86,15 +86,12 @@ pub async fn from_objects(context: &RequestContext, replay: &DLQReplay) -> Resul
     };
     let at_end = Leftovers::at_end(replay);
     let left = match later {
-        None => at_end,
         // The objects do not say which of the messages a later replay took, so wait for the live counts.
         Some(_) if live.is_some() => Leftovers::default(),
-        Some(later) => Leftovers { unsent: later.left.min(at_end.unsent + at_end.returned), returned: 0, ..at_end },
+        _ => at_end.without_taken(later),
     };
     Ok(Some(Ending {
-        is_taken_over: at_end.unconfirmed == 0
-            && !status::has_returned_as_new(replay)
-            && later.is_some_and(|later| later.left == 0),
+        is_taken_over: at_end.unconfirmed + at_end.returned_as_new == 0 && later.is_some_and(|later| later.left == 0),
         live,
         next: next_steps(context, replay, left, later).await?,
         others: OtherOpen::at_end(replay, &context.cluster.queue_of(replay)),
@@ -106,7 +103,8 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     if !status::is_finished(&replay) || !is_countable(&replay) {
         return Err(Failure::new(format!("{} has changed. Reload the page.", context.name)));
     }
-    let (neighbors, (counted, live)) = tokio::try_join!(neighbors(&context, &replay), count(&context, &replay))?;
+    let (neighbors, (counted, live)) =
+        tokio::try_join!(neighbors(&context, &replay), context.cluster.count_leftovers(&replay))?;
     let later = successor(&replay, &neighbors.replays);
     let at_end = Leftovers::at_end(&replay);
     let mut next = next_steps(&context, &replay, counted.unwrap_or(at_end).without_taken(later), later).await?;
@@ -132,57 +130,6 @@ async fn neighbors(context: &RequestContext, replay: &DLQReplay) -> Result<Neigh
     Ok(Neighbors { queue, replays: unless_forbidden(replays)?.unwrap_or_default() })
 }
 
-/// Returns whether a query can count the leftovers. That needs the replay's ledger entries, and a query knows no target.
-fn is_countable(replay: &DLQReplay) -> bool {
-    let progress = status::progress(replay);
-    let is_in_ledger = progress.sent + progress.uncertain + progress.dismissed.unwrap_or(0) > 0;
-    is_in_ledger
-        && view::target_topic(&replay.spec).is_none()
-        && Leftovers::at_end(replay).total() >= status::left_over(replay)
-}
-
-/// Counts the leftovers and the queue's open messages. The former are `None` if the queue is too long to scan in time.
-async fn count(
-    context: &RequestContext,
-    replay: &DLQReplay,
-) -> Result<(Option<Leftovers>, Option<OpenCount>), Failure> {
-    let queue = &replay.spec.dlq_ref;
-    let at_end = Leftovers::at_end(replay);
-    if at_end.total() == 0 {
-        return Ok((Some(at_end), context.cluster.live_count(queue).await));
-    }
-    let remainder = || Selection { remainder_of: replay.uid(), ..Selection::default() };
-    let answers = tokio::try_join!(
-        count_matching(context, queue, (at_end.unsent + at_end.returned > 0).then(remainder)),
-        count_matching(
-            context,
-            queue,
-            (at_end.unconfirmed > 0).then(|| Selection { unconfirmed: true, ..remainder() })
-        )
-    )?;
-    let (Some(remainder), Some(unconfirmed)) = answers else { return Ok((None, None)) };
-    let returned: u64 = remainder.groups.iter().map(|group| group.returned).sum();
-    let left = Leftovers {
-        unsent: (remainder.messages - returned).cast_signed(),
-        returned: returned.cast_signed(),
-        unconfirmed: unconfirmed.messages.cast_signed(),
-    };
-    Ok((Some(left), remainder.open.or(unconfirmed.open)))
-}
-
-/// Returns an empty result without a selection, and `None` if the scan did not finish.
-async fn count_matching(
-    context: &RequestContext,
-    queue: &DlqRef,
-    selection: Option<Selection>,
-) -> Result<Option<GroupsAnswer>, Failure> {
-    if selection.is_none() {
-        return Ok(Some(GroupsAnswer::default()));
-    }
-    let search = context.search(queue, GroupsQuestion { selection, ..GroupsQuestion::default() }).await?;
-    Ok(if search.cursor.is_none() { search.answer } else { None })
-}
-
 async fn next_steps(
     context: &RequestContext,
     replay: &DLQReplay,
@@ -194,8 +141,9 @@ async fn next_steps(
         context.missing_permission(Permission::Preview, queue),
         context.missing_permission(Permission::Dismiss, queue)
     )?;
-    let choices = choices::list(replay, &context.cluster.queue_of(replay), left);
-    let commands = choices.iter().map(|choice| &choice.command);
+    let advice = Advice::new(replay, &context.cluster.queue_of(replay).to_string(), left);
+    let queue_path = context.queue_path_of(replay);
+    let choices: Vec<_> = advice.steps.iter().filter_map(|step| choices::render(step, replay, &queue_path)).collect();
     Ok(NextSteps {
         later: later.map(|later| LaterReplay {
             name: later.replay.name_any(),
@@ -203,7 +151,8 @@ async fn next_steps(
             share: if later.left == 0 { "what was left" } else { "some of what was left" },
             brief: summary::brief(later.replay),
         }),
-        commands: commands.map(|words| context.cluster.command(words)).collect(),
+        notes: advice.notes.iter().map(|note| text::sentence(note)).collect(),
+        commands: advice.steps.iter().map(|step| context.cluster.command(&step.command)).collect(),
         is_resolved: false,
         preview_denial,
         dismiss_denial: if choices.iter().any(|choice| choice.is_dismissal) { dismiss_denial } else { None },

@@ -10,7 +10,7 @@ use jiff::{Timestamp, civil};
 use redrive_api::Selection;
 
 /// The label of the form field for each flag that an error can name. Other flags appear as their URL parameters.
-const FIELD_LABELS: [(&str, &str); 19] = [
+const FIELD_LABELS: [(&str, &str); 20] = [
     ("--edit", "Edit rule"),
     ("--set-header", "Set header"),
     ("--remove-header", "Remove header"),
@@ -19,11 +19,12 @@ const FIELD_LABELS: [(&str, &str); 19] = [
     ("--since", "Failed since"),
     ("--until", "Failed before"),
     ("--header", "Header"),
+    ("--source-topic", "Source topic"),
     ("--source-partition", "Source partition"),
     ("--message", "Message"),
     ("--returned", "Only returned messages"),
     ("--tolerate", "Tolerate"),
-    ("--group", "Target share group"),
+    ("--group", "Target group"),
     ("--to", "Target topic"),
     ("--limit", "Message limit"),
     ("--rate", "Messages per second"),
@@ -103,11 +104,11 @@ fn with_field_labels(message: &str) -> String {
         let quote = if labeled.ends_with('\'') { "" } else { "'" };
         labeled.extend([quote, label, quote, rest]);
     }
-    labeled.replace("the MESSAGE column", "the column Source")
+    labeled.replace("the MESSAGE column", "the column Message")
 }
 
 /// Returns `None` if `name` is not a flag, but part of what the user typed.
-fn field_label(name: &str) -> Option<&str> {
+pub fn field_label(name: &str) -> Option<&str> {
     let commands = [
         command::<Filters>(),
         command::<StepFlags>(),

@@ -125,7 +125,7 @@ async fn count(context: &RequestContext, selection: &Selection, window: &Window)
         bucket_seconds: Some(window.bucket_seconds()),
         cursor: None,
     };
-    let search = context.search(&context.queue, question).await?;
+    let search = context.cluster.search(&context.queue, question).await?;
     Ok(Counts { uncounted: search.cursor.map(|_| search.remaining), answer: search.answer.unwrap_or_default() })
 }
 

@@ -1,7 +1,7 @@
 //! The title and the first sentences of a replay's page. No I/O.
 
 use super::view::{self, Tone};
-use crate::api::{diagnose, status};
+use crate::api::status;
 use crate::views::summary;
 use crate::views::text::{duration, number};
 use jiff::Timestamp;
@@ -23,20 +23,15 @@ pub fn title(replay: &DLQReplay) -> String {
         (Action::Dismiss, false) => format!("Dismissing {}", view::messages(selected)),
         (Action::Dismiss, true) => format!("Dismissed {}", view::messages(dismissed.unwrap_or(0))),
         (_, false) => format!("Replaying {}{to}", view::messages(selected - skipped)),
-        (_, true) if blame(replay).is_some() => format!("Replay stopped: {} returned", view::messages(returned)),
+        (_, true) if Diagnosis::of_stopped(replay).is_some() => {
+            format!("Replay stopped: {} returned", view::messages(returned))
+        }
         (_, true) if is_unconfirmed(replay) => {
             format!("Replay stopped: {} unconfirmed", view::messages(status::unconfirmed(replay)))
         }
         (_, true) if sent == selected => format!("Replayed {}{to}", view::messages(sent)),
         (_, true) => format!("Replayed {} of {}{to}", number(sent), view::messages(selected)),
     }
-}
-
-/// Returns the diagnosis, unless the returns were tolerated and the replay stopped for another reason.
-pub fn blame(replay: &DLQReplay) -> Option<Diagnosis> {
-    let is_cause =
-        status::reason(replay) == Some(Reason::MessagesReturned) || replay.spec.canary.max_returned.is_zero();
-    diagnose(replay).filter(|_| is_cause)
 }
 
 fn is_unconfirmed(replay: &DLQReplay) -> bool {
@@ -52,7 +47,7 @@ impl Headline {
     pub fn new(replay: &DLQReplay, now: Timestamp) -> Self {
         let progress = status::progress(replay);
         let is_unproven = status::settlement(replay) == Some(SettlementStrength::NoFailureSeen);
-        if let Some(diagnosis) = blame(replay) {
+        if let Some(diagnosis) = Diagnosis::of_stopped(replay) {
             return Self::advice(diagnosis, &progress, is_unproven);
         }
         let plain = |lead: &str, detail: &str| (lead.to_owned(), detail.to_owned());

@@ -51,7 +51,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         MessagesQuestion { columns: columns::names(named.iter().chain(&chosen)), ..question(&context).await? };
     let is_filtered = question.selection.is_some();
     let (search, preview_denial, dismiss_denial) = tokio::try_join!(
-        context.search(queue, question),
+        context.cluster.search(queue, question),
         context.missing_permission(Permission::Preview, queue),
         context.missing_permission(Permission::Dismiss, queue)
     )?;
@@ -107,7 +107,7 @@ pub fn sample_url(
 pub async fn sample(context: RequestContext) -> Fragment {
     let columns = columns::names(&columns::chosen(&context.params)?);
     let question = MessagesQuestion { order: Order::Oldest, columns, ..question(&context).await? };
-    let answer = context.search(&context.queue, question).await?.answer.unwrap_or_default();
+    let answer = context.cluster.search(&context.queue, question).await?.answer.unwrap_or_default();
     let mut list = MessageList::new(&answer, context.queue.kind, &[]);
     let positions: Vec<_> = context.params.text("message").split(',').collect();
     list.rows.sort_by_key(|row| positions.iter().position(|position| *position == row.label.position));

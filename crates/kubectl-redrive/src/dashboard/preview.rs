@@ -3,7 +3,7 @@
 use super::context::RequestContext;
 use super::edit::EditPanel;
 use super::page::{Fragment, Page, render};
-use super::problems::{self, ProblemView};
+use super::problems::{self, ProblemPanel};
 use super::{actions, events, messages, view};
 use crate::api::{Permission, QueueView, status};
 use crate::args::OffsetRange;
@@ -27,7 +27,7 @@ struct PreviewPage<'a> {
     /// The label of the start button, such as `Replay 12 messages to orders`.
     action_label: String,
     is_dismissal: bool,
-    problems: Vec<ProblemView>,
+    problems: Vec<ProblemPanel>,
     /// `None` for a dismissal.
     edit: Option<EditPanel>,
     delay: Option<String>,
@@ -143,11 +143,12 @@ fn action_label(replay: &DLQReplay, queue: &str, preview: &Preview, is_dismissal
         return format!("Dismiss {} of {queue}", view::messages(preview.messages));
     }
     let edited = preview.edit.as_ref().map(|edit| format!(", {} edited", text::number(edit.changed)));
-    let sendable = problems::sendable(&replay.spec, preview);
+    // If no message can be sent, the button is disabled and names all of them.
+    let sendable = view::messages(preview.sendable.filter(|count| *count > 0).unwrap_or(preview.messages));
     format!("Replay {sendable}{}{}", view::to_topics(&view::targets(replay)), edited.unwrap_or_default())
 }
 
-fn start_command(name: &str, preview: &Preview, problems: &[ProblemView], is_dismissal: bool) -> String {
+fn start_command(name: &str, preview: &Preview, problems: &[ProblemPanel], is_dismissal: bool) -> String {
     let flags = if is_dismissal { " --dismiss".into() } else { problems::as_flags(problems) };
     format!("start {name} --token {}{flags}", preview.token)
 }
@@ -203,13 +204,13 @@ fn others(preview: &Preview) -> Option<String> {
     })
 }
 
-fn disabled_reason(preview: &Preview, problems: &[ProblemView]) -> Option<&'static str> {
+fn disabled_reason(preview: &Preview, problems: &[ProblemPanel]) -> Option<&'static str> {
     if preview.messages == 0 {
         return Some("No open messages match.");
     }
     problems
         .iter()
-        .any(ProblemView::is_unresolvable)
+        .any(ProblemPanel::is_unresolvable)
         .then_some("Fix the blocking problem first, then refresh the preview.")
 }
 

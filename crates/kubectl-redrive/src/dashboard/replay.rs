@@ -4,17 +4,16 @@ use super::context::RequestContext;
 use super::ending::{self, Ending};
 use super::headline::{self, Headline};
 use super::page::Page;
-use super::params::Params;
 use super::progress::{self, StepRow};
 use super::view::{self, Tone};
-use super::{actions, events, messages, preview};
+use super::{actions, choices, events, messages, preview};
 use crate::api::{OPERATOR_TIMEOUT, Permission, status};
 use crate::failure::Failure;
+use crate::views::problems::ProblemView;
 use crate::views::settlement;
 use crate::views::text::{duration, number};
 use askama::Template;
 use jiff::Timestamp;
-use kube::ResourceExt;
 use redrive_api::{Action, DLQReplay};
 use std::collections::BTreeSet;
 
@@ -54,8 +53,6 @@ struct Returned {
     sample: Option<String>,
     /// The URL of the list of those that are still open.
     list: String,
-    /// Whether they are new messages, which the remainder does not include.
-    are_new: bool,
 }
 
 struct Controls {
@@ -118,11 +115,15 @@ fn message(context: &RequestContext, replay: &DLQReplay, now: Timestamp) -> Opti
     if is_operator_late(replay, now) {
         return Some(context.cluster.operator_timeout().message);
     }
-    let message = status::message(replay);
-    if message.is_empty() || !status::is_observed(replay) || headline::explains_ending(replay) {
+    if !status::is_observed(replay) || headline::explains_ending(replay) {
         return None;
     }
-    Some(view::sentence(&context.cluster.with_connection_flags(message)))
+    let mut lines = vec![view::sentence(status::cause(replay))];
+    for problem in replay.status.iter().flat_map(|status| &status.problems) {
+        lines.push(view::sentence(&ProblemView::new(problem).text));
+    }
+    let lines: Vec<_> = lines.iter().map(|line| context.cluster.with_connection_flags(line)).collect();
+    Some(lines.join("\n")).filter(|message| !message.is_empty())
 }
 
 /// A status that stays the same proves nothing, because a step can wait for minutes. Only an unobserved change does.
@@ -134,15 +135,6 @@ fn returned(replay: &DLQReplay, queue_path: &str, can_read: bool) -> Option<Retu
     let entries = replay.status.as_ref().map(|status| &status.returned).filter(|entries| !entries.is_empty())?;
     let dead_letters = entries.iter().take(MAX_RETURNED).map(|entry| status::returned_dead_letter(replay, entry));
     let causes: BTreeSet<_> = entries.iter().map(|entry| view::cause(entry.cause)).collect();
-    let are_new = status::has_returned_as_new(replay);
-    let addresses = status::returned_addresses(replay);
-    let filters = if !are_new {
-        Params::default().with("remainder-of", replay.name_any()).with("returned", "on")
-    } else if addresses.len() as i64 == status::progress(replay).returned {
-        Params::default().with("message", addresses.join(","))
-    } else {
-        Params::default()
-    };
     Some(Returned {
         count: status::progress(replay).returned,
         // The list shows the exceptions, which a status does not have.
@@ -152,8 +144,7 @@ fn returned(replay: &DLQReplay, queue_path: &str, can_read: bool) -> Option<Retu
         } else {
             None
         },
-        list: filters.url(queue_path),
-        are_new,
+        list: choices::returned_filters(replay).url(queue_path),
     })
 }
 

@@ -103,6 +103,5 @@ pub fn selection_properties(spec: &DLQReplaySpec, preview: &Preview) -> Vec<(&'s
 
 /// Describes the selection without its target. The title already shows the target, and a dismissal has none.
 fn describe_selection(preview: &Preview) -> String {
-    let label = preview.selection.as_deref().unwrap_or_default();
-    sentence(label.rsplit_once(", back to ").map_or(label, |(selection, _)| selection))
+    sentence(preview.criteria.as_deref().or(preview.selection.as_deref()).unwrap_or_default())
 }

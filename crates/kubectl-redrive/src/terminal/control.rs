@@ -5,6 +5,7 @@ use super::{Exit, Session, progress};
 use crate::api::{Cluster, Control, OPERATOR_TIMEOUT, Scope, status};
 use crate::args::TypedName;
 use crate::failure::{Failure, FailureKind};
+use crate::terminal::Stream;
 use crate::terminal::{Page, Tone};
 use crate::views::summary;
 use crate::views::text::counted;
@@ -61,6 +62,18 @@ pub async fn find_among(
         )));
     }
     let latest = replays.first().ok_or_else(|| Failure::new(format!("Queue {name} has no started replay.")))?;
+    let started = queue.replays(&all);
+    if let Some(dismissal) = started.first().filter(|newest| newest.spec.action == Action::Dismiss)
+        && let Some(replay) = started.iter().find(|earlier| earlier.spec.action == Action::Replay)
+    {
+        // `rest` looks only at replays, so the queue's name can mean either object.
+        Stream::Err.show(Page::new().text(format!(
+            "Using {}. The latest replay of {name} is {}, and the dismissal {} came after it.",
+            latest.name_any(),
+            replay.name_any(),
+            dismissal.name_any()
+        )))?;
+    }
     Ok((*latest).clone())
 }
 

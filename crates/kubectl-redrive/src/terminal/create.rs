@@ -9,7 +9,6 @@ use crate::api::{Cluster, QueueView, Scope};
 use crate::args::{CreateArgs, Output};
 use crate::failure::{Failure, FailureKind};
 use crate::signals::Interrupt;
-use crate::terminal::flags;
 use crate::terminal::{self, Page, Stream, Tone};
 use crate::views::text::counted;
 use crate::views::yaml;
@@ -116,8 +115,8 @@ async fn discover(
         Err(failure) if failure.kind == FailureKind::Rejected => {
             let cause = failure.message.replace(&format!("queue {} cannot be read: ", probe.name), "");
             Err(Failure::new(format!(
-                "{}\n{NOTHING_CREATED} Check the Kafka flags in --help. The operator connects to Kafka from its pod, with Secrets in namespace {}.",
-                flags::instead_of_kafka_fields(&cause),
+                "{cause}\n{NOTHING_CREATED} Check {}. The operator connects to Kafka from its pod, with Secrets in namespace {}.",
+                connection_flags(&template.kafka).join(", "),
                 cluster.namespace
             )))
         }
@@ -180,4 +179,19 @@ fn print_manifests(printer: Printer, queues: &[NewQueue]) -> Result<(), Failure>
     }
     let names = queues.iter().map(|queue| format!("{}.redrive.dev/{}", queue.kind().singular(), queue.name));
     printer.print(&Page::new(), &json!({"apiVersion": "v1", "kind": "List", "items": manifests}), names)
+}
+
+/// Lists the flags that the connection came from, each with the field by which the operator's errors name it.
+fn connection_flags(kafka: &redrive_api::Kafka) -> Vec<&'static str> {
+    let tls = kafka.tls.as_ref();
+    let flags = [
+        (kafka.bootstrap_servers.is_some(), "--bootstrap-server"),
+        (kafka.strimzi_cluster.is_some(), "--strimzi-cluster [NAMESPACE/]NAME and --listener (strimziCluster)"),
+        (kafka.binding_secret.is_some(), "--binding-secret (bindingSecret)"),
+        (tls.is_some_and(|tls| tls.ca_secret.is_some()), "--ca-secret (tls.caSecret)"),
+        (tls.is_some_and(|tls| tls.client_secret.is_some()), "--client-secret (tls.clientSecret)"),
+        (kafka.sasl.is_some(), "--sasl-secret (sasl.secret)"),
+        (true, "the other Kafka flags in --help"),
+    ];
+    flags.into_iter().filter(|(is_used, _)| *is_used).map(|(_, flag)| flag).collect()
 }

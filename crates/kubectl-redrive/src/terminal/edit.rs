@@ -7,7 +7,6 @@ use super::{Exit, Session, replay};
 use crate::api::{Checked, MessageToEdit, QueueId, status};
 use crate::args::{EditArgs, ScriptFlags};
 use crate::failure::{Failure, FailureKind};
-use crate::terminal::flags;
 use crate::terminal::{self, Page, Stream, Tone};
 use crate::views::payload::position;
 use crate::views::text::shell_quote;
@@ -93,7 +92,7 @@ impl EditSession<'_> {
         let (queue, (partition, offset)) = (self.queue, self.at);
         let unconfirmed = if self.args.unconfirmed { " --unconfirmed" } else { "" };
         let reason = self.args.overrides.reason.as_ref().map(|reason| format!(" --reason={}", shell_quote(reason)));
-        let target = flags::for_target(self.target().as_ref());
+        let target = redrive_api::Setting::target_flags(self.target().as_ref());
         let flags = format!("{unconfirmed}{target}{}{}", edit::flags(&self.headers), reason.unwrap_or_default());
         let words = format!("edit {queue} {partition}@{offset} --file {path}{flags}");
         format!(

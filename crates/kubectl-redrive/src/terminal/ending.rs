@@ -1,95 +1,93 @@
 //! Renders how a replay ended, what it left, and what is open now.
 
-use super::advice::Advice;
-use super::hints::{self, Hint};
-use super::{Exit, advice, operator_text};
+use super::Exit;
+use super::{hints, preview};
 use crate::api::{Cluster, Scope, Successor, status, successor};
 use crate::terminal::{Page, Tone};
 use crate::views::open::{Freshness, OpenSummary};
+use crate::views::problems::ProblemView;
 use crate::views::text::{self, counted, number};
 use crate::views::{open, settlement, summary};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
-use redrive_api::{DLQReplay, DLQReplaySpec, DlqRef, Progress, SettlementStrength};
+use redrive_api::{Advice, DLQReplay, Leftovers, Progress, SettlementStrength};
 
 /// For this long after the end, the replay's own counts still describe the queue.
 const RECENT: SignedDuration = SignedDuration::from_secs(15);
 const MAX_RETURNED_AFTER_STOP: usize = 3;
 const MAX_RETURNED_TOLERATED: usize = 10;
-/// Phrases that mark a sentence of the operator's message as advice about the messages that are left.
-const REPLACED_ADVICE: [&str; 7] = [
-    "spec.edit",
-    "kubectl redrive ",
-    " at fault",
-    " stay open",
-    " stays open",
-    "Check in your application whether",
-    "Lower its limit",
-];
 
 /// What a finished replay's own status cannot say. A part that cannot be read is left out, because the replay's result
 /// and exit code do not depend on it.
 pub struct Aftermath {
+    /// The replay with the target that it used, which may come from another object's preview.
+    replay: DLQReplay,
     replays: Vec<DLQReplay>,
     /// `None` right after the end, when the replay has its own count.
     open: Option<OpenSummary>,
-    previewed: Option<DLQReplaySpec>,
+    /// The replay's messages that are open now, if they were counted.
+    counted: Option<Leftovers>,
 }
 
 impl Aftermath {
     pub async fn read(cluster: &Cluster, replay: &DLQReplay) -> Self {
+        let mut replay = replay.clone();
+        if let Ok(previewed) = cluster.previewed_spec(&replay).await {
+            replay.spec.target = previewed.target;
+        }
         let replays = cluster.replays(Scope::Namespace).await.unwrap_or_default();
         let ended = replay.status.as_ref().and_then(|status| status.completion_time.as_ref());
         let is_recent = ended.is_some_and(|time| Timestamp::now().duration_since(time.0) < RECENT);
-        let is_latest = !replays.iter().any(|other| status::has_started_after(other, replay));
-        let has_own_count = is_recent && is_latest && status::progress(replay).other_open.is_some();
-        let open = if has_own_count { None } else { read_open(cluster, &replay.spec.dlq_ref).await };
-        Self { replays, open, previewed: cluster.previewed_spec(replay).await.ok() }
+        let is_latest = !replays.iter().any(|other| status::has_started_after(other, &replay));
+        if is_recent && is_latest && status::progress(&replay).other_open.is_some() {
+            return Self { replay, replays, open: None, counted: None };
+        }
+        let (queue, counts) = tokio::join!(cluster.queue(&replay.spec.dlq_ref), cluster.count_leftovers(&replay));
+        let (counted, live) = counts.unwrap_or_default();
+        let open = queue.ok().and_then(|queue| queue.open(live.as_ref(), false));
+        Self { replay, replays, open, counted }
     }
 
-    /// Returns the counts only if they are recent enough to prove that something is no longer open.
-    fn live(&self) -> Option<&OpenSummary> {
-        self.open.as_ref().filter(|open| open.freshness == Freshness::Live)
+    fn leftovers(&self) -> Leftovers {
+        // Only a live count proves that nothing is open.
+        if self.open.as_ref().is_some_and(|open| open.freshness == Freshness::Live && open.messages == 0) {
+            return Leftovers::default();
+        }
+        self.counted.unwrap_or_else(|| Leftovers::at_end(&self.replay))
     }
 }
 
-async fn read_open(cluster: &Cluster, queue: &DlqRef) -> Option<OpenSummary> {
-    let view = cluster.queue(queue).await.ok()?;
-    view.open(cluster.live_count(queue).await.as_ref(), false)
-}
-
-pub fn add(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, aftermath: &Aftermath) {
+pub fn add(page: &mut Page, cluster: &Cluster, aftermath: &Aftermath) {
+    let replay = &aftermath.replay;
     let (tone, headline) = headline(cluster, replay);
-    // The operator's own message may already say it.
-    let strength = status::settlement(replay).filter(|strength| !headline.contains(strength.explanation()));
     page.colored(tone, headline);
+    for problem in replay.status.iter().flat_map(|status| &status.problems) {
+        preview::add_problem(page, cluster, &ProblemView::new(problem));
+    }
     add_returned(page, replay);
-    if let Some(strength) = strength.filter(|_| status::progress(replay).settled > 0) {
+    if let Some(strength) = status::settlement(replay).filter(|_| status::progress(replay).settled > 0) {
         page.text(settlement::in_result(strength));
     }
-    let is_queue_empty = aftermath.live().is_some_and(|open| open.messages == 0);
-    let queue = cluster.queue_of(replay);
-    let advice = match successor(replay, &aftermath.replays) {
-        // A later replay of the remainder has not taken these.
-        Some(_) if status::has_returned_as_new(replay) && !is_queue_empty => advice::for_new_messages(replay, &queue),
-        Some(successor) => {
-            add_successor(page, cluster, replay, successor);
-            Advice::default()
-        }
-        None if is_queue_empty => Advice::default(),
-        None => advice::after(replay, &queue),
-    };
-    page.text(advice.finding);
-    hints::add(page, cluster, &advice.hints);
-    add_unconfirmed(page, cluster, replay, aftermath);
-    add_still_open(page, replay, aftermath);
+    let later = successor(replay, &aftermath.replays);
+    if let Some(later) = later {
+        add_successor(page, cluster, later);
+    }
+    let left = aftermath.leftovers();
+    if left.unconfirmed == 0 && Leftovers::at_end(replay).unconfirmed > 0 {
+        page.text("None of its messages is unconfirmed any longer.");
+    }
+    let advice = Advice::new(replay, &cluster.queue_of(replay).to_string(), left.without_taken(later));
+    for sentence in advice.notes.iter().map(String::as_str).chain(advice.finding) {
+        page.text(format!("{}.", text::sentence(sentence)));
+    }
+    hints::add_steps(page, cluster, &advice.steps);
+    add_still_open(page, replay);
     add_open(page, cluster, replay, aftermath);
 }
 
-fn add_still_open(page: &mut Page, replay: &DLQReplay, aftermath: &Aftermath) {
-    let target = aftermath.previewed.as_ref().and_then(|spec| spec.target.as_ref()?.topic.as_ref());
-    let Some(topic) = target else { return };
+fn add_still_open(page: &mut Page, replay: &DLQReplay) {
+    let Some(topic) = status::target_topic(replay) else { return };
     if status::progress(replay).sent == 0 || status::target_closes_messages(replay) {
         return;
     }
@@ -132,24 +130,17 @@ fn headline(cluster: &Cluster, replay: &DLQReplay) -> (Tone, String) {
         reason => {
             let needs_attention = matches!(reason, Some(Reason::Unconfirmed | Reason::Expired));
             let label = if needs_attention { "Needs attention: " } else { "" };
-            let cause = operator_text(cluster, &without_advice(status::message(replay)));
+            let cause = cluster.with_connection_flags(status::cause(replay));
             let doubt = watch
                 .doubt
-                .filter(|doubt| !status::message(replay).contains(doubt))
-                .map(|doubt| format!("\n{}", operator_text(cluster, &doubt)))
+                // The cause of these two reasons quotes the doubt.
+                .filter(|_| !matches!(reason, Some(Reason::Unconfirmed | Reason::Unsettled)))
+                .map(|doubt| format!("\n{}", cluster.with_connection_flags(&doubt)))
                 .unwrap_or_default();
             let tone = if Exit::for_replay(replay) == Exit::Success { Tone::Plain } else { Tone::Warning };
             (tone, text::sentence(&format!("{label}{cause}{doubt}")))
         }
     }
-}
-
-/// Removes the operator's advice where this screen has its own, which knows what has happened since.
-fn without_advice(message: &str) -> String {
-    let mut sentences = message.split(". ");
-    let cause = sentences.next();
-    let others = sentences.filter(|sentence| !REPLACED_ADVICE.iter().any(|phrase| sentence.contains(phrase)));
-    cause.into_iter().chain(others).collect::<Vec<_>>().join(". ")
 }
 
 /// Lists the nonzero counts besides settled and returned, each with a leading space.
@@ -181,49 +172,12 @@ fn add_returned(page: &mut Page, replay: &DLQReplay) {
     }
 }
 
-fn add_successor(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, successor: Successor<'_>) {
+fn add_successor(page: &mut Page, cluster: &Cluster, successor: Successor<'_>) {
     let name = successor.replay.name_any();
-    let result = summary::brief(successor.replay);
-    let mut hints: Vec<Hint> = vec![("See that one", format!("status {name}"))];
-    if successor.left == 0 {
-        page.text(format!("{name} has since taken over what this one left ({result})."));
-    } else {
-        page.text(format!("{name} has since taken over all but {} ({result}).", number(successor.left)));
-        hints.push((
-            "List those",
-            format!("messages {} --remainder-of {}", cluster.queue_of(replay), replay.name_any()),
-        ));
-    }
-    hints::add(page, cluster, &hints);
-}
-
-fn add_unconfirmed(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, aftermath: &Aftermath) {
-    let count = status::unconfirmed(replay);
-    // Without the previewed target, a command could send the messages somewhere else.
-    let Some(previewed) = aftermath.previewed.as_ref().filter(|_| count > 0) else { return };
-    let target = previewed.target.as_ref();
-    // Sending to another topic does not close a message, and a lost ledger no longer knows which ones were sent.
-    let closes = target.is_none_or(|target| target.topic.is_none()) || status::target_closes_messages(replay);
-    let is_tracked = closes && status::reason(replay) != Some(Reason::LedgerLost);
-    if is_tracked && aftermath.live().is_some_and(|open| open.unconfirmed == 0) {
-        page.text("None of its messages is unconfirmed any longer.");
-        return;
-    }
-    page.colored(
-        Tone::Warning,
-        format!("Unconfirmed: {}. {}", counted(count, "message"), hints::check_unconfirmed(replay.spec.dlq_ref.kind)),
-    );
-    if is_tracked {
-        let filter = format!(" --remainder-of {}", replay.name_any());
-        let mut hints = hints::for_unconfirmed(&cluster.queue_of(replay), &filter, target);
-        if replay.spec.edit.is_some() {
-            // Only `rest` repeats the edit.
-            hints[1].1 = format!("rest {} --unconfirmed", replay.name_any());
-        }
-        hints::add(page, cluster, &hints);
-    } else if status::reason(replay) != Some(Reason::LedgerLost) {
-        hints::add(page, cluster, &[("Send them again", format!("rest {} --unconfirmed", replay.name_any()))]);
-    }
+    let share =
+        if successor.left == 0 { "what this one left".into() } else { format!("all but {}", number(successor.left)) };
+    page.text(format!("{name} has since taken over {share} ({}).", summary::brief(successor.replay)));
+    hints::add(page, cluster, &[("See that one", format!("status {name}"))]);
 }
 
 fn add_open(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, aftermath: &Aftermath) {
@@ -244,16 +198,4 @@ fn add_open(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, aftermath: &
 
 fn has_open_messages(progress: &redrive_api::Progress) -> bool {
     progress.remaining + progress.skipped + progress.returned + progress.uncertain + progress.expired > 0
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn operator_advice_is_replaced() {
-        let message = "cancelled: 10 of 30 sent. To replay the others: kubectl redrive rest a, or create one. Wait";
-        assert_eq!(without_advice(message), "cancelled: 10 of 30 sent. Wait");
-        assert_eq!(without_advice("it failed. Fix the ACLs"), "it failed. Fix the ACLs");
-    }
 }

@@ -7,7 +7,6 @@ use super::{Exit, Session, filter_notes, hints};
 use crate::api::QueueView;
 use crate::args::{ExportArgs, Filters, Output};
 use crate::failure::{Failure, FailureKind};
-use crate::terminal::flags;
 use crate::terminal::{Page, Stream, Tone};
 use crate::views::json_lines;
 use crate::views::messages::{self, EmptyColumns};
@@ -80,7 +79,7 @@ pub async fn export(session: &Session, args: &ExportArgs) -> Result<Exit, Failur
 }
 
 fn incomplete(exported: i64, failure: &Failure) -> Failure {
-    let cause = flags::instead_of_fields(&failure.message);
+    let cause = failure.message.clone();
     failure.kind.with_message(match exported {
         0 => cause,
         _ => format!("The export is incomplete: it stopped after {}.\n{cause}", counted(exported, "message")),

@@ -1,33 +1,32 @@
 //! Lists of suggested commands. None of them skips the confirmation prompt, so a mistyped one shows what it would do.
 
 use crate::api::{Cluster, QueueId};
-use crate::terminal::flags;
 use crate::terminal::{Page, Tone};
 use crate::views::uncertain;
-use redrive_api::{QueueKind, Target};
+use redrive_api::{NextStep, QueueKind};
 
 /// A label, and the words that follow `kubectl redrive`.
 pub type Hint = (&'static str, String);
 
 /// Adds the hints with their commands aligned.
-pub fn add(page: &mut Page, cluster: &Cluster, hints: &[Hint]) {
+pub fn add(page: &mut Page, cluster: &Cluster, hints: &[(&str, String)]) {
     let width = hints.iter().map(|(label, _)| label.len() + 1).max().unwrap_or(0);
     for (label, words) in hints {
         page.text(format!("{:<width$}   {}", format!("{label}:"), cluster.command(words)));
     }
 }
 
-/// Returns the commands for the unconfirmed messages that `filter` selects. `target` holds the options that they were
-/// first sent with.
-pub fn for_unconfirmed(queue: &QueueId, filter: &str, target: Option<&Target>) -> [Hint; 3] {
-    [
-        ("List them", format!("messages {queue} --unconfirmed{filter}")),
-        ("If not processed", format!("replay {queue} --unconfirmed{filter}{}", flags::for_target(target))),
-        ("If processed", format!("dismiss {queue} --unconfirmed{filter}")),
-    ]
+pub fn add_steps(page: &mut Page, cluster: &Cluster, steps: &[NextStep]) {
+    let mut labels = Vec::new();
+    for step in steps {
+        let mark = if step.recommended && steps.len() > 1 { " (recommended)" } else { "" };
+        labels.push(format!("{}{mark}", step.description));
+    }
+    let hints: Vec<_> = labels.iter().zip(steps).map(|(label, step)| (label.as_str(), step.command.clone())).collect();
+    add(page, cluster, &hints);
 }
 
-pub fn check_unconfirmed(kind: QueueKind) -> String {
+fn check_unconfirmed(kind: QueueKind) -> String {
     let check = "Once the group has caught up, check in your application whether they were processed.";
     match kind {
         QueueKind::ShareGroupDLQ => check.into(),
@@ -38,6 +37,69 @@ pub fn check_unconfirmed(kind: QueueKind) -> String {
 pub fn add_unconfirmed(page: &mut Page, cluster: &Cluster, queue: &QueueId, count: i64) {
     if count > 0 {
         page.blank_line().colored(Tone::Warning, uncertain::describe(count)).text(check_unconfirmed(queue.kind));
-        add(page, cluster, &for_unconfirmed(queue, "", None));
+        let hints = [
+            ("List them", format!("messages {queue} --unconfirmed")),
+            ("If not processed", format!("replay {queue} --unconfirmed")),
+            ("If processed", format!("dismiss {queue} --unconfirmed")),
+        ];
+        add(page, cluster, &hints);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::args::Cli;
+    use clap::Parser;
+    use redrive_api::outcome::Reason;
+    use redrive_api::{Advice, DLQReplay, Leftovers};
+    use serde_json::{Value, json};
+    use std::collections::BTreeSet;
+
+    fn ended(reason: Reason, spec: &Value, progress: &Value, without_coordinates: i64) -> DLQReplay {
+        let mut counts = json!({"selected": 99, "sent": 40, "uncertain": 0, "settled": 0, "expired": 0, "returned": 0, "skipped": 0, "inDoubt": 0, "remaining": 59});
+        counts.as_object_mut().unwrap().extend(progress.as_object().unwrap().clone());
+        let time = "2026-01-01T00:00:00Z";
+        let status = json!({
+            "progress": counts,
+            "preview": {"token": "t", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 99, "entries": 99, "withoutCoordinates": without_coordinates},
+            "returned": [{"partition": 0, "offset": 3, "deadLetterPartition": 1, "deadLetterOffset": 200, "inSameQueue": true, "cause": "Rejected", "message": ""}],
+            "unsettled": [{"partition": 0, "ranges": "4-6,9"}],
+        });
+        let mut replay: DLQReplay =
+            serde_json::from_value(json!({"metadata": {"name": "try"}, "spec": spec, "status": status})).unwrap();
+        let conditions = &mut replay.status.as_mut().unwrap().conditions;
+        redrive_api::outcome::set(conditions, reason, "", None, &redrive_api::Time(jiff::Timestamp::UNIX_EPOCH));
+        replay
+    }
+
+    #[test]
+    fn every_next_step_is_a_valid_command() {
+        let target = json!({"topic": "retry", "groupId": "-g", "partitioning": "Key", "keyHash": "Fnv1a", "errorHeaders": "Drop"});
+        let specs = [
+            json!({"dlqRef": {"name": "q"}, "action": "Replay"}),
+            json!({"dlqRef": {"name": "q"}, "action": "Replay", "target": target}),
+            json!({"dlqRef": {"name": "q"}, "action": "Dismiss"}),
+        ];
+        let results = [
+            json!({}),
+            json!({"returned": 40}),
+            json!({"returned": 1}),
+            json!({"returned": 1, "settled": 39}),
+            json!({"unconfirmed": 4}),
+            json!({"unsettled": 4}),
+        ];
+        let mut types = BTreeSet::new();
+        for reason in Reason::ALL {
+            for (spec, progress) in specs.iter().flat_map(|spec| results.iter().map(move |progress| (spec, progress))) {
+                for replay in [0, 99].map(|without_coordinates| ended(reason, spec, progress, without_coordinates)) {
+                    for step in Advice::new(&replay, "cgdlq/q", Leftovers::at_end(&replay)).steps {
+                        let parsed = Cli::try_parse_from(format!("kubectl-redrive {}", step.command).split(' '));
+                        assert!(parsed.is_ok() && !step.command.contains("--yes"), "{reason}: {}", step.command);
+                        types.insert(format!("{:?}", step.type_));
+                    }
+                }
+            }
+        }
+        assert_eq!(types.len(), 14, "every type of step occurs: {types:?}");
     }
 }

@@ -1,16 +1,16 @@
 //! Renders a preview, problems first.
 
-use super::{diffs, filter_notes, hints, operator_text, remedies, sample};
+use super::{diffs, filter_notes, hints, sample};
 use crate::api::{Cluster, QueueId, status};
 use crate::terminal::{Page, Tone};
+use crate::views::problems::{self, ProblemView};
 use crate::views::text::{ago, counted, number, sentence};
-use crate::views::{open, settlement, uncertain};
+use crate::views::{open, settlement};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::dlq_query::Message;
 use redrive_api::{
-    Action, DLQReplay, DLQReplaySpec, FilterReport, OnUnsendable, Preview, Problem, ProblemType, Received,
-    SettlementStrength,
+    Action, DLQReplay, DLQReplaySpec, OnUnsendable, Preview, Problem, ProblemType, Received, Setting, addresses,
 };
 
 /// Older previews are shown with their age, because their problems may have been fixed since.
@@ -19,9 +19,9 @@ const RECENT: SignedDuration = SignedDuration::from_secs(10);
 /// Renders the preview and the command that starts it.
 pub fn with_start_command(cluster: &Cluster, replay: &DLQReplay, listed: &[Message]) -> Page {
     let mut page = describe(cluster, replay, Action::Replay, listed);
-    let can_start =
-        |preview: &&Preview| !preview.problems.iter().any(|problem| remedies::needs_new_preview(problem, preview));
-    if let Some(preview) = startable(replay).filter(can_start) {
+    if let Some(preview) = startable(replay)
+        && !preview.problems.iter().any(Problem::needs_new_preview)
+    {
         let label = if status::is_blocked(preview) { "After fixing that" } else { "To send exactly these messages" };
         let start = cluster.command(&format!("start {} --token {}", replay.name_any(), preview.token));
         page.text(format!("{label}:\n  {start}"));
@@ -39,7 +39,15 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action, listed: &
     let mut page = Page::new();
     filter_notes::add(&mut page, status::preview(replay).and_then(|preview| preview.filters.as_ref()));
     let Some(preview) = startable(replay) else {
-        page.text(operator_text(cluster, &without_own_lines(status::message(replay))));
+        match status::preview(replay) {
+            Some(preview) if preview.messages == 0 && preview.scope.is_some() => {
+                problems::of_preview(preview).for_each(|view| add_problem(&mut page, cluster, &view));
+                add_scope(&mut page, cluster, preview);
+            }
+            _ => {
+                page.text(cluster.with_connection_flags(&sentence(status::cause(replay))));
+            }
+        }
         add_others(&mut page, cluster, replay);
         return page;
     };
@@ -54,17 +62,17 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action, listed: &
     if action == Action::Dismiss {
         // A dismissal sends nothing, so of the problems only this one applies.
         for problem in preview.problems.iter().filter(|problem| problem.type_ == ProblemType::ExclusionUnused) {
-            add_problem(&mut page, cluster, problem, preview);
+            add_problem(&mut page, cluster, &ProblemView::new(problem));
         }
         page.text(dismissal(&replay.spec, preview));
     } else {
-        for problem in preview.problems.iter().filter(|problem| !is_about_received(problem, preview)) {
-            add_problem(&mut page, cluster, problem, preview);
+        for view in problems::of_preview(preview) {
+            add_problem(&mut page, cluster, &view);
         }
         if let Some(received) = &preview.received {
             add_received(&mut page, cluster, &cluster.queue_of(replay), received);
         }
-        page.text(operator_text(cluster, &scope_summary(preview)));
+        add_scope(&mut page, cluster, preview);
         diffs::add(&mut page, cluster, &replay.spec, preview, listed);
     }
     if preview.edit.is_none() || action == Action::Dismiss {
@@ -78,13 +86,6 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action, listed: &
     page
 }
 
-/// Whether [`add_received`] replaces the problem.
-fn is_about_received(problem: &Problem, preview: &Preview) -> bool {
-    problem.type_ == ProblemType::AlreadyReplayed
-        && problem.subtype.is_none()
-        && preview.received.as_ref().is_some_and(|received| problem.message.contains(&received.replay))
-}
-
 fn add_received(page: &mut Page, cluster: &Cluster, queue: &QueueId, received: &Received) {
     let Received { messages, replay, offsets } = received;
     let warning = format!(
@@ -93,7 +94,7 @@ fn add_received(page: &mut Page, cluster: &Cluster, queue: &QueueId, received: &
     );
     page.colored(Tone::Warning, warning);
     if !offsets.is_empty() {
-        let dismiss = format!("dismiss {queue} --message {}", uncertain::message_list(offsets));
+        let dismiss = format!("dismiss {queue} --message {}", addresses(offsets));
         hints::add(page, cluster, &[("  Dismiss them instead", dismiss)]);
     }
 }
@@ -127,25 +128,18 @@ fn dismissal(spec: &DLQReplaySpec, preview: &Preview) -> String {
     format!("{} would be dismissed: {scope}. Later replays skip them.", counted(preview.messages, "message"))
 }
 
-fn add_problem(page: &mut Page, cluster: &Cluster, problem: &Problem, preview: &Preview) {
-    let (tone, label) = if problem.blocking { (Tone::Bad, "Blocked") } else { (Tone::Warning, "Warning") };
-    page.colored(tone, format!("{label}: {}", operator_text(cluster, &problem.message)));
-    page.verbatim(remedies::remedy(problem, preview));
+pub fn add_problem(page: &mut Page, cluster: &Cluster, view: &ProblemView<'_>) {
+    let (tone, label) = if view.problem.blocking { (Tone::Bad, "Blocked") } else { (Tone::Warning, "Warning") };
+    page.colored(tone, format!("{label}: {}", cluster.with_connection_flags(&view.text)));
+    for remedy in &view.remedies {
+        let flags: Vec<_> = remedy.settings.iter().map(Setting::as_flags).collect();
+        page.verbatim(format!("  To {}: add {}", remedy.description, flags.join(" ")));
+    }
 }
 
-/// Returns the operator's summary without what has its own lines: how many messages go where, and which are skipped.
-fn scope_summary(preview: &Preview) -> String {
-    let rest =
-        preview.problems.iter().fold(preview.summary.clone(), |rest, problem| rest.replacen(&problem.message, "", 1));
-    let strength = preview.settlement.map(SettlementStrength::explanation);
-    without_own_lines(&strength.map_or(rest.clone(), |clause| rest.replace(&format!("; {clause}"), "")))
-}
-
-/// Removes what [`add_others`] and [`filter_notes::add`] show on lines of their own.
-fn without_own_lines(summary: &str) -> String {
-    let parts = summary.split("; ").filter(|part| !part.is_empty() && !part.ends_with(" still open"));
-    let parts = parts.filter(|part| !FilterReport::is_note(part));
-    sentence(&parts.collect::<Vec<_>>().join("; "))
+/// Says how many messages go where, and which are skipped. An older operator has only a summary, which repeats the problems.
+fn add_scope(page: &mut Page, cluster: &Cluster, preview: &Preview) {
+    page.text(cluster.with_connection_flags(&sentence(preview.scope.as_ref().unwrap_or(&preview.summary))));
 }
 
 fn steps(spec: &DLQReplaySpec, preview: &Preview) -> String {

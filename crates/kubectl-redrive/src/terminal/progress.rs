@@ -1,7 +1,7 @@
 //! Renders the steps and progress of a replay.
 
 use super::ending::{self, Aftermath};
-use super::{Exit, Session, operator_text, preview};
+use super::{Exit, Session, preview};
 use crate::api::{Cluster, status};
 use crate::terminal::{Page, Tone};
 use crate::views::progress::{ReplaySteps, StepProgress};
@@ -19,7 +19,7 @@ pub async fn report(session: &Session, replay: &DLQReplay, show_bars: bool) -> P
     let cluster = &session.cluster;
     let mut page = draw(cluster, replay, show_bars);
     if status::is_finished(replay) && replay.spec.action != Action::Preview && session.printer.is_text() {
-        ending::add(&mut page, cluster, replay, &Aftermath::read(cluster, replay).await);
+        ending::add(&mut page, cluster, &Aftermath::read(cluster, replay).await);
     }
     page
 }
@@ -97,15 +97,15 @@ fn add_progress(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
     page.colored(if is_routine { Tone::Plain } else { Tone::Warning }, note.unwrap_or_default());
 }
 
-/// Returns the operator's message, unless the reason says it all. Only the message tells that a step lacks a consumer.
+/// Returns what the operator reports beyond the reason and the counts, such as that a step lacks a consumer.
 fn status_note(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
     use Reason::*;
     if let Some(request) = pending_request(replay) {
         return Some(format!("The {request} request is saved, but the operator has not confirmed it yet."));
     }
-    match (status::reason(replay), status::message(replay)) {
+    match (status::reason(replay), status::cause(replay)) {
         (Some(Previewing | AwaitingReplay | Dismissing | Suspended), _) | (_, "") => None,
-        (_, message) => Some(text::sentence(&operator_text(cluster, message))),
+        (_, message) => Some(text::sentence(&cluster.with_connection_flags(message))),
     }
 }
 

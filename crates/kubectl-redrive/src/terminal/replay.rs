@@ -1,6 +1,6 @@
 //! The commands that start a replay or dismissal: preview, confirm, then run exactly what was shown.
 
-use super::{Exit, Session, control, filter_notes, follow, operator_text, preview, sample};
+use super::{Exit, Session, control, filter_notes, follow, preview, sample};
 use crate::api::{Cluster, OPERATOR_TIMEOUT, narrow_remainder, status};
 use crate::args::{DismissArgs, Filters, Overrides, ReplayArgs, RestArgs, ScriptFlags, StartArgs, TypedName};
 use crate::failure::{Failure, FailureKind};
@@ -197,7 +197,9 @@ impl RestOrigin<'_> {
     fn name_in_summary(self, ready: &mut DLQReplay) {
         let preview = ready.status.as_mut().and_then(|status| status.preview.as_mut());
         if let (Some(preview), Some(uid)) = (preview, self.earlier.uid()) {
-            preview.summary = preview.summary.replace(&uid, &self.earlier.name_any());
+            for text in preview.scope.iter_mut().chain([&mut preview.summary]) {
+                *text = text.replace(&uid, &self.earlier.name_any());
+            }
         }
     }
 }
@@ -320,7 +322,7 @@ async fn poll_preview(cluster: &Cluster, mut object: DLQReplay, live: &mut LiveV
             status::reason(&object),
             Some(Reason::WaitingForDLQ | Reason::DLQNotReady | Reason::KafkaUnreachable)
         ) {
-            let reason = sentence(&operator_text(cluster, status::message(&object)));
+            let reason = sentence(&cluster.with_connection_flags(status::message(&object)));
             if waiting_since.get_or_insert_with(Instant::now).elapsed() > OPERATOR_TIMEOUT {
                 return Err(Failure::new(format!("{reason}\nTimed out. Nothing was changed.")));
             }

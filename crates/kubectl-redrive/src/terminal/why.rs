@@ -1,6 +1,6 @@
 //! The `why` command, which shows what failed messages have in common, and its summary in `show`.
 
-use super::{Exit, Session, flags};
+use super::{Exit, Session};
 use crate::api::{Cluster, QueueId};
 use crate::args::{TypedFilters, WhyArgs};
 use crate::failure::Failure;
@@ -24,9 +24,8 @@ pub async fn why(session: &Session, args: &WhyArgs) -> Result<Exit, Failure> {
     let view = cluster.find_queue(&args.queue.name).await?;
     let queue = view.id();
     let selection = view.resolve(args.filters.selection(Timestamp::now())?)?;
-    let with_flags = |failure: Failure| failure.kind.with_message(flags::instead_of_fields(&failure.message));
     let too_old = || Failure::new("The installed Redrive is too old for why. Upgrade its CRDs and its operator.");
-    let answer = cluster.why(queue, selection).await.map_err(with_flags)?.ok_or_else(too_old)?;
+    let answer = cluster.why(queue, selection).await?.ok_or_else(too_old)?;
     let command = |words: &str| cluster.command(words);
     let report = WhyReport::new(&answer, &view, !args.typed.flags_without(&[]).is_empty(), exact_time);
     let suggestions = Suggestions { queue, filters: &args.typed, command: &command };

@@ -2,8 +2,8 @@
 //! replays skip them by default, so they have to be reported separately.
 
 use super::text::counted;
+use redrive_api::QueueKind;
 use redrive_api::dlq_query::{Uncertain, UnconfirmedCause};
-use redrive_api::{PartitionRanges, QueueKind};
 
 /// Added to the advice for a consumer group, where sending a message again is the greater risk.
 pub const USUALLY_ARRIVED: &str =
@@ -39,11 +39,4 @@ pub fn cause(cause: Option<UnconfirmedCause>, kind: QueueKind) -> &'static str {
             "This may be the same message as another dead letter. A recreated source topic or retention has removed the evidence."
         }
     }
-}
-
-/// Formats offsets as a value for `--message`.
-pub fn message_list(offsets: &[PartitionRanges]) -> String {
-    let ranges =
-        offsets.iter().flat_map(|entry| entry.ranges.split(',').map(|range| format!("{}@{range}", entry.partition)));
-    ranges.collect::<Vec<_>>().join(",")
 }

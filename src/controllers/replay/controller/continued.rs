@@ -3,10 +3,9 @@
 //! The later replay changes the queue's open count, which triggers a reconcile of all the queue's replays.
 
 use super::{Controller, ReconcileError, referring_to};
+use crate::api::DLQReplay;
 use crate::api::replay_status;
 use crate::api::successor::{handled, left_over, successor};
-use crate::api::{DLQReplay, conditions};
-use crate::controllers::replay::status::advice;
 use crate::controllers::replay::status::state::reason_of;
 use kube::ResourceExt;
 

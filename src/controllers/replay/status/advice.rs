@@ -84,13 +84,13 @@ fn sentences(replay: &DLQReplay, advice: &Advice) -> Vec<String> {
 
 fn without_plugin(replay: &DLQReplay, step: &NextStep) -> Option<String> {
     let name = replay.name_any();
+    let namespace = replay.namespace().unwrap_or_default();
     let same = if replay.spec.edit.is_some() { "target and edit" } else { "target" };
     let progress = replay_status::progress(replay);
     let is_in_ledger = progress.sent + progress.uncertain + progress.dismissed.unwrap_or(0) > 0;
     Some(match step.type_ {
         NextStepType::Resume => format!(
-            ", or kubectl patch dlqreplay {name} -n {} {FIELD_MANAGER_FLAG} --type merge -p \"spec: {{suspend: false}}\"",
-            replay.namespace().unwrap_or_default()
+            ", or kubectl patch dlqreplay {name} -n {namespace} {FIELD_MANAGER_FLAG} --type merge -p \"spec: {{suspend: false}}\""
         ),
         NextStepType::SendRest if is_in_ledger => {
             format!(", or create a DLQReplay with the same {same} and selection.remainderOf set to {name}")
@@ -110,7 +110,8 @@ fn without_plugin(replay: &DLQReplay, step: &NextStep) -> Option<String> {
 }
 
 fn command(replay: &DLQReplay, arguments: &str) -> String {
-    format!("kubectl redrive {arguments} -n {}", replay.namespace().unwrap_or_default())
+    let namespace = replay.namespace().unwrap_or_default();
+    format!("kubectl redrive {arguments} -n {namespace}")
 }
 
 /// Names the queue in a plugin command. A bare name is ambiguous if both kinds have it.

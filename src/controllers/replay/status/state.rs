@@ -130,6 +130,7 @@ fn with_summary(preview: &Preview, instructions: &str) -> String {
 mod tests {
     use super::*;
     use crate::api::{DLQReplaySpec, Problem};
+    use crate::api::{ProblemType, Remedy, SpecField};
     use serde_json::json;
 
     fn preview(problems: Vec<Problem>) -> Preview {
@@ -160,9 +161,10 @@ mod tests {
             );
         }
         // The target is immutable, so no command can fix this problem.
-        let message =
-            start_instructions(&object, &preview(vec![Problem::new(ProblemType::TargetIsDeadLetterTopic, 5, "round")]));
-        assert!(message.ends_with("Create a new DLQReplay with another target"), "{message}");
+        let remedy = Remedy::set("choose another target", [SpecField::TargetTopic.to_choose()]);
+        let problem = Problem::new(ProblemType::TargetIsDeadLetterTopic, 5, "round").with_remedy(remedy);
+        let message = start_instructions(&object, &preview(vec![problem]));
+        assert!(message.ends_with("Create a new DLQReplay that fixes that"), "{message}");
     }
 
     #[test]

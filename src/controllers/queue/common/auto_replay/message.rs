@@ -31,6 +31,8 @@ pub fn describe(status: &AutoReplayStatus) -> String {
 fn blocked(replay: &str, cause: &str) -> String {
     let remedy = if cause == ProblemType::OtherReaders.to_string() {
         "If the groups that its status names may receive the messages again, add them to spec.autoReplay.allowOtherReaders"
+    } else if cause == ProblemType::NewerRecordSameKey.to_string() {
+        "It would overwrite newer values in a compacted topic. Replay the other messages yourself, skipping superseded ones, then dismiss those"
     } else {
         "Fix what its status reports, or replay or dismiss the affected messages yourself"
     };

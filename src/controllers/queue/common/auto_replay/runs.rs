@@ -29,7 +29,7 @@ pub struct End {
     pub at: Time,
     pub reason: Reason,
     pub settled: i64,
-    /// The first blocking problem of the preview.
+    /// The first problem that blocked it.
     pub problem: Option<String>,
 }
 
@@ -62,7 +62,7 @@ impl ReplaySummary {
 
 impl End {
     fn new(status: &DLQReplayStatus) -> Option<Self> {
-        let mut problems = status.preview.iter().flat_map(|preview| &preview.problems);
+        let mut problems = status.problems.iter().chain(status.preview.iter().flat_map(|preview| &preview.problems));
         Some(Self {
             at: status.completion_time.clone()?,
             reason: outcome::reason_of(&status.conditions).unwrap_or(Reason::Failed),

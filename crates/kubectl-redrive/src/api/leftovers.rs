@@ -1,0 +1,58 @@
+//! Counts which of a finished replay's messages are open now, because they may have been handled since it ended.
+
+use super::{Cluster, status};
+use crate::failure::Failure;
+use kube::ResourceExt;
+use redrive_api::dlq_query::{GroupsAnswer, GroupsQuestion, OpenCount};
+use redrive_api::{DLQReplay, DlqRef, Leftovers, Selection};
+
+/// Returns whether a query can count the leftovers. That needs the replay's ledger entries, and a query knows no target.
+pub fn is_countable(replay: &DLQReplay) -> bool {
+    let progress = status::progress(replay);
+    let is_in_ledger = progress.sent + progress.uncertain + progress.dismissed.unwrap_or(0) > 0;
+    is_in_ledger
+        && status::target_topic(replay).is_none()
+        && Leftovers::at_end(replay).total() >= status::left_over(replay)
+}
+
+impl Cluster {
+    /// Counts the leftovers and the queue's open messages. The former are `None` if they are not [countable](is_countable), or if
+    /// the queue is too long to scan in time.
+    pub async fn count_leftovers(&self, replay: &DLQReplay) -> Result<(Option<Leftovers>, Option<OpenCount>), Failure> {
+        let queue = &replay.spec.dlq_ref;
+        let at_end = Leftovers::at_end(replay);
+        if at_end.total() == 0 || !is_countable(replay) {
+            return Ok((is_countable(replay).then_some(at_end), self.live_count(queue).await));
+        }
+        let remainder = Selection { remainder_of: replay.uid(), ..Selection::default() };
+        let unconfirmed = Selection { unconfirmed: true, ..remainder.clone() };
+        let answers = tokio::try_join!(
+            self.count_matching(queue, remainder, at_end.unsent + at_end.returned),
+            self.count_matching(queue, unconfirmed, at_end.unconfirmed)
+        )?;
+        let (Some(remainder), Some(unconfirmed)) = answers else { return Ok((None, None)) };
+        let returned: u64 = remainder.groups.iter().map(|group| group.returned).sum();
+        let left = Leftovers {
+            unsent: (remainder.messages - returned).cast_signed(),
+            returned: returned.cast_signed(),
+            returned_as_new: 0,
+            unconfirmed: unconfirmed.messages.cast_signed(),
+        };
+        Ok((Some(left), remainder.open.or(unconfirmed.open)))
+    }
+
+    /// Returns `None` if the scan did not finish. No scan is needed if nothing matched when the replay ended.
+    async fn count_matching(
+        &self,
+        queue: &DlqRef,
+        selection: Selection,
+        at_end: i64,
+    ) -> Result<Option<GroupsAnswer>, Failure> {
+        if at_end == 0 {
+            return Ok(Some(GroupsAnswer::default()));
+        }
+        let search =
+            self.search(queue, GroupsQuestion { selection: Some(selection), ..GroupsQuestion::default() }).await?;
+        Ok(if search.cursor.is_none() { search.answer } else { None })
+    }
+}

@@ -1,0 +1,52 @@
+//! The problems of a preview with their remedies.
+
+use super::text::sentence;
+use redrive_api::{Preview, Problem, RECEIVED_SINCE, Remedy, SpecField};
+
+pub struct ProblemView<'a> {
+    pub problem: &'a Problem,
+    /// The cause, followed by the remedies that only the user can carry out.
+    pub text: String,
+    /// The remedies that flags or controls can apply, the recommended one first.
+    pub remedies: Vec<&'a Remedy>,
+}
+
+impl<'a> ProblemView<'a> {
+    pub fn new(problem: &'a Problem) -> Self {
+        let mut text = problem.cause().to_owned();
+        let mut remedies = Vec::new();
+        for remedy in &problem.remedies {
+            if remedy.settings.iter().any(|setting| setting.field == SpecField::Unknown) {
+                // Only the operator, which is newer than this plugin, can put this remedy into words.
+                return Self { problem, text: problem.message.clone(), remedies: Vec::new() };
+            }
+            if remedy.settings.is_empty() {
+                text += &format!(". {}", sentence(&remedy.description));
+            } else {
+                remedies.push(remedy);
+            }
+        }
+        Self { problem, text, remedies }
+    }
+}
+
+/// Leaves out the warning that both surfaces build from `preview.received`, with a way to dismiss those messages.
+pub fn of_preview(preview: &Preview) -> impl Iterator<Item = ProblemView<'_>> {
+    preview.problems.iter().filter(|problem| problem.subtype.as_deref() != Some(RECEIVED_SINCE)).map(ProblemView::new)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use redrive_api::ProblemType;
+
+    #[test]
+    fn sentence_of_another_version_is_shown_as_it_is() {
+        let older = Problem::new(ProblemType::OtherReaders, 2, "others read it; set spec.allowOtherReaders: [a]");
+        let newer = older.clone().with_remedy(Remedy::set("go on", [SpecField::Unknown.to(1)]));
+        for problem in [older, newer] {
+            let view = ProblemView::new(&problem);
+            assert_eq!((&view.text, view.remedies.len()), (&problem.message, 0));
+        }
+    }
+}
