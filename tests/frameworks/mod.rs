@@ -6,6 +6,7 @@ mod connect;
 mod custom;
 mod handmade;
 mod incident;
+mod migration;
 mod readiness;
 mod smallrye;
 mod spring;

@@ -18,5 +18,6 @@ pub mod scanner;
 pub mod scope;
 pub mod select;
 pub mod selected;
+mod shifts;
 pub mod timeline;
 pub mod topics;

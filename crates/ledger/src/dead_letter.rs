@@ -14,6 +14,8 @@ pub struct DeadLetter {
     pub group: String,
     /// The position of the original record, which identifies the message.
     pub source: Coordinates,
+    /// The original record's timestamp, if the writer of the dead letter recorded it.
+    pub original_timestamp: Option<i64>,
     pub cause: Cause,
     /// The broker's error message, truncated, or the class of the application's exception. It holds no payload data. Empty if there is none.
     pub message: Cow<'static, str>,

@@ -8,7 +8,6 @@ use super::deadline::{self, OriginalTimes};
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::{Span, TopicId};
-use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::{Ledger, PositionSet};
 use crate::queue::Queue;
 use crate::scan::classifier::{Classifier, Fetch};
@@ -287,7 +286,7 @@ async fn read(
             }
         }
         classifier.look_up_sources(&dead_letters).await?;
-        let needs_fingerprints = dead_letters.iter().any(DeadLetter::has_exact_payload);
+        let needs_fingerprints = dead_letters.iter().any(|dead_letter| dead_letter.has_payload);
         let options = SummaryOptions { fingerprint: needs_fingerprints, hashes: false, max_bytes: usize::MAX };
         let summarize = |record: &Record| RecordSummary::new(record, None, options);
         let originals = classifier.fetch_originals(&dead_letters, Fetch::Needed, summarize).await?;

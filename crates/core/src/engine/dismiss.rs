@@ -117,7 +117,7 @@ mod tests {
         let parsed = source.map(|(partition, source_offset)| {
             let source = Coordinates::new("orders", partition, source_offset);
             let dead_letter = SelectedDeadLetter::new(0, offset, source, TopicId::from_u128(4));
-            ParsedDeadLetter { dead_letter: Arc::new(dead_letter), embedded: None }
+            ParsedDeadLetter { dead_letter: Arc::new(dead_letter), claim: Default::default() }
         });
         PendingDeadLetter {
             partition: 0,

@@ -93,11 +93,6 @@ impl Format {
         self.0.as_ref().is_some_and(|mapped| mapped.mapping.copy != CopyFidelity::PayloadOnly)
     }
 
-    /// Whether the copy has the original's key and value byte for byte.
-    pub fn is_exact(&self) -> bool {
-        self.0.as_ref().is_none_or(|mapped| mapped.mapping.copy == CopyFidelity::Exact)
-    }
-
     /// Whether a dead letter has the timestamp of its original record. `timestamp_type` is the dead-letter topic's
     /// `message.timestamp.type`.
     pub fn keeps_timestamp(&self, timestamp_type: Option<&str>) -> bool {

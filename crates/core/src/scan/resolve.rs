@@ -1,11 +1,13 @@
 //! Decides whether a message is sent from its original record or from the payload embedded in its dead letter. Pure.
 //!
-//! A recreated topic restarts its offsets at 0, so the source coordinates of a dead letter may hold a different record. Three
-//! things detect that: the embedded payload, the topic IDs that the ledger and the queue recorded earlier, and, failing
-//! those, timestamps: a message is older than its dead letter unless a clock is wrong.
+//! The position in a dead letter is only a claim. It holds another record if the topic was recreated, or copied to another
+//! cluster with shifted offsets. [`PositionClaim::check`] compares the record with the rest of the dead letter. A scan also
+//! uses the topic IDs that the ledger and the queue recorded earlier and, failing all that, the order of timestamps: a message
+//! is older than its dead letter unless a clock is wrong.
 
 use super::timeline::Age;
 use crate::kafka::record::Record;
+use crate::ledger::dead_letter::DeadLetter;
 use crate::time::Millis;
 use sha2::{Digest, Sha256};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -75,15 +77,74 @@ pub enum PayloadSource {
     Unavailable,
 }
 
+/// What a dead letter says about the record at its source position.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PositionClaim {
+    /// The original's timestamp, if the dead letter records it.
+    pub timestamp: Option<Millis>,
+    /// The fingerprint of the embedded payload, if there is one.
+    pub embedded: Option<Fingerprint>,
+    /// Whether the embedded payload is the original's byte for byte.
+    pub is_exact: bool,
+}
+
+/// Whether the record at a dead letter's source position is the one that failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IsOriginal {
+    Yes,
+    No,
+    Unknown,
+}
+
+impl PositionClaim {
+    pub fn new(dead_letter: &DeadLetter, embedded: Option<Fingerprint>) -> Self {
+        Self { timestamp: dead_letter.original_timestamp, embedded, is_exact: dead_letter.is_exact }
+    }
+
+    /// Previews, queries, the open count and replays all decide with this function.
+    ///
+    /// Only equal bytes prove the claim, because neighbors can share a key and a timestamp. Different bytes contradict it only
+    /// if the copy is exact, because serializing it again can change both the key and the value.
+    pub fn check(&self, record: &RecordInfo) -> IsOriginal {
+        if self.timestamp.is_some_and(|timestamp| timestamp != record.timestamp) {
+            return IsOriginal::No;
+        }
+        match (self.embedded, record.fingerprint) {
+            (Some(embedded), Some(found)) if embedded == found => IsOriginal::Yes,
+            (Some(_), Some(_)) if self.is_exact => IsOriginal::No,
+            _ => IsOriginal::Unknown,
+        }
+    }
+
+    /// Resolves a message again when it is edited or sent, because the record may have changed since the scan.
+    /// `is_replaced` is the scan's result.
+    pub fn resolve_again(&self, record: Option<&Record>, is_replaced: bool) -> Resolution {
+        // Only a contradiction matters now, so the record is hashed only if that can show one.
+        let info = record.map(|record| RecordInfo::new(record, self.is_exact && self.embedded.is_some()));
+        self.choose_payload(info.as_ref(), is_replaced)
+    }
+
+    /// `is_replaced` is set if other evidence shows that the position no longer refers to the message.
+    fn choose_payload(&self, record: Option<&RecordInfo>, is_replaced: bool) -> Resolution {
+        let is_original = record.map_or(IsOriginal::Unknown, |record| self.check(record));
+        let replaced = is_replaced || is_original == IsOriginal::No;
+        let payload = if record.is_some() && !replaced {
+            PayloadSource::Original
+        } else if self.embedded.is_some() {
+            PayloadSource::Embedded
+        } else {
+            PayloadSource::Unavailable
+        };
+        Resolution { payload, replaced, is_original }
+    }
+}
+
 /// The evidence in and about a dead letter that identifies its original record.
 #[derive(Clone, Copy, Debug)]
 pub struct Evidence {
     /// When it was dead-lettered, in milliseconds since the epoch.
     pub timestamp: Millis,
-    /// The fingerprint of the embedded payload, if there is one.
-    pub embedded: Option<Fingerprint>,
-    /// If the embedded payload is not exact, it says nothing about the record at the source coordinates.
-    pub is_exact: bool,
+    pub claim: PositionClaim,
     pub age: Age,
 }
 
@@ -92,45 +153,22 @@ pub struct Resolution {
     pub payload: PayloadSource,
     /// The source coordinates no longer refer to this message.
     pub replaced: bool,
+    /// What the record at those coordinates shows. It is unknown if there is none, or if it was not read.
+    pub is_original: IsOriginal,
 }
 
-/// What is at a dead letter's source coordinates.
-#[derive(Clone, Copy, Debug)]
-pub enum SourceRecord {
-    Missing,
-    /// It has a fingerprint only if there is an exact embedded payload to compare it with.
-    Present(Option<Fingerprint>),
-}
-
-/// Chooses between the original record and the embedded payload. A scan and a running replay both decide with this function.
-///
-/// `known_replaced` is set if evidence other than the content shows that the coordinates refer to a different message.
-pub fn choose_payload(embedded: Option<Fingerprint>, source: SourceRecord, known_replaced: bool) -> Resolution {
-    let differs =
-        matches!(source, SourceRecord::Present(content @ Some(_)) if embedded.is_some() && content != embedded);
-    let replaced = known_replaced || differs;
-    let payload = if matches!(source, SourceRecord::Present(_)) && !replaced {
-        PayloadSource::Original
-    } else if embedded.is_some() {
-        PayloadSource::Embedded
-    } else {
-        PayloadSource::Unavailable
-    };
-    Resolution { payload, replaced }
-}
-
-/// Resolves a dead letter during a scan, given the record at its source coordinates. Timestamps count as evidence only if
-/// neither an embedded payload nor topic IDs settle the question.
-pub fn resolve(dead_letter: Evidence, record: Option<&RecordInfo>, now: Millis) -> Resolution {
+/// Resolves a dead letter during a scan, given the record at its source coordinates. The order of timestamps counts as evidence
+/// only if neither the dead letter nor topic IDs say more.
+pub fn resolve(Evidence { timestamp, claim, age }: Evidence, record: Option<&RecordInfo>, now: Millis) -> Resolution {
     // Right around a known recreation, a newer record is far more likely to be another message than a sign of clock skew.
-    let skew = if dead_letter.age == Age::DuringRecreation { 0 } else { MAX_CLOCK_SKEW };
-    let can_compare = dead_letter.embedded.is_some() && dead_letter.is_exact;
-    let needs_timestamps = !can_compare && dead_letter.age != Age::Current;
-    let is_newer = |record: &RecordInfo| is_newer(record.timestamp, dead_letter.timestamp.saturating_add(skew), now);
-    let is_too_new = needs_timestamps && record.is_some_and(is_newer);
-    let present = |record: &RecordInfo| SourceRecord::Present(record.fingerprint.filter(|_| can_compare));
-    let source = record.map_or(SourceRecord::Missing, present);
-    choose_payload(dead_letter.embedded, source, dead_letter.age == Age::Earlier || is_too_new)
+    let skew = if age == Age::DuringRecreation { 0 } else { MAX_CLOCK_SKEW };
+    let is_too_new = age != Age::Current
+        && claim.timestamp.is_none()
+        && record.is_some_and(|record| {
+            claim.check(record) == IsOriginal::Unknown
+                && is_newer(record.timestamp, timestamp.saturating_add(skew), now)
+        });
+    claim.choose_payload(record, age == Age::Earlier || is_too_new)
 }
 
 /// Whether a record is newer than the dead letter that names it. An impossible timestamp only shows that a clock is wrong.
@@ -170,12 +208,45 @@ mod tests {
         RecordInfo::new(&record, true)
     }
 
-    fn dead_letter(embedded: Option<&str>) -> Evidence {
-        Evidence {
-            is_exact: true,
-            timestamp: START + 500_000,
+    fn exact(embedded: Option<&str>) -> PositionClaim {
+        PositionClaim {
+            timestamp: None,
             embedded: embedded.and_then(|value| record(0, value).fingerprint),
-            age: Age::Unknown,
+            is_exact: true,
+        }
+    }
+
+    fn reserialized(embedded: &str) -> PositionClaim {
+        PositionClaim { is_exact: false, ..exact(Some(embedded)) }
+    }
+
+    fn at(timestamp: Millis, claim: PositionClaim) -> PositionClaim {
+        PositionClaim { timestamp: Some(START + timestamp), ..claim }
+    }
+
+    fn dead_letter(embedded: Option<&str>) -> Evidence {
+        Evidence { timestamp: START + 500_000, claim: exact(embedded), age: Age::Unknown }
+    }
+
+    #[test]
+    fn only_another_timestamp_or_other_exact_bytes_contradict_a_position() {
+        use IsOriginal::{No, Unknown, Yes};
+        let rows = [
+            (exact(None), Unknown),
+            (exact(Some("a")), Yes),
+            (exact(Some("b")), No),
+            (reserialized("a"), Yes),
+            (reserialized("b"), Unknown),
+            (at(7, exact(None)), Unknown),
+            (at(8, exact(None)), No),
+            (at(7, exact(Some("b"))), No),
+            (at(7, reserialized("a")), Yes),
+            (at(7, reserialized("b")), Unknown),
+            (at(8, reserialized("a")), No),
+            (at(6, reserialized("b")), No),
+        ];
+        for (claim, expected) in rows {
+            assert_eq!(claim.check(&record(7, "a")), expected, "{claim:?}");
         }
     }
 
@@ -203,24 +274,35 @@ mod tests {
             (Evidence { age: Age::Current, ..dead_letter(None) }, Some(record(511_000, "a")), Original, false),
             (Evidence { age: Age::Current, ..dead_letter(Some("a")) }, Some(record(511_000, "b")), Embedded, true),
             // A copy that was serialized again differs from its original, so only timestamps count.
-            (Evidence { is_exact: false, ..dead_letter(Some("a")) }, Some(record(499_000, "b")), Original, false),
-            (Evidence { is_exact: false, ..dead_letter(Some("a")) }, Some(record(511_000, "b")), Embedded, true),
+            (Evidence { claim: reserialized("a"), ..dead_letter(None) }, Some(record(499_000, "b")), Original, false),
+            (Evidence { claim: reserialized("a"), ..dead_letter(None) }, Some(record(511_000, "b")), Embedded, true),
+            // The recorded timestamp decides, whatever the producer's clock or the topic's ID suggests.
+            (
+                Evidence { claim: at(511_000, reserialized("a")), ..dead_letter(None) },
+                Some(record(511_000, "b")),
+                Original,
+                false,
+            ),
+            (
+                Evidence { claim: at(5, reserialized("a")), age: Age::Current, ..dead_letter(None) },
+                Some(record(6, "b")),
+                Embedded,
+                true,
+            ),
+            (Evidence { claim: at(5, exact(None)), ..dead_letter(None) }, Some(record(6, "b")), Unavailable, true),
             (Evidence { age: Age::Earlier, ..dead_letter(None) }, Some(record(499_000, "a")), Unavailable, true),
             (Evidence { age: Age::Earlier, ..dead_letter(Some("a")) }, None, Embedded, true),
         ];
         for (dead_letter, source, payload, replaced) in rows {
-            assert_eq!(
-                resolve(dead_letter, source.as_ref(), NOW),
-                Resolution { payload, replaced },
-                "{dead_letter:?} {source:?}"
-            );
+            let resolution = resolve(dead_letter, source.as_ref(), NOW);
+            assert_eq!((resolution.payload, resolution.replaced), (payload, replaced), "{dead_letter:?} {source:?}");
         }
     }
 
     #[test]
     fn known_replacement_overrides_matching_content() {
-        let content = record(0, "a").fingerprint;
-        let choose = |embedded, replaced| choose_payload(embedded, SourceRecord::Present(content), replaced).payload;
+        let content = Some("a");
+        let choose = |embedded, replaced| exact(embedded).choose_payload(Some(&record(0, "a")), replaced).payload;
         assert_eq!([choose(content, false), choose(None, false)], [PayloadSource::Original; 2]);
         assert_eq!([choose(content, true), choose(None, true)], [PayloadSource::Embedded, PayloadSource::Unavailable]);
     }

@@ -82,6 +82,8 @@ pub struct Findings {
     pub not_committed: bool,
     /// The record to send is a copy that may differ from the original.
     pub inexact: bool,
+    /// The record at the source position contradicts the dead letter, and the topic is not known to have been recreated.
+    pub misplaced: bool,
 }
 
 /// Dead letters of one source topic that are older than the records they name.
@@ -165,6 +167,10 @@ pub struct ScanResult {
     pub replaced_with_embedded: PartitionSets,
     /// The part of `replaced` that is inferred from timestamps alone, by source topic.
     pub suspected_replacements: BTreeMap<String, SuspectedReplacements>,
+    /// Messages whose source position holds a record that contradicts the dead letter, without a known recreation.
+    pub misplaced: PartitionSets,
+    /// Messages whose position is unproven while others in their partition are wrong, by source topic.
+    pub suspected_shifts: BTreeMap<String, PartitionSets>,
     /// The part of `unavailable` that compaction has removed.
     pub compacted_away: PartitionSets,
     /// For each key hash, the number of keys that it does not map to their source partition.
@@ -349,6 +355,7 @@ impl ScanResult {
             (findings.keyless, &mut self.keyless),
             (findings.not_committed, &mut self.not_committed),
             (findings.inexact, &mut self.inexact),
+            (findings.misplaced, &mut self.misplaced),
         ] {
             if applies {
                 insert(dead_letters, dead_letter);

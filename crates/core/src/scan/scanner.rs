@@ -28,16 +28,21 @@ use super::message::{Message, State};
 use super::past::Past;
 use super::received::Deliveries;
 use super::record_summary::{RecordSummary, SummaryOptions};
-use super::resolve::{PayloadSource, fingerprint};
+use super::resolve::{IsOriginal, PayloadSource, fingerprint};
 use super::result::ScanResult;
 use super::scope::{ScanError, Scope};
 use super::select::{Matcher, Verdict};
-use crate::kafka::Span;
+use super::shifts::Shifts;
+use super::timeline::Age;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
-use crate::kafka::reader::{Order, Reader};
+use crate::kafka::reader::{Fetcher, Order, Reader};
 use crate::kafka::record::Record;
+use crate::kafka::{Coordinates, Span};
 use crate::ledger::PositionSet;
 use crate::ledger::dead_letter::DeadLetter;
+
+/// Limits the whole dead letters that the search for wrong positions holds in memory.
+const NEARBY_PER_FETCH: usize = 25;
 
 pub struct Scanner<'a> {
     pub classifier: Classifier<'a>,
@@ -53,6 +58,7 @@ pub struct Scanner<'a> {
     deferred: [PartitionSets; 2],
     /// The source records that the selection names and that have a dead letter.
     named: PositionSet,
+    shifts: Shifts,
     pub deliveries: Deliveries,
     pub result: ScanResult,
 }
@@ -94,6 +100,7 @@ impl<'a> Scanner<'a> {
             held: MessageSet::default(),
             deferred: Default::default(),
             named: PositionSet::default(),
+            shifts: Shifts::default(),
             deliveries: Deliveries::new(&past.lineage, scope.group),
             result: ScanResult::default(),
         })
@@ -105,9 +112,9 @@ impl<'a> Scanner<'a> {
             self.limit = self.plan_limit(spans.clone(), limit).await?;
         }
         if self.limit.is_some() {
-            self.scan_spans(spans, Order::ByTime).await?;
+            self.scan_spans(spans.clone(), Order::ByTime).await?;
         } else {
-            for spans in read_groups(spans) {
+            for spans in read_groups(spans.clone()) {
                 self.scan_spans(spans, Order::ByPartition).await?;
             }
         }
@@ -117,7 +124,48 @@ impl<'a> Scanner<'a> {
         self.result.misses.similar_header = self.content.similar_header();
         self.result.filters = self.content.report(&self.result.misses, Audience::Public);
         self.result.unmatched_addresses = self.matcher.unmatched_addresses(&self.named);
+        // This comes last, so that the unselected records that it reads stay out of the filter report.
+        self.find_shifts(&spans).await
+    }
+
+    /// Classifying the dead letters near the unproven ones notes those with a wrong position.
+    async fn find_shifts(&mut self, spans: &[Span]) -> Result<(), ScanError> {
+        let Scope { settings, dead_letter_topic, group, format, .. } = *self.classifier.scope;
+        let nearby = self.shifts.nearby(spans, &self.result.selected);
+        let mut offsets = Vec::new();
+        for (&partition, set) in &nearby {
+            offsets.extend(set.iter().map(|offset| Coordinates::new(dead_letter_topic, partition, offset)));
+        }
+        let fetcher = Fetcher::read_committed(settings);
+        for offsets in offsets.chunks(NEARBY_PER_FETCH) {
+            let records = fetcher.fetch_as(offsets, |record, buffer| record.detached(buffer)).await?;
+            let mut candidates = Vec::new();
+            for (_, record) in records.iter() {
+                if let Ok(dead_letter) = format.parse(record)
+                    && dead_letter.group == group
+                    && self.shifts.has_unproven(&dead_letter.source.topic_partition())
+                {
+                    candidates.push((dead_letter, self.content(record)));
+                }
+            }
+            self.classify(candidates, Fetch::All).await?;
+        }
+        self.result.suspected_shifts = self.shifts.suspects();
         Ok(())
+    }
+
+    /// Notes a selected message of an application whose position neither the record, the ledger nor the user vouches for.
+    fn note_if_unproven(&mut self, message: &Message) {
+        let Message { dead_letter, resolution, .. } = message;
+        let scope = self.classifier.scope;
+        let is_unproven = resolution.payload == PayloadSource::Original
+            && resolution.is_original == IsOriginal::Unknown
+            && message.replayed.is_none()
+            && !scope.trusted_sources.contains(&dead_letter.source.topic);
+        if is_unproven && scope.send.is_some() && scope.format.name().is_some() {
+            let may_be_migrated = self.classifier.rules().age(dead_letter) != Age::Current;
+            self.shifts.note_unproven(dead_letter, may_be_migrated);
+        }
     }
 
     async fn scan_spans(&mut self, spans: Vec<Span>, order: Order) -> Result<(), ScanError> {
@@ -206,6 +254,10 @@ impl<'a> Scanner<'a> {
         let originals = self.match_originals(&dead_letters, fetch, options).await?;
         let embedded = |index: usize| contents[index].embedded.as_ref().map(fingerprint);
         let messages = self.classifier.classify(dead_letters, embedded, &originals, fetch).await?;
+        let rules = self.classifier.rules();
+        for message in messages.iter().filter(|message| rules.is_misplaced(message)) {
+            self.shifts.note_wrong(&message.dead_letter);
+        }
         self.match_embedded(&messages, &mut contents).await?;
         Ok(Batch { messages: messages.into_iter().zip(contents), originals, options })
     }
@@ -244,6 +296,7 @@ impl<'a> Scanner<'a> {
                 self.result.add_duplicate(&message);
             } else if self.limit.as_mut().is_none_or(|limit| limit.take(&message)) {
                 self.deliveries.note_selected(&message);
+                self.note_if_unproven(&message);
                 if limits.topic != message.dead_letter.source.topic {
                     limits = self.source_limits(&message.dead_letter.source.topic);
                 }

@@ -290,6 +290,7 @@ mod tests {
             timestamp: 1_000,
             group: "orders".into(),
             source: Coordinates::new("orders", 1, 70),
+            original_timestamp: None,
             cause: dead_letter::Cause::Rejected,
             message: "Offset rejected by client.".into(),
             deliveries: Some(2),

@@ -281,6 +281,7 @@ mod tests {
             timestamp: 0,
             group: "orders".into(),
             source: Coordinates::new("t".repeat(249), 0, offset),
+            original_timestamp: None,
             cause: dead_letter::Cause::Other,
             message: message.to_owned().into(),
             deliveries: Some(5),

@@ -11,7 +11,7 @@ use crate::kafka::reader::{Order, ReadError, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
 use crate::kafka::{Isolation, TopicId, TopicPartition};
-use crate::scan::resolve::Fingerprint;
+use crate::scan::resolve::PositionClaim;
 use crate::scan::scope::ScanError;
 use crate::scan::selected::SelectedDeadLetter;
 use std::collections::{BTreeSet, VecDeque};
@@ -47,8 +47,7 @@ pub struct PendingDeadLetter {
 #[derive(Clone, Debug)]
 pub struct ParsedDeadLetter {
     pub dead_letter: Arc<SelectedDeadLetter>,
-    /// The fingerprint of the embedded payload, if there is one.
-    pub embedded: Option<Fingerprint>,
+    pub claim: PositionClaim,
 }
 
 /// Yields the selected dead letters in order, a few at a time.

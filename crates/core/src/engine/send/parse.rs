@@ -9,7 +9,7 @@ use crate::ledger::{Lineage, Position};
 use crate::queue::format::broker::MAX_CONTEXT_BYTES;
 use crate::scan::classifier::trace::Tracer;
 use crate::scan::prepare::context_headers;
-use crate::scan::resolve::fingerprint;
+use crate::scan::resolve::{PositionClaim, fingerprint};
 use crate::scan::scope::ScanError;
 use crate::scan::selected::SelectedDeadLetter;
 use std::sync::Arc;
@@ -61,10 +61,8 @@ impl Parser {
             dead_letter.replayed_from = Some(Box::new(trace.origin));
         }
         let pending = records.iter().zip(parsed).map(|(record, parsed)| {
-            let parsed = parsed.map(|(dead_letter, has_payload)| ParsedDeadLetter {
-                dead_letter: Arc::new(dead_letter),
-                embedded: has_payload.then(|| fingerprint(record)),
-            });
+            let parsed =
+                parsed.map(|(dead_letter, claim)| ParsedDeadLetter { dead_letter: Arc::new(dead_letter), claim });
             PendingDeadLetter {
                 partition: record.partition,
                 offset: record.offset,
@@ -75,9 +73,9 @@ impl Parser {
         Ok(pending.collect())
     }
 
-    /// Also returns whether the dead letter embeds a payload.
-    fn parse_headers(&mut self, record: &Record) -> Result<(SelectedDeadLetter, bool), UnsendableReason> {
+    fn parse_headers(&mut self, record: &Record) -> Result<(SelectedDeadLetter, PositionClaim), UnsendableReason> {
         let parsed = self.route.provenance.format.parse(record).map_err(UnsendableReason::InvalidDeadLetter)?;
+        let claim = PositionClaim::new(&parsed, parsed.has_payload.then(|| fingerprint(record)));
         let source_id = self.route.topic_ids().source_id(&parsed.source.topic, parsed.partition, parsed.offset);
         let mut dead_letter = SelectedDeadLetter::new(parsed.partition, parsed.offset, parsed.source, source_id);
         if let Some(writer) = &mut self.error_headers {
@@ -89,6 +87,6 @@ impl Parser {
             context_headers(record).for_each(|header| writer.push(header));
             dead_letter.error_headers = writer.take();
         }
-        Ok((dead_letter, parsed.has_payload))
+        Ok((dead_letter, claim))
     }
 }

@@ -6,7 +6,7 @@ use super::unsendable::UnsendableReason;
 use crate::kafka::Coordinates;
 use crate::kafka::reader::Fetched;
 use crate::kafka::record::Record;
-use crate::scan::resolve::{PayloadSource, SourceRecord, choose_payload, fingerprint};
+use crate::scan::resolve::{PayloadSource, fingerprint};
 use crate::scan::selected::SelectedDeadLetter;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,19 +45,16 @@ impl<'r> FetchedPayloads<'r> {
 
     /// Decides where the message comes from, by the same rule as the preview.
     pub fn resolve(&mut self, parsed: &ParsedDeadLetter) {
-        let dead_letter = &parsed.dead_letter;
+        let ParsedDeadLetter { dead_letter, claim } = parsed;
+        let is_replaced = self.route.is_replaced(dead_letter);
         // The original is the only candidate, and `take` reports it if it is missing. This saves a lookup for most records.
-        if parsed.embedded.is_none() && !self.route.is_replaced(dead_letter) {
+        if claim.embedded.is_none() && claim.timestamp.is_none() && !is_replaced {
             return;
         }
-        let is_exact = self.route.provenance.format.is_exact();
-        let source = match self.originals.get(&dead_letter.source) {
-            Some(record) => SourceRecord::Present((is_exact && parsed.embedded.is_some()).then(|| fingerprint(record))),
-            None => SourceRecord::Missing,
-        };
-        match choose_payload(parsed.embedded, source, self.route.is_replaced(dead_letter)).payload {
+        let found = self.originals.get(&dead_letter.source);
+        match claim.resolve_again(found, is_replaced).payload {
             PayloadSource::Original => {}
-            PayloadSource::Embedded if !is_exact && !self.route.allows_inexact_copies => {
+            PayloadSource::Embedded if !claim.is_exact && !self.route.allows_inexact_copies => {
                 let reason = UnsendableReason::InexactCopy { original: dead_letter.source.clone() };
                 self.unavailable.insert((dead_letter.partition, dead_letter.offset), reason);
             }
@@ -66,9 +63,9 @@ impl<'r> FetchedPayloads<'r> {
             }
             PayloadSource::Unavailable => {
                 let original = dead_letter.source.clone();
-                let reason = match source {
-                    SourceRecord::Missing => UnsendableReason::OriginalMissing { original },
-                    SourceRecord::Present(_) => UnsendableReason::OriginalReplaced { original },
+                let reason = match found {
+                    None => UnsendableReason::OriginalMissing { original },
+                    Some(_) => UnsendableReason::OriginalReplaced { original },
                 };
                 self.unavailable.insert((dead_letter.partition, dead_letter.offset), reason);
             }
@@ -80,7 +77,7 @@ impl<'r> FetchedPayloads<'r> {
         if let Some(reason) = self.unavailable.remove(&(dead_letter.partition, dead_letter.offset)) {
             return Err(reason);
         }
-        if let Some(expected) = parsed.embedded {
+        if let Some(expected) = parsed.claim.embedded {
             let position = self.coordinates(dead_letter);
             if self.needs_embedded.contains(&position) {
                 // The record must be the same dead letter that was read from this offset before.
@@ -100,6 +97,7 @@ impl<'r> FetchedPayloads<'r> {
 mod tests {
     use super::*;
     use crate::engine::send::route::samples;
+    use crate::scan::resolve::PositionClaim;
     use std::sync::Arc;
 
     fn source() -> Coordinates {
@@ -108,14 +106,18 @@ mod tests {
 
     fn record(value: &str) -> Record {
         let value = Some(value.as_bytes().to_vec().into());
-        Record { partition: 0, offset: 7, timestamp: -1, key: None, value, headers: Default::default(), codec: None }
+        Record { partition: 0, offset: 7, timestamp: 500, key: None, value, headers: Default::default(), codec: None }
     }
 
     fn parsed(embedded: Option<&str>) -> ParsedDeadLetter {
         let dead_letter = SelectedDeadLetter::new(1, 9, source(), Default::default());
         ParsedDeadLetter {
             dead_letter: Arc::new(dead_letter),
-            embedded: embedded.map(|value| fingerprint(&record(value))),
+            claim: PositionClaim {
+                timestamp: None,
+                embedded: embedded.map(|value| fingerprint(&record(value))),
+                is_exact: true,
+            },
         }
     }
 
@@ -130,19 +132,40 @@ mod tests {
         if is_replaced {
             route.replaced.insert(1, [9].into_iter().collect());
         }
-        let parsed = parsed(embedded);
+        choose(&route, &parsed(embedded), original, reread)
+    }
+
+    fn choose(route: &Route, parsed: &ParsedDeadLetter, original: Option<&str>, reread: Option<&str>) -> String {
         let originals = original.map(|value| (source(), record(value))).into_iter().collect();
-        let mut payloads = FetchedPayloads::new(originals, &route);
-        payloads.resolve(&parsed);
+        let mut payloads = FetchedPayloads::new(originals, route);
+        payloads.resolve(parsed);
         let fetched = payloads.needs_embedded.iter().filter_map(|at| Some((at.clone(), record(reread?))));
         payloads.embedded = fetched.collect();
-        match payloads.take(&parsed) {
+        match payloads.take(parsed) {
             Ok(Content::Original(_)) => "original".into(),
             Ok(Content::Embedded(_)) => "embedded".into(),
             Err(UnsendableReason::OriginalMissing { .. }) => "missing".into(),
             Err(UnsendableReason::OriginalReplaced { .. }) => "replaced".into(),
             Err(UnsendableReason::DeadLetterDeleted) => "deleted".into(),
+            Err(UnsendableReason::InexactCopy { .. }) => "inexact".into(),
             Err(other) => other.to_string(),
+        }
+    }
+
+    #[test]
+    fn record_with_another_timestamp_is_not_sent_even_if_the_preview_accepted_it() {
+        let table = [
+            (500, Some("copy"), false, "original"),
+            (499, Some("copy"), false, "inexact"),
+            (499, Some("copy"), true, "embedded"),
+            (500, None, false, "original"),
+            (499, None, true, "replaced"),
+        ];
+        for (timestamp, copy, allows_inexact_copies, expected) in table {
+            let route = Route { allows_inexact_copies, ..samples::route() };
+            let mut parsed = parsed(copy);
+            parsed.claim = PositionClaim { timestamp: Some(timestamp), is_exact: false, ..parsed.claim };
+            assert_eq!(choose(&route, &parsed, Some("a"), copy), expected, "{timestamp} {copy:?}");
         }
     }
 

@@ -168,7 +168,7 @@ mod tests {
             partition: 0,
             offset,
             timestamp: offset,
-            parsed: Ok(ParsedDeadLetter { dead_letter, embedded: None }),
+            parsed: Ok(ParsedDeadLetter { dead_letter, claim: Default::default() }),
         }
     }
 

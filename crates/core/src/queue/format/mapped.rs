@@ -12,9 +12,37 @@ use crate::api::{
 use crate::kafka::Coordinates;
 use crate::kafka::record::{Header, Record};
 use crate::ledger::dead_letter::{Cause, DeadLetter};
+use crate::time::Millis;
 
 /// Limits the name of another owner, which a warning quotes.
 const MAX_OWNER_BYTES: usize = 249;
+
+/// Spring and Cloud Stream record the original's timestamp beside its offset. The offset header selects a row, so that a custom
+/// mapping of their headers gets the timestamp too.
+static TIMESTAMP_HEADERS: [TimestampHeaders; 3] = [
+    TimestampHeaders {
+        offset: "kafka_dlt-original-offset",
+        timestamp: "kafka_dlt-original-timestamp",
+        kind: "kafka_dlt-original-timestamp-type",
+    },
+    TimestampHeaders {
+        offset: "kafka_original-offset",
+        timestamp: "kafka_original-timestamp",
+        kind: "kafka_original-timestamp-type",
+    },
+    TimestampHeaders {
+        offset: "x-original-offset",
+        timestamp: "x-original-timestamp",
+        kind: "x-original-timestamp-type",
+    },
+];
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct TimestampHeaders {
+    offset: &'static str,
+    timestamp: &'static str,
+    kind: &'static str,
+}
 
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub struct MappedFormat {
@@ -23,6 +51,7 @@ pub struct MappedFormat {
     /// The dead-letter topic.
     pub topic: String,
     group: String,
+    timestamp_headers: Option<&'static TimestampHeaders>,
     /// The headers to strip. Those that the mapping names are included.
     context_names: Vec<String>,
     context_prefixes: Vec<String>,
@@ -38,11 +67,19 @@ impl MappedFormat {
             .chain(numbers)
             .chain(mapping.owner.iter().map(|owner| &owner.header))
             .chain(error_headers(&mapping));
+        let mut context_names: Vec<_> = names.into_iter().chain(mapped).cloned().collect();
+        let offset = mapping.offset.as_ref().map(|offset| offset.header.as_str());
+        let timestamp_headers = TIMESTAMP_HEADERS.iter().find(|headers| Some(headers.offset) == offset);
+        // Left on a replayed record, the old timestamp could end up beside the position of its next failure.
+        if let Some(headers) = timestamp_headers {
+            context_names.extend([headers.timestamp.to_owned(), headers.kind.to_owned()]);
+        }
         Self {
             name: spec.format,
             topic: spec.topic.name.clone(),
             group: spec.group_id.clone(),
-            context_names: names.into_iter().chain(mapped).cloned().collect(),
+            timestamp_headers,
+            context_names,
             context_prefixes: prefixes.into_iter().map(|prefix| prefix.trim_end_matches('*').to_owned()).collect(),
             mapping,
         }
@@ -62,6 +99,7 @@ impl MappedFormat {
             timestamp: record.timestamp,
             group: self.owner(&headers),
             source: source.unwrap_or_else(|| Coordinates::new(&self.topic, record.partition, record.offset)),
+            original_timestamp: self.original_timestamp(&headers),
             cause: Cause::Other,
             message: self.find_exception(&headers).class.to_owned().into(),
             deliveries: None,
@@ -91,6 +129,22 @@ impl MappedFormat {
         let error = &self.mapping.error;
         let first = |names: &[String]| names.iter().find_map(|name| headers.get(name));
         Exception::new(first(&error.class), first(&error.message), first(&error.trace))
+    }
+
+    /// Returns `None` unless the timestamp certainly belongs to the record that the position names. A wrong one would make a
+    /// healthy original look like another record.
+    fn original_timestamp(&self, headers: &NewestFirst<'_>) -> Option<Millis> {
+        let names = self.timestamp_headers?;
+        // If only some failures recorded a timestamp, the newest one may belong to an earlier position.
+        if headers.count(names.timestamp) != headers.count(names.offset) {
+            return None;
+        }
+        // Spring's handlers for Streams record the event time that the application extracted, with no type.
+        if !matches!(headers.get(names.kind)?, b"CreateTime" | b"LogAppendTime") {
+            return None;
+        }
+        let timestamp = i64::from_be_bytes(headers.get(names.timestamp)?.try_into().ok()?);
+        (timestamp >= 0).then_some(timestamp)
     }
 
     /// Returns the queue's group, or else a name that differs from it.
@@ -156,6 +210,10 @@ struct NewestFirst<'r>(Vec<Header<'r>>);
 impl<'r> NewestFirst<'r> {
     fn get(&self, name: &str) -> Option<&'r [u8]> {
         self.0.iter().find(|header| header.key == name.as_bytes())?.value
+    }
+
+    fn count(&self, name: &str) -> usize {
+        self.0.iter().filter(|header| header.key == name.as_bytes()).count()
     }
 
     fn required(&self, name: &str) -> Result<&'r [u8], ParseDeadLetterError> {

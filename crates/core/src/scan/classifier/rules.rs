@@ -6,7 +6,9 @@ use crate::ledger::dead_letter::{Cause, DeadLetter};
 use crate::ledger::{Action, Link, Position};
 use crate::scan::message::{Facts, Message, Replayed, State, classify, state_after};
 use crate::scan::past::Past;
-use crate::scan::resolve::{self, Evidence, Fingerprint, MAX_CLOCK_SKEW, PayloadSource, Resolution};
+use crate::scan::resolve::{
+    self, Evidence, Fingerprint, IsOriginal, MAX_CLOCK_SKEW, PayloadSource, PositionClaim, Resolution,
+};
 use crate::scan::timeline::{Age, Timeline};
 use crate::scan::topics::TopicInfo;
 use crate::time::Millis;
@@ -55,7 +57,8 @@ impl<'a> Rules<'a> {
         let resolution = if fetch == Fetch::Needed && age == Age::Current && !self.fetches(&dead_letter, fetch) {
             self.assume_resolution(&dead_letter)
         } else {
-            let evidence = Evidence { timestamp: dead_letter.timestamp, embedded, is_exact: dead_letter.is_exact, age };
+            let claim = PositionClaim::new(&dead_letter, embedded);
+            let evidence = Evidence { timestamp: dead_letter.timestamp, claim, age };
             resolve::resolve(evidence, record.map(|record| &record.info), self.now)
         };
         let current_id = self.current_id(source);
@@ -121,12 +124,18 @@ impl<'a> Rules<'a> {
     /// What is known about the source topic without reading the record.
     pub fn age(&self, dead_letter: &DeadLetter) -> Age {
         let source = &dead_letter.source;
-        let is_past_end = self.topics.get(&source.topic).is_some_and(|topic| topic.ends_before(source));
-        if is_past_end {
+        if self.is_past_end(source) {
             return Age::Earlier;
         }
         let by_time = || self.timeline(source).map_or(Age::Unknown, |timeline| timeline.age(dead_letter.timestamp));
         self.age_by_ledger(dead_letter).unwrap_or_else(by_time)
+    }
+
+    /// Whether the position is certainly wrong although its topic is not known to have been recreated, as after a migration.
+    pub fn is_misplaced(&self, message: &Message) -> bool {
+        let DeadLetter { source, timestamp, .. } = &message.dead_letter;
+        let is_wrong = message.resolution.is_original == IsOriginal::No || self.is_past_end(source);
+        is_wrong && self.timeline(source).is_none_or(|timeline| timeline.age(*timestamp) != Age::Earlier)
     }
 
     /// Whether the record that failed may have been written by the replay with this UID, even in a topic that is gone.
@@ -162,6 +171,10 @@ impl<'a> Rules<'a> {
         self.topics.get(&source.topic).is_some_and(|topic| topic.is_read_denied() && may_exist(topic))
     }
 
+    fn is_past_end(&self, source: &Coordinates) -> bool {
+        self.topics.get(&source.topic).is_some_and(|topic| topic.ends_before(source))
+    }
+
     fn current_id(&self, source: &Coordinates) -> Option<TopicId> {
         Some(self.topics.get(&source.topic)?.found()?.id)
     }
@@ -179,7 +192,7 @@ impl<'a> Rules<'a> {
         } else {
             PayloadSource::Unavailable
         };
-        Resolution { payload, replaced: false }
+        Resolution { payload, replaced: false, is_original: IsOriginal::Unknown }
     }
 
     /// The origin is provisional if an older version sent the record.

@@ -5,10 +5,11 @@ use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Fetched, Fetcher, Order, Reader};
 use crate::kafka::record::{Header, Record};
 use crate::kafka::{Coordinates, Isolation};
+use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::{Lineage, Position};
 use crate::scan::prepare::{self, EDITED, TargetLimits};
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
-use crate::scan::resolve::{PayloadSource, SourceRecord, choose_payload, fingerprint};
+use crate::scan::resolve::{PayloadSource, PositionClaim, fingerprint};
 use crate::scan::result::ScanResult;
 use crate::scan::scope::{ScanError, Scope};
 use crate::scan::topics::TopicInfo;
@@ -44,8 +45,8 @@ enum Verdict {
     Failed(EditFailure),
 }
 
-/// A selected dead letter and its source coordinates.
-type Selected = (Record, Coordinates);
+/// The record of a selected dead letter, and what it parses to.
+type Selected = (Record, DeadLetter);
 
 pub struct EditPass<'a> {
     pub editor: Arc<Editor>,
@@ -91,8 +92,8 @@ impl EditPass<'_> {
         if !by_partition::contains(&self.scan.selected, record.partition, record.offset) {
             return None;
         }
-        let source = self.scope.format.parse(&record).ok()?.source;
-        Some((record, source))
+        let dead_letter = self.scope.format.parse(&record).ok()?;
+        Some((record, dead_letter))
     }
 
     async fn fetch_originals(
@@ -103,30 +104,26 @@ impl EditPass<'_> {
         let can_be_read = |source: &&Coordinates| {
             self.topics.get(&source.topic).is_some_and(|topic| topic.is_readable() && topic.contains(source))
         };
-        let sources: Vec<_> = selected.iter().map(|(_, source)| source).filter(can_be_read).collect();
+        let sources: Vec<_> = selected.iter().map(|(_, dead_letter)| &dead_letter.source).filter(can_be_read).collect();
         let max_bytes = if selected.len() > 1 { MAX_FETCH_BYTES } else { usize::MAX };
         Ok(fetcher.fetch_within(sources, max_bytes).await?)
     }
 
     /// Chooses the record that the engine would send. The scan has already reported the messages that have none.
-    fn resolve(&self, (dead_letter, source): Selected, originals: &Fetched<Record>) -> Option<Editable> {
-        let Record { partition, offset, .. } = dead_letter;
+    fn resolve(&self, (record, dead_letter): Selected, originals: &Fetched<Record>) -> Option<Editable> {
+        let DeadLetter { partition, offset, ref source, .. } = dead_letter;
         let is_replaced = by_partition::contains(&self.scan.from_other_topics, partition, offset);
-        let has_payload = dead_letter.key.is_some() || dead_letter.value.is_some();
-        let embedded = has_payload.then(|| fingerprint(&dead_letter));
-        let original = originals.get(&source);
-        let format = self.scope.format;
-        let found = |record| SourceRecord::Present((has_payload && format.is_exact()).then(|| fingerprint(record)));
-        let record = match choose_payload(embedded, original.map_or(SourceRecord::Missing, found), is_replaced).payload
-        {
+        let claim = PositionClaim::new(&dead_letter, dead_letter.has_payload.then(|| fingerprint(&record)));
+        let original = originals.get(source);
+        let record = match claim.resolve_again(original, is_replaced).payload {
             PayloadSource::Original => original?.clone(),
-            PayloadSource::Embedded => format.embedded(&dead_letter)?,
+            PayloadSource::Embedded => self.scope.format.embedded(&record)?,
             PayloadSource::Unavailable => return None,
         };
         let topic = if is_replaced { None } else { self.topics.get(&source.topic).and_then(TopicInfo::found) };
-        let link = topic.and_then(|topic| self.lineage.link(Position::new(&source, topic.id)));
+        let link = topic.and_then(|topic| self.lineage.link(Position::new(source, topic.id)));
         let replay = link.map(|link| link.replay);
-        Some(Editable { dead_letter: (partition, offset), topic: source.topic, record, replay })
+        Some(Editable { dead_letter: (partition, offset), topic: source.topic.clone(), record, replay })
     }
 
     fn size_check(&self) -> SizeCheck {

@@ -70,6 +70,7 @@ mod tests {
             timestamp: 0,
             group: "billing".into(),
             source: Coordinates::new("orders", 0, origin),
+            original_timestamp: None,
             cause: Cause::Rejected,
             message: "".into(),
             deliveries: None,

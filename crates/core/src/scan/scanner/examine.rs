@@ -10,7 +10,7 @@ use crate::scan::classifier::Originals;
 use crate::scan::message::Message;
 use crate::scan::prepare::{self, TargetLimits};
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
-use crate::scan::resolve::{PayloadSource, is_implausible, is_too_early};
+use crate::scan::resolve::{IsOriginal, PayloadSource, is_implausible, is_too_early};
 use crate::scan::result::Findings;
 use crate::scan::timeline::Age;
 use crate::scan::topics::TopicInfo;
@@ -69,13 +69,15 @@ impl Scanner<'_> {
             implausible: is_implausible(dead_letter.timestamp, rules.now) || is_too_early(dead_letter.timestamp),
             not_committed: message.is_source_current && !lacks_coordinates && self.is_uncommitted(source),
             inexact: message.has_only_inexact_copy() || (lacks_coordinates && !dead_letter.is_exact),
+            misplaced: rules.is_misplaced(message) && rules.age(dead_letter) != Age::Earlier,
             ..Findings::default()
         };
         let Some(record) = record else {
             let source_record = originals.get(source);
             findings.compacted_away =
                 source_record.is_none() && rules.can_be_read(source) && rules.is_compacted(source);
-            if resolution.replaced && rules.age(dead_letter) != Age::Earlier {
+            if resolution.replaced && resolution.is_original != IsOriginal::No && rules.age(dead_letter) != Age::Earlier
+            {
                 findings.newer_timestamp = source_record.map(|record| record.info.timestamp);
             }
             return findings;
@@ -115,8 +117,7 @@ impl Scanner<'_> {
     }
 
     pub(super) fn summary_options(&self, contents: &[Content]) -> SummaryOptions {
-        let fingerprint =
-            self.classifier.scope.format.is_exact() && contents.iter().any(|content| content.embedded.is_some());
+        let fingerprint = contents.iter().any(|content| content.embedded.is_some());
         if self.classifier.scope.send.is_none() {
             return SummaryOptions { fingerprint, hashes: false, max_bytes: usize::MAX };
         }

@@ -57,6 +57,52 @@ fn presets_read_the_newest_coordinates_and_strip_only_their_headers() {
     }
 }
 
+/// The headers of one failure, with the original's timestamp and its type.
+fn timed_coordinates(prefix: &str, timestamp: &[u8], kind: &str) -> Vec<(String, Vec<u8>)> {
+    let mut headers = coordinates(prefix, true, 5);
+    headers.push((format!("{prefix}timestamp"), timestamp.to_vec()));
+    headers.push((format!("{prefix}timestamp-type"), kind.into()));
+    headers
+}
+
+#[test]
+fn original_timestamp_is_read_only_if_it_belongs_to_the_position() {
+    let presets = [
+        ("Spring", "kafka_dlt-original-"),
+        ("SpringRetryTopics", "kafka_original-"),
+        ("SpringCloudStream", "x-original-"),
+    ];
+    for (name, prefix) in presets {
+        let first = timed_coordinates(prefix, &1000_i64.to_be_bytes(), "CreateTime");
+        let second = timed_coordinates(prefix, &2000_i64.to_be_bytes(), "LogAppendTime");
+        let rows = [
+            (first.clone(), Some(1000)),
+            ([first.clone(), second].concat(), Some(2000)),
+            ([first, coordinates(prefix, true, 9)].concat(), None),
+            (coordinates(prefix, true, 5), None),
+            (timed_coordinates(prefix, &1000_i64.to_be_bytes(), "NoTimestampType"), None),
+            (timed_coordinates(prefix, &(-1_i64).to_be_bytes(), "CreateTime"), None),
+            (timed_coordinates(prefix, b"1798271629285", "CreateTime"), None),
+        ];
+        for (row, (headers, expected)) in rows.into_iter().enumerate() {
+            assert_eq!(named(name).parse(&record(&headers)).unwrap().original_timestamp, expected, "{name}, row {row}");
+        }
+    }
+}
+
+#[test]
+fn custom_mapping_of_spring_headers_reads_and_strips_the_timestamp() {
+    let custom = json!({
+        "topic": {"header": "kafka_dlt-original-topic"},
+        "partition": {"header": "kafka_dlt-original-partition", "encoding": "BigEndian"},
+        "offset": {"header": "kafka_dlt-original-offset", "encoding": "BigEndian"},
+    });
+    let format = format("billing", json!({"format": "Custom", "custom": custom}));
+    let record = record(&timed_coordinates("kafka_dlt-original-", &1000_i64.to_be_bytes(), "CreateTime"));
+    assert_eq!(format.parse(&record).unwrap().original_timestamp, Some(1000));
+    assert_eq!(format.embedded(&record).unwrap().headers.iter().count(), 0);
+}
+
 #[test]
 fn only_connect_accepts_a_record_without_coordinates() {
     for name in DeadLetterFormat::named() {
