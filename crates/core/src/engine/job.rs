@@ -6,6 +6,7 @@ use super::canary::consumer_wait::ConsumerWait;
 use super::ownership::registry::Ownerships;
 use super::send::route::Route;
 use super::settle::hold::GracePeriod;
+use super::settle::offsets::SettlingKind;
 use super::settle::returns::SentIndex;
 use super::settle::sampler::SettlingGroup;
 use crate::api::RetryTopic;
@@ -62,6 +63,10 @@ impl Job {
         (&self.group, self.queue.dead_letter_topic_id)
     }
 
+    pub(super) fn settling_kind(&self) -> Option<SettlingKind> {
+        self.settling_group.as_ref().map(|group| group.kind)
+    }
+
     /// The rule for an application's commits, if the queue's own group settles the messages and is not a share group.
     pub(super) fn commit_rule(&self) -> Option<&CommitRule> {
         self.settling_group.as_ref()?.commit_rule.as_deref()
@@ -86,7 +91,7 @@ impl Job {
     /// group other than the one that produced the dead letters.
     pub(super) fn relies_on_dead_letters(&self) -> bool {
         let Some(settling_group) = &self.settling_group else { return false };
-        settling_group.is_share() && (settling_group.group == self.group || !self.policy.all_at_once)
+        settling_group.kind == SettlingKind::Share && (settling_group.group == self.group || !self.policy.all_at_once)
     }
 
     /// Describes a misconfiguration that this process has corrected after `since`. Until the correction, the brokers may have

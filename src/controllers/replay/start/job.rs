@@ -14,6 +14,7 @@ use kube::ResourceExt;
 use redrive_core::engine::accounting::Account;
 use redrive_core::engine::canary::Policy;
 use redrive_core::engine::canary::consumer_wait::ConsumerWait;
+use redrive_core::engine::settle::offsets::SettlingKind;
 use redrive_core::engine::settle::returns::SentIndex;
 use redrive_core::engine::settle::sampler::SettlingGroup;
 use redrive_core::engine::{Job, Route, TargetPartitions};
@@ -129,9 +130,12 @@ async fn resumed_inputs(
 ) -> Result<JobInputs, StartError> {
     let names: BTreeSet<String> = start.topics.keys().cloned().collect();
     let settling_group = find_settling_group(queue, start).await?;
-    let is_application = settling_group.as_ref().is_some_and(|settling| settling.commit_rule.is_some());
-    let groups =
-        settling_group.iter().filter(|settling| settling.is_share()).map(|settling| settling.group.clone()).collect();
+    let is_application = settling_group.as_ref().is_some_and(|settling| settling.kind == SettlingKind::Application);
+    let groups = settling_group
+        .iter()
+        .filter(|settling| settling.kind == SettlingKind::Share)
+        .map(|settling| settling.group.clone())
+        .collect();
     let (topics, configs) = tokio::try_join!(queue.admin.topics(&names), queue.admin.group_configs(&groups))?;
     let partitions =
         topics.into_iter().filter_map(|(name, lookup)| Some((name, lookup.found()?.partitions.len() as i32)));

@@ -80,7 +80,7 @@ impl GracePeriod {
 
 #[cfg(test)]
 mod tests {
-    use super::super::offsets::{GroupSample, PartitionSample};
+    use super::super::offsets::{GroupSample, PartitionSample, SettlingKind};
     use super::*;
 
     fn partition() -> TopicPartition {
@@ -88,8 +88,7 @@ mod tests {
     }
 
     fn committed(offset: i64, is_empty: bool) -> Sample {
-        let group =
-            GroupSample { is_consumer_group: true, is_subscribed: true, empty: is_empty, ..GroupSample::default() };
+        let group = GroupSample { kind: SettlingKind::Application, empty: is_empty, ..GroupSample::default() };
         let end = if offset == 0 { 0 } else { 10 };
         let sampled = PartitionSample {
             topic_id: Default::default(),

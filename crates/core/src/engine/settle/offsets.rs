@@ -31,6 +31,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const START_OFFSET_DELETED: &str = "group's start offset (deleted)";
 
+/// The kind of the settling group, which decides what its offsets prove.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum SettlingKind {
+    /// It has a start offset and a lag, and brokers write its dead letters.
+    #[default]
+    Share,
+    /// A consumer group of which only the committed offsets are known. Its consumers may assign their own partitions.
+    Consumer,
+    /// The consumer group of a ConsumerGroupDLQ. It writes its own dead letters, and its consumers are known to join it, so a
+    /// commit while it is empty is an offset reset.
+    Application,
+}
+
 /// One snapshot of the settling group and the target partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sample {
@@ -40,10 +53,7 @@ pub struct Sample {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupSample {
-    /// Whether this is a consumer group. If so, `start` is its committed offset and there is no lag.
-    pub is_consumer_group: bool,
-    /// Whether its consumers are known to join it, so that a commit while it is empty is an offset reset.
-    pub is_subscribed: bool,
+    pub kind: SettlingKind,
     /// Whether the group has no members. False if that is unknown.
     pub empty: bool,
     /// The IDs of a share group's members, or `None` if they are unknown.
@@ -332,7 +342,7 @@ impl GroupSample {
 
     /// Whether an open transaction blocks the group. A consumer group's isolation level is unknown, so it is assumed to.
     fn awaits_transactions(&self) -> bool {
-        self.is_consumer_group || self.isolation == "read_committed"
+        self.kind != SettlingKind::Share || self.isolation == "read_committed"
     }
 }
 
@@ -365,9 +375,8 @@ fn judge_partition(
     let mut expired = unsettled.within(0, current.log_start);
     expired.subtract(&settled);
     let is_blocked = group.isolation == "read_committed" && matches!(cause, Cause::OpenTransaction { .. });
-    let none_processed = settled.is_empty()
-        && !is_blocked
-        && nothing_processed(baseline, current, start, unsettled, group.is_consumer_group);
+    let none_processed =
+        settled.is_empty() && !is_blocked && nothing_processed(baseline, current, start, unsettled, group.kind);
     Judgment { settled, expired, none_processed, cause }
 }
 
@@ -398,12 +407,12 @@ fn nothing_processed(
     current: &PartitionSample,
     start: i64,
     unsettled: &OffsetSet,
-    is_consumer_group: bool,
+    kind: SettlingKind,
 ) -> bool {
     let not_reached = unsettled.first().is_some_and(|first| start <= first);
     let none_out_of_order =
         || current.processed().is_some_and(|count| count == start || baseline.processed() == Some(count));
-    not_reached && (is_consumer_group || none_out_of_order())
+    not_reached && (kind != SettlingKind::Share || none_out_of_order())
 }
 
 fn pending_cause(
@@ -418,7 +427,7 @@ fn pending_cause(
         Cause::LagUnreliable { partition }
     } else if current.last_stable < current.high_watermark && group.awaits_transactions() {
         Cause::OpenTransaction { partition }
-    } else if group.is_subscribed && unsettled.last() >= Some(start) {
+    } else if group.kind == SettlingKind::Application && unsettled.last() >= Some(start) {
         Cause::CommittedAt { partition, offset: start }
     } else if start < first {
         Cause::BlockedAt { partition, offset: start }

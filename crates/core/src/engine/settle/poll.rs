@@ -1,6 +1,6 @@
 //! Polls Kafka while a replay is sending, and updates which messages have settled, returned or expired.
 
-use super::offsets::Cause;
+use super::offsets::{Cause, SettlingKind};
 use super::returns::SentIndex;
 use super::sampler;
 use super::targets::{check_sample, sample};
@@ -67,8 +67,8 @@ impl ActiveSteps {
             let hold = self.grace_period.hold(self.returns.retrying());
             self.settlement = self.watched.judge_with(&self.last_sample, &sample, &hold);
             self.earlier_settlement = self.earlier.judge_with(&self.last_sample, &sample, &hold);
-            let has_lost_members =
-                job.commit_rule().is_some() && self.watched.has_lost_members(&self.last_sample, &sample);
+            let has_lost_members = sample.group.kind == SettlingKind::Application
+                && self.watched.has_lost_members(&self.last_sample, &sample);
             if has_lost_members && !self.settlement.cause.invalidates_offsets() {
                 self.settlement.cause = Cause::MembersLeft;
             }

@@ -2,7 +2,7 @@
 //! offset before the first send, and searched for the coordinates of the sent messages. An application's retry topics are read
 //! along with them.
 
-use super::offsets::Offsets;
+use super::offsets::{Offsets, SettlingKind};
 use super::retries::{self, Retries};
 use super::sampler::WatchError;
 use crate::engine::Job;
@@ -207,7 +207,7 @@ impl ReturnWatcher {
             let found = self.find_returns(job, sent, cursor).await?;
             // An application has one dead-letter topic, so any other is a retry topic, even if it is no longer known as one.
             let topic = &cursor.start.topic;
-            if job.commit_rule().is_none() || *topic == job.dead_letter_topic {
+            if job.settling_kind() != Some(SettlingKind::Application) || *topic == job.dead_letter_topic {
                 returned.extend(found);
                 continue;
             }
@@ -228,7 +228,7 @@ impl ReturnWatcher {
         cursor: &mut TopicCursor,
     ) -> Result<Vec<Returned>, WatchError> {
         let provenance = &job.route.provenance;
-        let is_application = job.commit_rule().is_some();
+        let is_application = job.settling_kind() == Some(SettlingKind::Application);
         let format = if is_application { provenance.format.clone() } else { Format::default() };
         let is_in_same_queue = (self.group.as_str(), cursor.start.id) == job.group_and_topic_id();
         let mut returned = Vec::new();

@@ -1,6 +1,6 @@
 //! Samples the offsets of the settling group and the target partitions from Kafka.
 
-use super::offsets::{GroupSample, PartitionSample, Sample};
+use super::offsets::{GroupSample, PartitionSample, Sample, SettlingKind};
 use crate::api::RetryTopic;
 use crate::kafka::admin::{Admin, AdminError, BrokerError, OffsetSpec, TopicLookup};
 use crate::kafka::config;
@@ -39,8 +39,10 @@ pub enum WatchError {
 #[derive(Clone, Debug)]
 pub struct SettlingGroup {
     pub group: String,
-    pub kind: GroupKind,
-    /// Set if the group belongs to an application that writes the queue's dead letters.
+    pub kind: SettlingKind,
+    /// The group's type in Kafka, which decides how its members are counted.
+    protocol: GroupKind,
+    /// Only an application has a commit rule and retry topics.
     pub commit_rule: Option<Arc<CommitRule>>,
     pub retry_topics: Vec<RetryTopic>,
 }
@@ -56,25 +58,22 @@ impl SettlingGroup {
             rule.is_none() && admin.share_groups(&BTreeSet::from([group.into()])).await?.values().any(Option::is_some);
         let listed = if is_share { Vec::new() } else { admin.groups().await? };
         let default = if rule.is_some() { GroupKind::Classic } else { GroupKind::Share };
-        let kind = listed.into_iter().find(|listed| listed.id == group).map_or(default, |listed| listed.kind);
-        let commit_rule = rule.filter(|_| group == queue.group).cloned();
-        let retry_topics = match &commit_rule {
-            Some(rule) => rule.retry_topics(admin, group, targets).await?,
-            None => Vec::new(),
+        let protocol = listed.into_iter().find(|listed| listed.id == group).map_or(default, |listed| listed.kind);
+        let (kind, commit_rule, retry_topics) = match rule {
+            _ if protocol == GroupKind::Share => (SettlingKind::Share, None, Vec::new()),
+            Some(rule) if group == queue.group => {
+                (SettlingKind::Application, Some(rule.clone()), rule.retry_topics(admin, group, targets).await?)
+            }
+            _ => (SettlingKind::Consumer, None, Vec::new()),
         };
-        Ok(Self { group: group.into(), kind, commit_rule, retry_topics })
-    }
-
-    pub fn is_share(&self) -> bool {
-        self.kind == GroupKind::Share
+        Ok(Self { group: group.into(), kind, protocol, commit_rule, retry_topics })
     }
 
     /// Samples the group's membership and the settings that affect the meaning of its offsets.
     async fn sample_group(&self, admin: &Admin) -> Result<GroupSample, AdminError> {
-        if !self.is_share() {
-            let empty = admin.group_size(&self.group, self.kind).await? == Some(0);
-            let is_subscribed = self.commit_rule.is_some();
-            return Ok(GroupSample { is_consumer_group: true, is_subscribed, empty, ..GroupSample::default() });
+        if self.kind != SettlingKind::Share {
+            let empty = admin.group_size(&self.group, self.protocol).await? == Some(0);
+            return Ok(GroupSample { kind: self.kind, empty, ..GroupSample::default() });
         }
         let groups = BTreeSet::from([self.group.clone()]);
         let (cluster, described, configs) =
@@ -87,8 +86,7 @@ impl SettlingGroup {
         let configs = configs.into_values().next().transpose().map_err(rejected)?.unwrap_or_default();
         let value = |name| configs.value(name).unwrap_or_default().to_string();
         Ok(GroupSample {
-            is_consumer_group: false,
-            is_subscribed: false,
+            kind: SettlingKind::Share,
             empty: described.as_ref().is_none_or(|group| group.members.is_empty()),
             members: described.as_ref().map(member_ids),
             epoch: described.as_ref().map_or(0, |group| group.epoch),
@@ -109,10 +107,10 @@ impl SettlingGroup {
         let began = Instant::now();
         let mut group = self.sample_group(admin).await?;
         let offsets = self.offsets(admin, partitions).await?;
-        if group.is_subscribed && group.empty {
-            group.empty = admin.group_size(&self.group, self.kind).await? == Some(0);
+        if self.kind == SettlingKind::Application && group.empty {
+            group.empty = admin.group_size(&self.group, self.protocol).await? == Some(0);
         }
-        if self.is_share() && (group.empty || began.elapsed() >= SLOW_SAMPLE) {
+        if self.kind == SettlingKind::Share && (group.empty || began.elapsed() >= SLOW_SAMPLE) {
             let described = admin.share_groups(&BTreeSet::from([self.group.clone()])).await?;
             if let Some(after) = described.into_values().flatten().next() {
                 group.empty &= after.members.is_empty() && after.epoch == group.epoch;
@@ -123,7 +121,7 @@ impl SettlingGroup {
     }
 
     async fn offsets(&self, admin: &Admin, partitions: &BTreeSet<TopicPartition>) -> Result<ShareOffsets, AdminError> {
-        if self.is_share() {
+        if self.kind == SettlingKind::Share {
             return admin.share_group_offsets(&self.group, Some(partitions)).await;
         }
         let committed = admin.consumer_group_offsets(&self.group).await?;

@@ -1,6 +1,6 @@
 //! Determines which sent messages may never have been processed. The ledger lists them, which makes them open again. No I/O.
 
-use super::offsets::{Offsets, Sample, WatchedMessages};
+use super::offsets::{Offsets, Sample, SettlingKind, WatchedMessages};
 use super::returns::SentIndex;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::{self, count};
@@ -109,7 +109,7 @@ pub fn may_have_skipped(idle_epoch: Option<i32>, watched: &WatchedMessages, samp
 }
 
 fn is_empty_share_group(sample: &Sample) -> bool {
-    sample.group.empty && !sample.group.is_consumer_group
+    sample.group.empty && sample.group.kind == SettlingKind::Share
 }
 
 #[cfg(test)]

@@ -1,13 +1,13 @@
 //! Finds the offsets at which a transaction marker could be delaying settlement.
 
-use super::{PartitionSample, Sample, WatchedMessages, nothing_processed};
+use super::{PartitionSample, Sample, SettlingKind, WatchedMessages, nothing_processed};
 use crate::kafka::Coordinates;
 use crate::kafka::offset_set::OffsetSet;
 
 impl WatchedMessages {
     /// The offsets that would explain why messages are still pending, if they hold no record. At most one per partition.
     pub fn possible_markers(&self, current: &Sample) -> Vec<Coordinates> {
-        if current.group.is_consumer_group || current.group.empty || self.invalidation.is_some() {
+        if current.group.kind != SettlingKind::Share || current.group.empty || self.invalidation.is_some() {
             return Vec::new();
         }
         let mut found = Vec::new();
@@ -29,7 +29,7 @@ fn possible_marker(baseline: &PartitionSample, current: &PartitionSample, unsett
         return None;
     }
     // The trailing start offset often rests on a marker that was acknowledged. That marker blocks nothing.
-    if baseline.lag == Some(0) && nothing_processed(baseline, current, start, unsettled, false) {
+    if baseline.lag == Some(0) && nothing_processed(baseline, current, start, unsettled, SettlingKind::Share) {
         return None;
     }
     if !unsettled.contains(start) {

@@ -1,6 +1,6 @@
 //! Finds the messages that an offset reset skipped.
 
-use super::{GroupSample, PartitionSample, Sample};
+use super::{GroupSample, PartitionSample, Sample, SettlingKind};
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::OffsetSet;
 
@@ -27,7 +27,7 @@ fn stayed_empty(before: &GroupSample, current: &GroupSample) -> bool {
     // Altering the offsets of a group that does not exist creates it. A join and a leave would take it to epoch 2 or higher.
     let never_had_members = current.epoch < 2 && before.epoch <= current.epoch;
     let is_same_epoch = before.epoch == current.epoch || never_had_members;
-    (!current.is_consumer_group || current.is_subscribed) && before.empty && current.empty && is_same_epoch
+    current.kind != SettlingKind::Consumer && before.empty && current.empty && is_same_epoch
 }
 
 /// Whether the group may have had no members at some time between the samples. The epoch cannot show this, because it rises

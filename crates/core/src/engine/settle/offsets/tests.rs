@@ -201,7 +201,7 @@ fn group_without_offsets_settles_nothing() {
 fn committed(offset: Option<i64>, high_watermark: i64) -> Sample {
     let mut sample = sample(0, offset, 0, high_watermark);
     sample.partitions.values_mut().for_each(|sampled| sampled.lag = None);
-    sample.group.is_consumer_group = true;
+    sample.group.kind = SettlingKind::Consumer;
     sample
 }
 
