@@ -71,25 +71,21 @@ pub struct Snapshot {
     pub is_unconfirmed: bool,
 }
 
-/// Why the task ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StopReason {
-    /// The replay has finished.
-    Ended,
-    /// The replay was handed over to the next owner.
-    Released,
-    /// This process is no longer the leader.
-    LostLease,
-}
-
 /// Runs a replay until it finishes, is handed over, or the lease is lost.
-pub async fn run(job: Job, requests: Receiver<Requests>, snapshots: Sender<Option<Snapshot>>) -> StopReason {
+pub async fn run(job: Job, requests: Receiver<Requests>, snapshots: Sender<Option<Snapshot>>) {
+    tracing::info!(
+        group = job.group,
+        selected = count(&job.start.selected),
+        dismisses = job.start.dismisses,
+        resumed = job.is_started,
+        "the replay is starting"
+    );
     let progress = StatusReporter::new(snapshots, job.is_cancelled);
     let queue = job.queue.clone();
     let targets = job.targets();
     let mut run = Run::new(job, requests.clone(), progress.clone());
     tokio::select! {
-        stop = run.drive() => stop,
+        () = run.drive() => {}
         never = progress::acknowledge_cancel(requests.clone(), &progress) => match never {},
         never = progress::report_stalls(requests, &progress, queue, &targets) => match never {},
     }
@@ -134,7 +130,7 @@ impl Run {
     }
 
     /// Calls `advance` until the task can stop, and handles its errors.
-    async fn drive(&mut self) -> StopReason {
+    async fn drive(&mut self) {
         if self.job.is_started {
             self.publish(Reason::Recovering, RECOVERING_MESSAGE.into());
         } else if self.job.start.dismisses {
@@ -144,7 +140,7 @@ impl Run {
         }
         loop {
             let error = match self.advance().await {
-                Ok(stop) => return stop,
+                Ok(()) => return,
                 Err(error) => error,
             };
             let has_started = self.job.is_started || self.phase.has_started();
@@ -165,7 +161,10 @@ impl Run {
                 action => action,
             };
             match action {
-                ErrorAction::LostLease => return StopReason::LostLease,
+                ErrorAction::LostLease => {
+                    tracing::info!("the replay has stopped here, because this process is no longer the leader");
+                    return;
+                }
                 ErrorAction::End(reason) => self.end_with_error(reason, &error),
                 ErrorAction::RetryLater if self.requests.borrow().release => return self.try_hand_over().await,
                 ErrorAction::RetryLater => self.wait_for_kafka(&error).await,
@@ -175,7 +174,7 @@ impl Run {
     }
 
     /// Acquires ownership if necessary, then works until the replay finishes, is handed over, or hits an error.
-    async fn advance(&mut self) -> Result<StopReason, RunError> {
+    async fn advance(&mut self) -> Result<(), RunError> {
         let needs_producer = self.phase.ending().is_none_or(|ending| ending.needs_ledger_entry);
         if self.owner.is_none() && needs_producer {
             self.become_owner().await?;
@@ -188,8 +187,7 @@ impl Run {
                 Phase::Starting | Phase::Sending(_) => self.tick().await?,
             }
         }
-        self.record_end().await?;
-        Ok(StopReason::Ended)
+        self.record_end().await
     }
 
     /// On cancel, finishes even if Kafka cannot be polled, because the ledger has what was sent. Returns `None` in that case.
@@ -262,8 +260,25 @@ impl Run {
             self.record_with_unconfirmed(vec![Entry::End(end)]).await?;
             self.job.ownerships.forget_replay(self.job.queue.dead_letter_topic_id, &self.job.start.uid);
         }
+        self.log_result(reason);
         self.publish(reason, message);
         Ok(())
+    }
+
+    /// Leaves out the message, because a broker's error in it may quote a record.
+    fn log_result(&self, reason: Reason) {
+        let account = &self.account;
+        tracing::info!(
+            %reason,
+            selected = count(&account.selected),
+            sent = count(&account.sent),
+            settled = self.phase.steps().map(ActiveSteps::settled),
+            returned = account.returned(),
+            uncertain = count(&account.uncertain),
+            skipped = count(&account.skipped),
+            dismissed = count(&account.dismissed),
+            "the replay has finished"
+        );
     }
 
     /// The counts of the ledger's `End` entry.
@@ -290,17 +305,17 @@ impl Run {
     }
 
     /// Hands over after a Kafka error. If only a read failed, the release can still be recorded for the next owner.
-    async fn try_hand_over(&mut self) -> StopReason {
-        self.hand_over().await.unwrap_or_else(|error| {
+    async fn try_hand_over(&mut self) {
+        if let Err(error) = self.hand_over().await {
             tracing::warn!(%error, "failed to record the handover in the ledger");
-            StopReason::Released
-        })
+        }
     }
 
-    async fn hand_over(&mut self) -> Result<StopReason, RunError> {
+    async fn hand_over(&mut self) -> Result<(), RunError> {
         let release = Release { uid: self.job.start.uid.clone(), at: now() };
         self.record(vec![Entry::Release(release)]).await?;
-        Ok(StopReason::Released)
+        tracing::info!(sent = count(&self.account.sent), "the replay was handed over");
+        Ok(())
     }
 
     fn end_with_error(&mut self, reason: Reason, error: &RunError) {

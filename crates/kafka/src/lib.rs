@@ -7,6 +7,22 @@
 //! 3. [`connection`] routes, authenticates and retries requests.
 //! 4. [`settings`] and [`oauth`] describe a cluster and its credentials, and [`http`] calls the services next to it.
 //! 5. `transport` opens TCP and TLS streams, and [`record`] encodes records.
+//!
+//! The client joins no group and commits no offsets. A reader is given the exact offsets to read, and ends after the last.
+//!
+//! ```no_run
+//! # use redrive_kafka::reader::{Order, ReadError, Reader};
+//! # use redrive_kafka::{Isolation, Span, settings::Settings};
+//! # async fn example() -> Result<(), ReadError> {
+//! let settings = Settings::plaintext("localhost:9092");
+//! let spans = vec![Span { partition: 0, from: 0, until: 100 }];
+//! let mut reader = Reader::open(&settings, "orders", spans, Isolation::ReadCommitted, Order::ByPartition);
+//! while let Some(records) = reader.next_batch().await {
+//!     println!("read {} records", records?.len());
+//! }
+//! # Ok(())
+//! # }
+//! ```
 
 pub mod admin;
 pub mod config;

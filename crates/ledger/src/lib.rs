@@ -3,6 +3,26 @@
 //!
 //! Each record is one entry about one dead-letter topic. The key identifies the topic and the entry, and the value is JSON with a
 //! format version. `docs/design/ledger.md` describes both.
+//!
+//! A replay writes a [`Start`] with its selection, an [`Intent`] before it sends, an [`Outcome`] with each batch, and an [`End`].
+//! An outcome commits together with its records, so the ledger never lists a send that did not happen. Readers fold the entries:
+//!
+//! - A [`History`] holds the replays of one dead-letter topic.
+//! - A [`ReplayIndex`] says what one group's replays last did with a dead letter or a message.
+//! - The [`Lineage`] links each replayed record to the record that a producer first wrote.
+//!
+//! ```no_run
+//! # use redrive_kafka::{TopicId, admin::Admin, settings::Settings};
+//! # use redrive_ledger::{HistoryCache, Ledger, LedgerError, ReplayIndex};
+//! # async fn example(cache: &HistoryCache, admin: &Admin, settings: &Settings, dlq: TopicId) -> Result<(), LedgerError> {
+//! let Some(ledger) = Ledger::find(admin, "redrive-ledger").await? else { return Ok(()) };
+//! let history = cache.read(&ledger, admin, settings, dlq).await?;
+//! if let Some(action) = ReplayIndex::new(&history, dlq, "billing", None).of_dead_letter(0, 3) {
+//!     println!("dead letter 0@3: {:?} by {}", action.kind, action.replay.name);
+//! }
+//! # Ok(())
+//! # }
+//! ```
 
 mod archive;
 mod cache;

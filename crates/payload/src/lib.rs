@@ -1,4 +1,16 @@
 //! Decodes, filters, compares and edits message payloads. Everything here is pure: the operator fetches records and schemas.
+//!
+//! A [`Decoder`] turns a record's bytes into a [`DecodedMessage`]. Its key and value are each a JSON-like [`Value`], whether they
+//! were JSON, Avro or Protobuf. A [`Filter`] or a [`Search`] selects messages, [`explain`] finds what sets the failed ones apart,
+//! and [`edit`] changes a value and encodes it in its original format.
+//!
+//! ```
+//! # use redrive_payload::{Decoder, Filter, FilterError, Outcome};
+//! let decoder = Decoder::default();
+//! let message = decoder.message("orders", None, Some(br#"{"id": 7, "iban": null}"#.as_slice()), []);
+//! assert_eq!(Filter::parse(".iban == null")?.evaluate(&message), Outcome::Match);
+//! # Ok::<(), FilterError>(())
+//! ```
 
 mod decode;
 pub mod edit;

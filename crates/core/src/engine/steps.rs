@@ -261,6 +261,15 @@ impl ActiveSteps {
         if self.finished_steps.last().is_some_and(|last| last.number >= step.number) {
             return;
         }
+        tracing::info!(
+            step = step.number,
+            verdict = step.end.as_ref().map(tracing::field::debug),
+            sent = step.sent,
+            settled = step.settled,
+            returned = step.returned,
+            left_out = step.left_out,
+            "a step has finished"
+        );
         self.finished_steps.push(step.clone());
         self.consumer_wait.end_step();
         self.last_observation = None;
