@@ -17,8 +17,7 @@ use crate::kafka::settings::{Credentials, Identity, Mechanism, Redacted, Sasl, S
 use crate::runtime::object::{self, GetError};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
-use redrive_core::cache::Cache;
-use redrive_core::idle_cache::IdleCache;
+use redrive_core::cache::{Cache, IdleCache};
 use std::time::Duration;
 
 /// Namespace and name of a Secret, or namespace and `spec.kafka`.

@@ -16,7 +16,7 @@ use kube::api::{ApiResource, DeleteParams, Object, Preconditions};
 use kube::core::PartialObjectMeta;
 use kube::runtime::controller::Action;
 use kube::{Api, ResourceExt};
-use redrive_core::idle_cache::IdleCache;
+use redrive_core::cache::IdleCache;
 use redrive_core::query::{self, Page, QueryError, SupersededCache, discover};
 use redrive_core::queue::Queue;
 use serde_json::Value;

@@ -14,7 +14,7 @@ pub use self::changes::COMPACTION_CHECK_INTERVAL;
 use self::counter::Counter;
 pub use self::deadline::{Deadline, UNLIMITED_RETENTION};
 use crate::api::AutoReplaySelection;
-use crate::idle_cache::IdleCache;
+use crate::cache::IdleCache;
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::PositionSet;
 use crate::queue::Queue;

@@ -1,33 +1,63 @@
-//! A short-lived cache that merges concurrent requests. Objects are reconciled together, and many of them name the same Secret.
+//! Caches for connections and the data read over them.
+//!
+//! They keep the simulation repeatable: moka starts no thread, and reads only the standard library's clock and hash keys.
 
-use crate::idle_cache::IdleCache;
 use std::hash::Hash;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+/// With default settings, an entry that is still needed is used more often than this.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// This is far below the time within which a change must be noticed.
 const TTL: Duration = Duration::from_secs(1);
 
+/// A cache whose entries expire when they are idle. Clones share the entries.
+#[derive(Clone)]
+pub struct IdleCache<K, V>(moka::sync::Cache<K, V>);
+
+impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + Sync + 'static> Default for IdleCache<K, V> {
+    fn default() -> Self {
+        Self::for_interval(Duration::ZERO)
+    }
+}
+
+impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + Sync + 'static> IdleCache<K, V> {
+    /// Creates a cache for entries that are used only once per `interval`.
+    pub fn for_interval(interval: Duration) -> Self {
+        Self(moka::sync::Cache::builder().time_to_idle(IDLE_TIMEOUT.max(2 * interval)).build())
+    }
+
+    pub fn get(&self, key: &K) -> Option<V> {
+        self.0.get(key)
+    }
+
+    pub fn insert(&self, key: K, value: V) {
+        self.0.insert(key, value);
+    }
+
+    pub fn get_or_insert_with(&self, key: K, new: impl FnOnce() -> V) -> V {
+        self.0.get_with(key, new)
+    }
+}
+
+/// Callers queue on this lock. Moka's own asynchronous cache panics a caller after 200 others were cancelled ahead of it.
 type Slot<V> = Arc<tokio::sync::Mutex<Option<(Instant, V)>>>;
 
+/// A short-lived cache that merges concurrent requests. Objects are reconciled together, and many of them name the same Secret.
+///
 /// Clones share the entries. Errors are cached like any other value.
+#[derive(Clone)]
 pub struct Cache<K, V> {
     slots: IdleCache<K, Slot<V>>,
 }
 
-impl<K, V> Clone for Cache<K, V> {
-    fn clone(&self) -> Self {
-        Self { slots: self.slots.clone() }
-    }
-}
-
-impl<K, V> Default for Cache<K, V> {
+impl<K: Eq + Hash + Send + Sync + 'static, V: Send + 'static> Default for Cache<K, V> {
     fn default() -> Self {
         Self { slots: IdleCache::default() }
     }
 }
 
-impl<K: Eq + Hash, V: Clone> Cache<K, V> {
+impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + 'static> Cache<K, V> {
     /// Returns the cached value if it is fresh, or else the result of `fetch`. Concurrent callers wait for that result.
     pub async fn get_or_fetch(&self, key: K, fetch: impl Future<Output = V>) -> V {
         let slot = self.slots.get_or_insert_with(key, Slot::default);
@@ -47,6 +77,17 @@ impl<K: Eq + Hash, V: Clone> Cache<K, V> {
 mod tests {
     use super::*;
     use std::sync::atomic::{AtomicU32, Ordering};
+
+    #[test]
+    fn entries_stay_until_they_are_idle() {
+        let cache = IdleCache::default();
+        assert_eq!((cache.get_or_insert_with("a", || 1), cache.get_or_insert_with("a", || 2)), (1, 1));
+        cache.insert("b", 3);
+        assert_eq!((cache.get(&"a"), cache.get(&"b")), (Some(1), Some(3)));
+        assert_eq!(cache.0.policy().time_to_idle(), Some(IDLE_TIMEOUT));
+        let rarely_used = IdleCache::<u8, u8>::for_interval(IDLE_TIMEOUT);
+        assert_eq!(rarely_used.0.policy().time_to_idle(), Some(2 * IDLE_TIMEOUT));
+    }
 
     #[tokio::test]
     async fn concurrent_requests_share_one_fetch() {

@@ -21,7 +21,6 @@
 pub mod backlog;
 pub mod cache;
 pub mod engine;
-pub mod idle_cache;
 pub mod leadership;
 pub mod preview;
 pub mod query;

@@ -3,7 +3,7 @@
 
 use crate::api::dlq_query::ANSWER_BYTES_PER_MINUTE;
 use parking_lot::Mutex;
-use redrive_core::idle_cache::IdleCache;
+use redrive_core::cache::IdleCache;
 use std::sync::Arc;
 use tokio::sync::{AcquireError, Semaphore, SemaphorePermit};
 use tokio::time::{Duration, Instant, sleep};

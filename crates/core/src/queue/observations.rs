@@ -5,7 +5,7 @@
 //! together with the IDs that it applies to.
 
 use crate::api::{QueueResource, SourceStatus};
-use crate::idle_cache::IdleCache;
+use crate::cache::IdleCache;
 use crate::kafka::{TopicId, parse_topic_id};
 use crate::time::Millis;
 use std::collections::BTreeMap;

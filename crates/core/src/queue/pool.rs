@@ -1,6 +1,6 @@
 //! One admin connection per Kafka cluster and credentials, shared by all objects that name them.
 
-use crate::idle_cache::IdleCache;
+use crate::cache::IdleCache;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
 

@@ -1,7 +1,7 @@
 //! Checks a few of a topic's oldest and newest records against the declared format.
 
 use crate::api::{ConsumerGroupDLQ, ConsumerGroupDLQSpec, DeadLetterFormat};
-use crate::idle_cache::IdleCache;
+use crate::cache::IdleCache;
 use crate::kafka::reader::{Fetcher, ReadError};
 use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;

@@ -1,11 +1,11 @@
 //! A cache of compiled schemas with a memory limit, shared by all queues.
 
+use moka::Expiry;
+use moka::policy::EvictionPolicy;
 use redrive_payload::{Schema, SchemaError, SchemaId};
-use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-/// The cache holds two generations, so it takes at most about twice this much.
-const GENERATION_BYTES: usize = 16 << 20;
+const MAX_BYTES: u64 = 32 << 20;
 /// An ID never changes its meaning, unless the whole registry is recreated.
 const FOUND_TTL: Duration = Duration::from_secs(10 * 60);
 /// A missing schema may be imported or restored at any time.
@@ -49,42 +49,41 @@ impl Lookup {
     }
 }
 
-/// When the current generation is full, it replaces the previous one. An entry that is used moves to the current generation,
-/// so this approximates least-recently-used eviction in constant time.
-#[derive(Default)]
-pub struct SchemaCache {
-    current: HashMap<Key, Entry>,
-    previous: HashMap<Key, Entry>,
-    current_bytes: usize,
-}
+pub struct SchemaCache(moka::sync::Cache<Key, Lookup>);
 
-struct Entry {
-    lookup: Lookup,
-    expires_at: Instant,
+impl Default for SchemaCache {
+    fn default() -> Self {
+        let builder = moka::sync::Cache::builder()
+            .max_capacity(MAX_BYTES)
+            .weigher(|_: &Key, lookup: &Lookup| u32::try_from(lookup.size()).unwrap_or(u32::MAX))
+            // The default policy may refuse a new schema, which a scan would then fetch again for each batch.
+            .eviction_policy(EvictionPolicy::lru())
+            .expire_after(TimeToLive);
+        Self(builder.build())
+    }
 }
 
 impl SchemaCache {
-    pub fn get(&mut self, key: Key, now: Instant) -> Option<Lookup> {
-        if let Some(entry) = self.previous.remove(&key) {
-            self.store(key, entry);
-        }
-        self.current.get(&key).filter(|entry| now < entry.expires_at).map(|entry| entry.lookup.clone())
+    pub fn get(&self, key: Key) -> Option<Lookup> {
+        self.0.get(&key)
     }
 
-    pub fn insert(&mut self, key: Key, lookup: Lookup, now: Instant) {
-        let ttl = if matches!(lookup, Lookup::Found { .. }) { FOUND_TTL } else { NOT_FOUND_TTL };
-        self.previous.remove(&key);
-        self.store(key, Entry { lookup, expires_at: now + ttl });
+    pub fn insert(&self, key: Key, lookup: Lookup) {
+        self.0.insert(key, lookup);
+        // Eviction is lazy otherwise, and a few large schemas could far exceed the limit.
+        self.0.run_pending_tasks();
+    }
+}
+
+struct TimeToLive;
+
+impl Expiry<Key, Lookup> for TimeToLive {
+    fn expire_after_create(&self, _: &Key, lookup: &Lookup, _: Instant) -> Option<Duration> {
+        Some(if matches!(lookup, Lookup::Found { .. }) { FOUND_TTL } else { NOT_FOUND_TTL })
     }
 
-    fn store(&mut self, key: Key, entry: Entry) {
-        self.current_bytes -= self.current.remove(&key).map_or(0, |replaced| replaced.lookup.size());
-        if self.current_bytes + entry.lookup.size() > GENERATION_BYTES {
-            self.previous = std::mem::take(&mut self.current);
-            self.current_bytes = 0;
-        }
-        self.current_bytes += entry.lookup.size();
-        self.current.insert(key, entry);
+    fn expire_after_update(&self, key: &Key, lookup: &Lookup, now: Instant, _: Option<Duration>) -> Option<Duration> {
+        self.expire_after_create(key, lookup, now)
     }
 }
 
@@ -103,26 +102,21 @@ mod tests {
 
     #[test]
     fn missing_ids_expire_sooner() {
-        let mut cache = SchemaCache::default();
         let now = Instant::now();
-        cache.insert(key(1), found(10), now);
-        cache.insert(key(2), Lookup::Missing, now);
-        let mut cached = |at| [1, 2].map(|id| cache.get(key(id), at).is_some());
-        assert_eq!(cached(now), [true, true]);
-        assert_eq!(cached(now + NOT_FOUND_TTL), [true, false]);
-        assert_eq!(cached(now + FOUND_TTL), [false, false]);
+        for (lookup, ttl) in [(found(10), FOUND_TTL), (Lookup::Missing, NOT_FOUND_TTL)] {
+            assert_eq!(TimeToLive.expire_after_create(&key(1), &lookup, now), Some(ttl));
+            assert_eq!(TimeToLive.expire_after_update(&key(1), &lookup, now, Some(Duration::ZERO)), Some(ttl));
+        }
     }
 
     #[test]
     fn size_is_bounded_and_used_entries_stay() {
-        let mut cache = SchemaCache::default();
-        let now = Instant::now();
+        let cache = SchemaCache::default();
         for id in 0..500 {
-            cache.insert(key(id), found(id as usize * 1000), now);
-            assert!(cache.get(key(0), now).is_some(), "evicted by {id}");
-            let entries = cache.current.values().chain(cache.previous.values());
-            assert!(entries.map(|entry| entry.lookup.size()).sum::<usize>() <= 2 * GENERATION_BYTES);
+            cache.insert(key(id), found(id as usize * 1000));
+            assert!(cache.get(key(0)).is_some(), "evicted by {id}");
+            assert!(cache.0.iter().map(|(_, lookup)| lookup.size() as u64).sum::<u64>() <= MAX_BYTES);
         }
-        assert!(cache.get(key(1), now).is_none());
+        assert!(cache.get(key(1)).is_none());
     }
 }

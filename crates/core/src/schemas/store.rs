@@ -6,13 +6,10 @@ use super::error::PayloadError;
 use super::metrics::RegistryMetrics;
 use super::registry::RegistryClient;
 use crate::api::{SchemaRegistry, TopicSchema};
-use crate::cache::Cache;
-use crate::idle_cache::IdleCache;
+use crate::cache::{Cache, IdleCache};
 use crate::queue::resolver::{RegistrySettings, Resolver};
-use parking_lot::Mutex;
 use redrive_payload::{Schema, SchemaId};
 use std::sync::Arc;
-use std::time::Instant;
 
 /// Clones share the clients and the cache.
 #[derive(Clone)]
@@ -22,7 +19,7 @@ struct Shared {
     resolver: Arc<dyn Resolver>,
     metrics: RegistryMetrics,
     registries: IdleCache<RegistrySettings, Arc<RegistryClient>>,
-    schemas: Mutex<SchemaCache>,
+    schemas: SchemaCache,
     /// Merges the checks of queues that are reconciled together, by namespace and entry of `spec.payload.schemas`.
     local_checks: Cache<(String, TopicSchema), Result<(), PayloadError>>,
 }
@@ -33,7 +30,7 @@ impl SchemaStore {
             resolver,
             metrics,
             registries: IdleCache::default(),
-            schemas: Mutex::default(),
+            schemas: SchemaCache::default(),
             local_checks: Cache::default(),
         }))
     }
@@ -56,11 +53,11 @@ impl SchemaStore {
         deadline: tokio::time::Instant,
     ) -> Result<Lookup, PayloadError> {
         let key = Key::Registered { client: registry.id(), id };
-        if let Some(lookup) = self.cached(key) {
+        if let Some(lookup) = self.0.schemas.get(key) {
             return Ok(lookup);
         }
         let lookup = registry.look_up(id, deadline).await?;
-        self.0.schemas.lock().insert(key, lookup.clone(), Instant::now());
+        self.0.schemas.insert(key, lookup.clone());
         Ok(lookup)
     }
 
@@ -77,11 +74,11 @@ impl SchemaStore {
             .ok_or_else(|| invalid("does not exist in this namespace; create it, or name another one".into()))?;
         let source = Source::choose(files, spec).map_err(invalid)?;
         let key = Key::Local(source.digest());
-        let lookup = match self.cached(key) {
+        let lookup = match self.0.schemas.get(key) {
             Some(lookup) => lookup,
             None => {
                 let lookup = Lookup::compile(source.size(), move || source.compile()).await;
-                self.0.schemas.lock().insert(key, lookup.clone(), Instant::now());
+                self.0.schemas.insert(key, lookup.clone());
                 lookup
             }
         };
@@ -95,9 +92,5 @@ impl SchemaStore {
     pub(super) async fn check_local_schema(&self, namespace: &str, spec: &TopicSchema) -> Result<(), PayloadError> {
         let check = async { self.local_schema(namespace, spec).await.map(drop) };
         self.0.local_checks.get_or_fetch((namespace.into(), spec.clone()), check).await
-    }
-
-    fn cached(&self, key: Key) -> Option<Lookup> {
-        self.0.schemas.lock().get(key, Instant::now())
     }
 }

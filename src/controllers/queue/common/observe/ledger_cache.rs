@@ -5,7 +5,7 @@ use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
 use crate::ledger::{Entry, Ledger, LedgerError, LedgerSpec, LedgerSummary, Owned};
-use redrive_core::idle_cache::IdleCache;
+use redrive_core::cache::IdleCache;
 use std::sync::Arc;
 use tokio::time::{Duration, Instant};
 

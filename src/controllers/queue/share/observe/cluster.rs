@@ -6,7 +6,7 @@ use crate::kafka::admin::{Admin, AdminError, TopicLookup};
 use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::GroupKind;
 use crate::ledger::LedgerSpec;
-use redrive_core::idle_cache::IdleCache;
+use redrive_core::cache::IdleCache;
 use redrive_core::queue::internal_topics::{UncreatableTopic, uncreatable_topics};
 use redrive_core::queue::loss::{BrokerAcls, BrokerSettings, broker_settings};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
