@@ -1,15 +1,14 @@
 //! Applies `spec.edit` to records. Previews, diffs and the engine all use [`Editor::apply`], so they agree on every byte.
 
-mod headers;
 pub mod pass;
 #[cfg(test)]
 mod tests;
 
 use super::prepare::EDITED;
 use crate::api::dlq_query::{AnswerKey, NewValue};
-use crate::api::{self, HeaderEditError};
+use crate::api::{self, HeaderEditError, NewHeader};
 use crate::kafka::TopicId;
-use crate::kafka::record::Record;
+use crate::kafka::record::{Header, Headers, Record};
 use crate::ledger::ReplayRef;
 use crate::schemas::{PayloadError, Payloads, RecordRef};
 use futures::stream::{self, BoxStream, StreamExt};
@@ -115,7 +114,7 @@ enum ValueChange {
 pub struct Editor {
     pub digest: String,
     value: ValueChange,
-    set_headers: Vec<api::NewHeader>,
+    set_headers: Vec<NewHeader>,
     remove_headers: Vec<String>,
 }
 
@@ -166,7 +165,7 @@ impl Editor {
             ValueChange::Replace(_) => return Err(EditFailure::OtherMessage),
             ValueChange::Unavailable => return Err(EditFailure::Unavailable),
         };
-        let headers = headers::apply(&editable.record.headers, &self.set_headers, &self.remove_headers);
+        let headers = edit_headers(&editable.record.headers, &self.set_headers, &self.remove_headers);
         let value = match outcome {
             Outcome::Failed(failure) => return Err(EditFailure::Value(failure)),
             Outcome::Unchanged if headers.is_none() => return Ok(Applied::Unchanged),
@@ -224,4 +223,20 @@ impl Editor {
         }
         payloads.decoder(values).await
     }
+}
+
+/// Returns `None` if nothing changes. A header that is set takes the position of the first one with its name, or goes last.
+fn edit_headers(headers: &Headers, set: &[NewHeader], remove: &[String]) -> Option<Headers> {
+    if set.is_empty() && remove.is_empty() {
+        return None;
+    }
+    let is_kept = |header: &Header<'_>| !remove.iter().any(|name| name.as_bytes() == header.key);
+    let mut edited: Vec<_> = headers.iter().filter(is_kept).collect();
+    for new in set {
+        let new = Header::new(&new.name, Some(new.value.as_bytes()));
+        let first = edited.iter().position(|header| header.key == new.key);
+        edited.retain(|header| header.key != new.key);
+        edited.insert(first.unwrap_or(edited.len()), new);
+    }
+    (!headers.iter().eq(edited.iter().copied())).then(|| edited.into_iter().collect())
 }

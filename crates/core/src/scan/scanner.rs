@@ -2,26 +2,21 @@
 //!
 //! Memory is bounded by a few fetches, because only a summary of each original record is kept.
 
-mod batching;
 mod content;
-mod decoding;
 mod examine;
 mod exclusions;
 pub mod incremental;
 mod limit;
 mod matching;
-mod parsed_reader;
-mod remainder;
-mod superseded;
+mod reading;
 #[cfg(test)]
 mod tests;
 
-use self::batching::{Batcher, read_groups};
 pub use self::content::Audience;
 use self::content::ContentScan;
 use self::limit::{Limit, LimitPlanner};
-use self::parsed_reader::ParsedReader;
-use self::remainder::Remainder;
+use self::matching::Remainder;
+use self::reading::{Batcher, ParsedReader, read_groups};
 use super::classifier::{Classifier, Fetch, MAX_SOURCE_PARTITIONS, MAX_SOURCE_TOPICS, Originals};
 use super::identity::MessageSet;
 use super::message::{Message, State};

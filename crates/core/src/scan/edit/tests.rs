@@ -1,5 +1,4 @@
 use super::*;
-use crate::kafka::record::Header;
 
 const QUEUE: &str = "shop/1/billing";
 

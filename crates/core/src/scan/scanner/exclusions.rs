@@ -1,4 +1,5 @@
-//! Finds the messages that a selection excludes. Excluding one dead letter excludes its message, which may have others.
+//! Finds the messages that a selection excludes, by their address or with `skipSuperseded`. Excluding one dead letter excludes
+//! its message, which may have others.
 
 use super::{Candidate, Scanner};
 use crate::kafka::Span;
@@ -6,6 +7,8 @@ use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::Order;
 use crate::kafka::record::Record;
 use crate::scan::classifier::Fetch;
+use crate::scan::identity::MessageSet;
+use crate::scan::newer_records::{Search, Superseded};
 use crate::scan::scope::ScanError;
 
 impl Scanner<'_> {
@@ -49,5 +52,21 @@ impl Scanner<'_> {
             && self.matcher.is_excluded(&dead_letter)
             && self.matcher.matches_source(&dead_letter.source);
         is_excluded.then(|| (dead_letter, self.content(record)))
+    }
+
+    /// Ignores the limit, because every skipped message makes room for another one that has to be checked too.
+    pub async fn find_superseded(&mut self, spans: &[Span]) -> Result<Superseded, ScanError> {
+        self.matcher = self.matcher.without_limit();
+        self.scan(spans.to_vec()).await?;
+        let classifier = &self.classifier;
+        let lineage = &classifier.past.lineage;
+        self.result.keys.superseded(classifier.scope.settings, &classifier.topics, lineage, Search::Full).await
+    }
+
+    /// Returns the messages that these dead letters stand for.
+    pub async fn into_messages_of(mut self, dead_letters: &PartitionSets) -> Result<MessageSet, ScanError> {
+        self.excluded = MessageSet::default();
+        self.exclude(dead_letters).await?;
+        Ok(self.excluded)
     }
 }
