@@ -29,10 +29,10 @@ pub enum UnsendableReason {
     #[error("there is no record at {original}, and the dead letter has no embedded payload")]
     OriginalMissing { original: Coordinates },
     #[error(
-        "the record at {original} is a different message (the topic was recreated, or the dead letter is forged), and the dead letter has no embedded payload"
+        "the record at {original} is a different message (the topic was recreated or migrated, or the dead letter is forged), and the dead letter has no embedded payload"
     )]
     OriginalReplaced { original: Coordinates },
-    #[error("the record at {original} is gone, and the dead letter's copy may differ from it")]
+    #[error("the original is no longer at {original}, and the dead letter's copy may differ from it")]
     InexactCopy { original: Coordinates },
     #[error("it cannot be edited: {0}")]
     EditFailed(String),

@@ -6,6 +6,7 @@ mod edits;
 mod groups;
 mod messages;
 mod partitioning;
+mod positions;
 mod readers;
 mod rule;
 mod safety;
@@ -29,7 +30,7 @@ pub struct Evaluation {
 }
 
 /// Rules for problems that can be avoided by skipping the affected messages.
-const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 16] = [
+const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 17] = [
     applications::no_coordinates,
     applications::internal_topic,
     applications::not_committed,
@@ -42,6 +43,7 @@ const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 16] = [
     messages::oversized_error_headers,
     messages::key_required,
     messages::source_recreated,
+    positions::positions_suspect,
     messages::unknown_source,
     edits::edit_failed,
     edits::remainder_has_other_edit,
@@ -49,7 +51,7 @@ const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 16] = [
 ];
 
 /// Rules for problems with the replay as a whole. They run only if at least one message is selected.
-const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 32] = [
+const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 33] = [
     safety::target_is_dead_letter_topic,
     readers::other_readers,
     groups::dead_letters_would_be_lost,
@@ -67,6 +69,7 @@ const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 32] = [
     warnings::already_replayed,
     warnings::received_since,
     warnings::headers_lost,
+    positions::positions_differ,
     warnings::payload_expires_soon,
     warnings::duplicate_entries,
     warnings::step_timeout_short,

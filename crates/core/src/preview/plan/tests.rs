@@ -69,6 +69,19 @@ fn unsendable_messages_are_skipped_by_replay_but_not_dismissal() {
 }
 
 #[test]
+fn wrong_positions_warn_and_suspect_ones_block() {
+    let mut observed = samples::observed(&[("orders", 0..5)]);
+    observed.scan.misplaced = sets(0..2);
+    observed.scan.suspected_shifts.insert("orders".into(), sets(2..3));
+    let problems = planned(&json!({}), &observed).preview.problems;
+    for (name, expected) in [("PositionsDiffer", (false, 2)), ("PositionsSuspect", (true, 1))] {
+        let found = problems.iter().find(|problem| problem.name() == name);
+        assert_eq!(found.map(|problem| (problem.blocking, problem.messages)), Some(expected), "{name}");
+    }
+    assert_eq!(planned(&json!({"onUnsendable": "Skip"}), &observed).skipped, sets(2..3));
+}
+
+#[test]
 fn hidden_verification_warns_and_disabled_blocks() {
     let mut observed = samples::observed(&[("orders", 0..5)]);
     for (second_broker, is_blocking) in [(Some(true), false), (Some(false), true)] {

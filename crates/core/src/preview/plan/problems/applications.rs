@@ -50,7 +50,7 @@ pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     }
     let found = MessageProblem::new(ProblemType::PayloadUnavailable, &input.observed.scan.inexact, |count| {
         format!(
-            "{count} dead <letter names a source position that holds|letters name source positions that hold> no record, usually because of retention. Only the application's own <copy is|copies are> left, which can lack fields or differ from the original. Inspect <it|them> first"
+            "{count} dead <letter names a source position that no longer holds its|letters name source positions that no longer hold their> record, because of retention or a migration. Only the application's own <copy is|copies are> left, which can lack fields or differ from the original. Inspect <it|them> first"
         )
     });
     let allow = Remedy::set("send the <copy|copies> anyway", [SpecField::AllowInexactCopies.to(true)]);

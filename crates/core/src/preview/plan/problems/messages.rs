@@ -139,7 +139,7 @@ pub(super) fn source_recreated(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let certain = without(&scan.replaced, scan.suspected_replacements.values().map(|suspects| &suspects.dead_letters));
     let certain = MessageProblem::new(ProblemType::SourceRecreated, &certain, |count| {
         format!(
-            "{count} dead <letter points|letters point> to a source offset that now holds a different record or none: the topic was recreated, and <it has|they have> no embedded payload"
+            "{count} dead <letter points|letters point> to a source offset that now holds a different record or none: the topic was recreated or migrated, and <it has|they have> no embedded payload"
         )
     });
     let suspected = scan.suspected_replacements.iter().filter_map(|(topic, suspects)| maybe_recreated(topic, suspects));

@@ -1,0 +1,33 @@
+//! Problems with source positions that name another record than the one that failed.
+
+use super::rule::{MessageProblem, RuleInput, if_any, problem};
+use crate::api::text::pluralize;
+use crate::api::{Problem, ProblemType, Remedy, SpecField};
+use crate::kafka::offset_set::by_partition::count;
+
+/// Only a warning, because the rules for copies and for messages without one decide whether the replay is blocked.
+pub(super) fn positions_differ(input: &RuleInput<'_>) -> Vec<Problem> {
+    if_any(count(&input.observed.scan.misplaced), |count| {
+        let message = format!(
+            "the source <position|positions> in {count} dead <letter does|letters do> not match the <record|records> there, as after a migration that shifted the offsets. <That record is|Those records are> never sent, so only a dead letter's own copy can be"
+        );
+        problem(ProblemType::HeadersLost, count, pluralize(count, &message)).with_subtype("PositionsDiffer")
+    })
+}
+
+pub(super) fn positions_suspect(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    let mut problems = Vec::new();
+    for (topic, dead_letters) in &input.observed.scan.suspected_shifts {
+        let found = MessageProblem::new(ProblemType::SourceRecreated, dead_letters, |count| {
+            format!(
+                "{count} dead <letter|letters> may name <a healthy record|healthy records> of {topic}: <its position|their positions> cannot be proven, and others from the same partition and period are wrong, as after a migration"
+            )
+        });
+        let trust = Remedy::set(
+            format!("confirm that the offsets of {topic} did not shift"),
+            [SpecField::TrustSources.to(topic)],
+        );
+        problems.extend(found.map(|found| found.with_subtype("PositionsSuspect").with_exclusion().with_remedy(trust)));
+    }
+    problems
+}
