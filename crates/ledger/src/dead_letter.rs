@@ -12,8 +12,7 @@ pub struct DeadLetter {
     pub timestamp: i64,
     /// The group that failed to process the record.
     pub group: String,
-    /// The position of the original record, which identifies the message.
-    pub source: Coordinates,
+    pub source: Source,
     /// The original record's timestamp, if the writer of the dead letter recorded it.
     pub original_timestamp: Option<i64>,
     pub cause: Cause,
@@ -32,6 +31,42 @@ impl DeadLetter {
     /// Whether the message can be sent unchanged without its original record.
     pub fn has_exact_payload(&self) -> bool {
         self.has_payload && self.is_exact
+    }
+}
+
+/// Where the record that failed came from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// The position that the dead letter names.
+    Known(Coordinates),
+    /// The dead letter names none, so it stands for the record itself.
+    Unknown { dead_letter: Coordinates },
+}
+
+impl Source {
+    /// The inverse of [`Self::record`].
+    pub fn from_record(record: Coordinates, dead_letter: &Coordinates) -> Self {
+        if record == *dead_letter { Self::Unknown { dead_letter: record } } else { Self::Known(record) }
+    }
+
+    /// The position in a topic that the group reads.
+    pub fn position(&self) -> Option<&Coordinates> {
+        match self {
+            Self::Known(position) => Some(position),
+            Self::Unknown { .. } => None,
+        }
+    }
+
+    pub fn is_known(&self) -> bool {
+        self.position().is_some()
+    }
+
+    /// The record that identifies the message, and that it is read from. This is the form that the ledger, preview tokens, headers
+    /// and statuses hold.
+    pub fn record(&self) -> &Coordinates {
+        match self {
+            Self::Known(record) | Self::Unknown { dead_letter: record } => record,
+        }
     }
 }
 

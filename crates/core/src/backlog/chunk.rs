@@ -67,7 +67,7 @@ impl Chunk {
     pub fn add(&mut self, message: &Message, is_auto_selected: Option<bool>) {
         let dead_letter = &message.dead_letter;
         if !message.resolution.replaced {
-            self.note_failed_record(&dead_letter.source);
+            self.note_failed_record(dead_letter.source.record());
         }
         match message.state {
             // A replay to another topic can be sending a message that is closed.

@@ -277,7 +277,7 @@ async fn read(
             if let Some(chunk) = chunk_at(&mut chunks, record.partition, record.offset) {
                 chunk.note_failure(record.timestamp);
                 if is_closed && classifier.rules().age(&dead_letter) != Age::Earlier {
-                    chunk.note_failed_record(&dead_letter.source);
+                    chunk.note_failed_record(dead_letter.source.record());
                 }
             }
             if !is_closed {
@@ -296,7 +296,7 @@ async fn read(
             let is_selected = |selection: &Matcher| {
                 selection.miss(&message.dead_letter, false).is_none()
                     && selection.error_miss(&message.dead_letter, scope.format.error_texts(record)).is_none()
-                    && !scope.format.lacks_coordinates(&message.dead_letter.source.topic)
+                    && message.dead_letter.source.is_known()
             };
             if let Some(chunk) = chunk_at(&mut chunks, message.dead_letter.partition, message.dead_letter.offset) {
                 chunk.add(message, auto_replay.map(is_selected));

@@ -82,7 +82,7 @@ fn dismissal_entry(uid: &str, number: u32, pending: &[PendingDeadLetter]) -> Dis
             continue;
         };
         let dead_letter = &parsed.dead_letter;
-        let source = dead_letter.source.topic_partition();
+        let source = dead_letter.source.record().topic_partition();
         let source_id = dead_letter.source_id;
         let origin = dead_letter.replayed_from.as_deref();
         let origin_key = origin.map(|origin| (&origin.at.topic, origin.at.partition, origin.id));
@@ -99,7 +99,7 @@ fn dismissal_entry(uid: &str, number: u32, pending: &[PendingDeadLetter]) -> Dis
             origins.offsets.insert(origin.at.offset);
         }
         dismissal.dlq_offsets.insert(*offset);
-        dismissal.source_offsets.insert(parsed.dead_letter.source.offset);
+        dismissal.source_offsets.insert(parsed.dead_letter.source.record().offset);
     }
     Dismissed { uid: uid.into(), number, dismissals: by_source.into_values().collect(), gone, at: now() }
 }
@@ -110,13 +110,14 @@ mod tests {
     use crate::engine::send::dead_letters::ParsedDeadLetter;
     use crate::engine::send::unsendable::UnsendableReason;
     use crate::kafka::{Coordinates, TopicId, TopicPartition};
+    use crate::ledger::dead_letter::Source;
     use crate::scan::selected::SelectedDeadLetter;
     use std::sync::Arc;
 
     fn pending(offset: i64, source: Option<(i32, i64)>) -> PendingDeadLetter {
         let parsed = source.map(|(partition, source_offset)| {
             let source = Coordinates::new("orders", partition, source_offset);
-            let dead_letter = SelectedDeadLetter::new(0, offset, source, TopicId::from_u128(4));
+            let dead_letter = SelectedDeadLetter::new(0, offset, Source::Known(source), TopicId::from_u128(4));
             ParsedDeadLetter { dead_letter: Arc::new(dead_letter), claim: Default::default() }
         });
         PendingDeadLetter {

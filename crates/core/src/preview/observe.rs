@@ -91,8 +91,18 @@ impl Observed {
     /// Whether selected messages came from the topic. One without coordinates may have come from any that the group reads.
     pub fn is_source(&self, topic: &str) -> bool {
         let is_read = self.application.as_ref().is_some_and(|application| application.sources.contains(topic));
-        let mut sources = self.scan.selected_by_source.keys();
-        sources.any(|source| if self.format.lacks_coordinates(&source.topic) { is_read } else { source.topic == topic })
+        (is_read && !self.scan.without_source.is_empty())
+            || self.scan.selected_by_source.keys().any(|source| source.topic == topic)
+    }
+
+    /// The topics that the selected messages are read from, whose IDs the token and the ledger record. A message without a source is
+    /// read from the dead-letter topic.
+    pub fn record_topics(&self) -> BTreeSet<&String> {
+        let mut topics: BTreeSet<_> = self.scan.selected_by_source.keys().map(|source| &source.topic).collect();
+        if !self.scan.without_source.is_empty() {
+            topics.insert(&self.dead_letter_topic.name);
+        }
+        topics
     }
 }
 
@@ -266,10 +276,7 @@ fn require_configs(
 fn targets(scope: &Scope<'_>, scan: &ScanResult) -> BTreeSet<String> {
     match scope.target() {
         Some(target) => BTreeSet::from([target.to_string()]),
-        None => {
-            let sources = scan.selected_by_source.keys().map(|partition| &partition.topic);
-            sources.filter(|topic| !scope.format.lacks_coordinates(topic)).cloned().collect()
-        }
+        None => scan.selected_by_source.keys().map(|source| source.topic.clone()).collect(),
     }
 }
 

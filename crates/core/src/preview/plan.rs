@@ -86,7 +86,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
         selection_version: Some(api::SELECTION_VERSION),
         format: observed.format.name(),
         settlement: application.map(|application| application.rule.strength()),
-        without_coordinates: without_coordinates(observed),
+        without_coordinates: Some(signed(count(&observed.scan.without_source))).filter(|count| *count > 0),
         destination: describe::destination(&targets),
         messages: signed(observed.scan.messages),
         entries: signed(observed.scan.dead_letters),
@@ -150,8 +150,7 @@ fn token(request: &PreviewRequest<'_>, observed: &Observed) -> Result<String, se
         }
         Some(observed.topics.get(name)?.found()?.id)
     };
-    let names =
-        observed.scan.selected_by_source.keys().map(|partition| &partition.topic).chain(target_topic(request.spec));
+    let names = observed.record_topics().into_iter().chain(target_topic(request.spec));
     let source_topics: BTreeMap<String, Option<TopicId>> = names.map(|name| (name.clone(), id(name))).collect();
     let includes_replayed = request.spec.selection.as_ref().is_some_and(api::Selection::may_resend);
     let ledger = if request.token_includes_ledger() { observed.ledger.as_ref().map(|ledger| ledger.id) } else { None };
@@ -175,12 +174,6 @@ fn last_failure_time(observed: &Observed) -> Option<Time> {
         return None;
     }
     observed.others.and_then(|others| others.newest_failure).or(observed.scan.newest_failure).map(time)
-}
-
-fn without_coordinates(observed: &Observed) -> Option<i64> {
-    let sources = observed.scan.selected_by_source.iter();
-    let unknown = sources.filter(|(source, _)| observed.format.lacks_coordinates(&source.topic));
-    Some(signed(unknown.map(|(_, dead_letters)| count(dead_letters)).sum())).filter(|count| *count > 0)
 }
 
 fn time(millis: i64) -> Time {
@@ -236,9 +229,9 @@ fn sample_message(request: &PreviewRequest<'_>, sample: &Message) -> api::Sample
     api::SampleMessage {
         partition: dead_letter.partition,
         offset: dead_letter.offset,
-        source: Some(dead_letter.source.to_string()),
+        source: Some(dead_letter.source.record().to_string()),
         origin: sample.replayed.as_ref().map(|replayed| replayed.origin.at.to_string()),
-        target: target_topic(request.spec).unwrap_or(&dead_letter.source.topic).clone(),
+        target: target_topic(request.spec).unwrap_or(&dead_letter.source.record().topic).clone(),
         cause: select::cause(dead_letter.cause),
         message: api::clip(&dead_letter.message, api::MAX_QUOTED_CHARS),
         deliveries: dead_letter.deliveries,

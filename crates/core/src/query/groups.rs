@@ -64,6 +64,6 @@ fn group_of_one(message: Message) -> Group {
         deliveries: dead_letter.deliveries,
         first,
         last: time(dead_letter.timestamp),
-        source_topic: dead_letter.source.topic,
+        source_topic: dead_letter.source.record().topic.clone(),
     }
 }

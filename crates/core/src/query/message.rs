@@ -93,7 +93,8 @@ async fn attempts(
     for _ in 0..MAX_RETURNS {
         let Some(message) = current else { break };
         let Some(previous) = previous_dead_letter(snapshot, &message) else { break };
-        attempts.splice(..0, attempts_at(snapshot, &previous, Some(&record_location(&message.dead_letter.source))));
+        attempts
+            .splice(..0, attempts_at(snapshot, &previous, Some(&record_location(message.dead_letter.source.record()))));
         current = scanner.resolve(&[previous], |_| ()).await?.pop().flatten().map(|resolved| resolved.message);
     }
     attempts.sort_by_key(|attempt| attempt.at.0);
@@ -102,7 +103,7 @@ async fn attempts(
 
 fn previous_dead_letter(snapshot: &Snapshot<'_>, message: &Message) -> Option<Coordinates> {
     let replay = snapshot.replay(&message.returned_from()?.uid).ok()?;
-    dead_letter_sent_to(snapshot, &replay, &message.dead_letter.source)
+    dead_letter_sent_to(snapshot, &replay, message.dead_letter.source.record())
 }
 
 /// The replays and dismissals of one dead letter. `returned_record` is its replayed record that is known to have returned.

@@ -31,8 +31,9 @@ pub async fn confirm<T>(
     resolved: &mut [Option<ResolvedMessage<T>>],
 ) -> Result<(), QueryError> {
     let is_certain = |resolved: &ResolvedMessage<T>| !resolved.message.source_id.is_nil();
-    let origin =
-        |resolved: &ResolvedMessage<T>| dead_letter_sent_to(snapshot, replay, &resolved.message.dead_letter.source);
+    let origin = |resolved: &ResolvedMessage<T>| {
+        dead_letter_sent_to(snapshot, replay, resolved.message.dead_letter.source.record())
+    };
     let origins: BTreeSet<_> =
         resolved.iter().flatten().filter(|message| !is_certain(message)).filter_map(origin).collect();
     let origins = Vec::from_iter(origins);

@@ -145,7 +145,7 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
         partition: dead_letter.partition,
         offset: dead_letter.offset,
         dead_lettered_at: time(dead_letter.timestamp),
-        source: record_location(&dead_letter.source),
+        source: record_location(dead_letter.source.record()),
         first_source: replayed.map(|replayed| record_location(&replayed.origin.at)),
         first_failed_at: replayed.and_then(|replayed| replayed.first_failed_at).map(time),
         cause: cause(dead_letter.cause),

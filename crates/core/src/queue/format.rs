@@ -51,17 +51,12 @@ impl Format {
         self.0.as_ref().map(|mapped| mapped.name)
     }
 
-    /// A dead letter that names no owner gets the queue's group. One without coordinates is its own source.
+    /// A dead letter that names no owner gets the queue's group.
     pub fn parse(&self, record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
         match &self.0 {
             Some(mapped) => mapped.parse(record),
             None => broker::parse(record),
         }
-    }
-
-    /// Whether a source topic of this name stands for an unknown one, because the dead letter has no coordinates.
-    pub fn lacks_coordinates(&self, source_topic: &str) -> bool {
-        self.0.as_ref().is_some_and(|mapped| mapped.topic == source_topic)
     }
 
     /// Whether the writer of the dead letter added this header.

@@ -115,7 +115,7 @@ impl<'a> Formats<'a> {
         if dead_letter.group != self.group {
             return Sample::OtherOwner(dead_letter.group);
         }
-        if !self.declared.lacks_coordinates(&dead_letter.source.topic) {
+        if dead_letter.source.is_known() {
             return Sample::Own;
         }
         // Any record could be from a connector that writes no headers, unless it has those of another format.
@@ -128,9 +128,8 @@ impl<'a> Formats<'a> {
     }
 
     fn writer(&self, record: &Record) -> Option<Writer> {
-        let finds_source = |format: &&Format| {
-            format.parse(record).is_ok_and(|dead_letter| !format.lacks_coordinates(&dead_letter.source.topic))
-        };
+        let finds_source =
+            |format: &&Format| format.parse(record).is_ok_and(|dead_letter| dead_letter.source.is_known());
         Some(self.known.iter().find(finds_source)?.name().map_or(Writer::Broker, Writer::Application))
     }
 }

@@ -84,7 +84,7 @@ impl<'a> Classifier<'a> {
 
     /// Must be called for each batch before [`Self::classify`].
     pub async fn look_up_sources(&mut self, dead_letters: &[DeadLetter]) -> Result<(), ScanError> {
-        let names = dead_letters.iter().map(|dead_letter| &dead_letter.source.topic);
+        let names = dead_letters.iter().map(|dead_letter| &dead_letter.source.record().topic);
         let new_topics: BTreeSet<_> = names.filter(|name| !self.topics.contains_key(*name)).cloned().collect();
         if !new_topics.is_empty() && self.topics.len() + new_topics.len() > MAX_SOURCE_TOPICS {
             return Err(ScanError::TooManySources { topics: MAX_SOURCE_TOPICS, partitions: MAX_SOURCE_PARTITIONS });
@@ -103,7 +103,7 @@ impl<'a> Classifier<'a> {
     ) -> Result<Originals, ScanError> {
         let rules = self.rules();
         let wanted = dead_letters.iter().filter(|dead_letter| rules.fetches(dead_letter, fetch));
-        let sources: Vec<_> = wanted.map(|dead_letter| &dead_letter.source).collect();
+        let sources: Vec<_> = wanted.map(|dead_letter| dead_letter.source.record()).collect();
         let summarize = |record: Record, _: &mut BytesMut| summarize(&record);
         let stable: Vec<_> = sources.iter().copied().filter(|source| rules.is_stable(source)).collect();
         let committed = self.committed.fetch_as(stable, summarize).await?;
@@ -163,7 +163,7 @@ impl<'a> Classifier<'a> {
     ) -> Result<(), ScanError> {
         let rules = self.rules();
         let markers = messages.iter().filter(|message| rules.is_marker(message, originals, fetch));
-        let names = markers.map(|message| message.dead_letter.source.topic.clone()).collect();
+        let names = markers.map(|message| message.dead_letter.source.record().topic.clone()).collect();
         for (name, latest) in look_up(self.scope.admin, &names).await? {
             if let Some(topic) = self.topics.get_mut(&name) {
                 advance_log_starts(topic, &latest);

@@ -125,7 +125,7 @@ pub struct Replayed {
 impl Message {
     /// The position of the record that failed.
     pub fn source(&self) -> Position<'_> {
-        Position::new(&self.dead_letter.source, self.source_id)
+        Position::new(self.dead_letter.source.record(), self.source_id)
     }
 
     /// The position of the record that a producer first wrote.

@@ -63,7 +63,7 @@ impl KeyedMessages {
         let dead_letter = &message.dead_letter;
         let offset = first_offset(message.source(), Some(message.origin()));
         let keyed = Keyed { key, offset, dead_letter: (dead_letter.partition, dead_letter.offset) };
-        self.by_partition.entry(dead_letter.source.topic_partition()).or_default().push(keyed);
+        self.by_partition.entry(dead_letter.source.record().topic_partition()).or_default().push(keyed);
     }
 
     pub fn may_have_any(&self, partition: &TopicPartition) -> bool {

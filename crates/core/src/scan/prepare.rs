@@ -102,7 +102,7 @@ impl<'p> RecordBuilder<'p> {
         record.headers.iter().filter(|header| keep(header.key)).for_each(|header| self.headers.push(header));
         self.headers.append(&dead_letter.error_headers);
         let Provenance { dead_letter_topic, replay, .. } = self.provenance;
-        self.add(REPLAYED_FROM, format_args!("{}", dead_letter.source));
+        self.add(REPLAYED_FROM, format_args!("{}", dead_letter.source.record()));
         self.add(DEAD_LETTER, format_args!("{dead_letter_topic}-{}@{}", dead_letter.partition, dead_letter.offset));
         self.add(REPLAY, format_args!("{replay}"));
         self.add(ATTEMPT, format_args!("{}", dead_letter.attempt));
@@ -156,12 +156,13 @@ mod tests {
     use super::*;
     use crate::kafka::{Coordinates, TopicId};
     use crate::ledger::Origin;
+    use crate::ledger::dead_letter::Source;
     use bytes::Bytes;
 
     fn dead_letter() -> SelectedDeadLetter {
         SelectedDeadLetter {
             attempt: 2,
-            ..SelectedDeadLetter::new(1, 9, Coordinates::new("orders", 2, 77), TopicId::from_u128(1))
+            ..SelectedDeadLetter::new(1, 9, Source::Known(Coordinates::new("orders", 2, 77)), TopicId::from_u128(1))
         }
     }
 

@@ -37,8 +37,8 @@ impl Deliveries {
         if self.replayed_by_others.is_empty() {
             return;
         }
-        for link in lineage.links_of_any_id(&dead_letter.source) {
-            self.failed.insert(Position::new(&dead_letter.source, link.sent().target_id));
+        for link in lineage.links_of_any_id(dead_letter.source.record()) {
+            self.failed.insert(Position::new(dead_letter.source.record(), link.sent().target_id));
         }
     }
 

@@ -114,7 +114,9 @@ pub struct ScanResult {
     pub seen: MessageSet,
     /// The selected dead letters that may not come from the current topic of their source's name.
     pub from_other_topics: PartitionSets,
-    /// The selected dead letters by source partition.
+    /// The selected dead letters that name no source.
+    pub without_source: PartitionSets,
+    /// The others, by source partition.
     pub selected_by_source: BTreeMap<TopicPartition, PartitionSets>,
     /// Dead letters skipped because a replay sent their message and it has not returned.
     pub replayed_before: u64,
@@ -208,7 +210,10 @@ impl ScanResult {
         self.count_payload(message, &findings);
         self.count_details(dead_letter, &findings);
         insert(&mut self.selected, dead_letter);
-        insert(self.selected_by_source.entry(dead_letter.source.topic_partition()).or_default(), dead_letter);
+        match dead_letter.source.position() {
+            Some(source) => insert(self.selected_by_source.entry(source.topic_partition()).or_default(), dead_letter),
+            None => insert(&mut self.without_source, dead_letter),
+        }
         if !message.is_source_current {
             insert(&mut self.from_other_topics, dead_letter);
         }
@@ -310,9 +315,10 @@ impl ScanResult {
             findings.original_timestamp.filter(|time| *time >= 0).into_iter().chain(self.oldest_timestamp).min();
         if let Some(key) = findings.hashed_key {
             for (mismatches, hash) in self.hash_mismatches.iter_mut().zip(key.hashes) {
-                *mismatches += u64::from((hash % key.partitions).cast_signed() != dead_letter.source.partition);
+                *mismatches +=
+                    u64::from((hash % key.partitions).cast_signed() != dead_letter.source.record().partition);
             }
-            self.added_partitions.observe(&dead_letter.source, key);
+            self.added_partitions.observe(dead_letter.source.record(), key);
         }
         if let Some(record_time) = findings.newer_timestamp {
             let first = SuspectedReplacements {
@@ -321,7 +327,11 @@ impl ScanResult {
                 record_time,
             };
             insert(
-                &mut self.suspected_replacements.entry(dead_letter.source.topic.clone()).or_insert(first).dead_letters,
+                &mut self
+                    .suspected_replacements
+                    .entry(dead_letter.source.record().topic.clone())
+                    .or_insert(first)
+                    .dead_letters,
                 dead_letter,
             );
         }
@@ -333,7 +343,7 @@ impl ScanResult {
             (PayloadSource::Original, _) => self.original += 1,
             (PayloadSource::Embedded, replaced) => {
                 self.embedded_only += 1;
-                *self.embedded_by_topic.entry(dead_letter.source.topic.clone()).or_default() += 1;
+                *self.embedded_by_topic.entry(dead_letter.source.record().topic.clone()).or_default() += 1;
                 if replaced {
                     insert(&mut self.replaced_with_embedded, dead_letter);
                 }
@@ -371,7 +381,7 @@ impl ScanResult {
 
     fn count_group(&mut self, dead_letter: &DeadLetter) {
         let hour = dead_letter.timestamp - dead_letter.timestamp.rem_euclid(HOUR);
-        let topic = &dead_letter.source.topic;
+        let topic = &dead_letter.source.record().topic;
         let key = (dead_letter.cause, hour);
         if let Some(count) = self.groups.get_mut(topic).and_then(|counts| counts.get_mut(&key)) {
             *count += 1;

@@ -138,7 +138,7 @@ impl<'a> Scanner<'a> {
             for (_, record) in records.iter() {
                 if let Ok(dead_letter) = format.parse(record)
                     && dead_letter.group == group
-                    && self.shifts.has_unproven(&dead_letter.source.topic_partition())
+                    && self.shifts.has_unproven(&dead_letter.source.record().topic_partition())
                 {
                     candidates.push((dead_letter, self.content(record)));
                 }
@@ -156,7 +156,7 @@ impl<'a> Scanner<'a> {
         let is_unproven = resolution.payload == PayloadSource::Original
             && resolution.is_original == IsOriginal::Unknown
             && message.replayed.is_none()
-            && !scope.trusted_sources.contains(&dead_letter.source.topic);
+            && !scope.trusted_sources.contains(&dead_letter.source.record().topic);
         if is_unproven && scope.send.is_some() && scope.format.name().is_some() {
             let may_be_migrated = self.classifier.rules().age(dead_letter) != Age::Current;
             self.shifts.note_unproven(dead_letter, may_be_migrated);
@@ -265,7 +265,7 @@ impl<'a> Scanner<'a> {
         options: SummaryOptions,
     ) -> Option<RecordSummary> {
         if message.resolution.payload == PayloadSource::Original {
-            return originals.get(&message.dead_letter.source).copied();
+            return originals.get(message.dead_letter.source.record()).copied();
         }
         let embedded = content.embedded.as_ref()?;
         Some(RecordSummary::new(embedded, content.verdict.as_ref().and_then(Verdict::miss), options))
@@ -292,8 +292,8 @@ impl<'a> Scanner<'a> {
             } else if self.limit.as_mut().is_none_or(|limit| limit.take(&message)) {
                 self.deliveries.note_selected(&message);
                 self.note_if_unproven(&message);
-                if limits.topic != message.dead_letter.source.topic {
-                    limits = self.source_limits(&message.dead_letter.source.topic);
+                if limits.topic != message.dead_letter.source.record().topic {
+                    limits = self.source_limits(&message.dead_letter.source.record().topic);
                 }
                 let findings = self.examine(&message, &content, record, &originals, &limits);
                 self.result.add(&message, findings);

@@ -143,15 +143,15 @@ impl Matcher {
         first_miss([
             (self.offsets_filter(), self.offsets.is_empty() || self.offsets.contains(dead_letter) || may_match_origin),
             (Filter::ExcludeOffsets, !self.excluded.has_dead_letter(dead_letter)),
-            (Filter::ExcludeSourceOffsets, !self.excluded.has_record(&dead_letter.source)),
+            (Filter::ExcludeSourceOffsets, !self.excluded.has_record(dead_letter.source.record())),
             (Filter::Causes, allows(&selection.causes, &cause(dead_letter.cause))),
             (
                 Filter::MessageContains,
                 selection.message_contains.as_deref().is_none_or(|text| dead_letter.message.contains(text)),
             ),
             (Filter::MinDeliveries, dead_letter.deliveries >= selection.min_deliveries),
-            (Filter::SourceTopics, allows(&selection.source_topics, &dead_letter.source.topic)),
-            (Filter::SourcePartitions, allows(&selection.source_partitions, &dead_letter.source.partition)),
+            (Filter::SourceTopics, allows(&selection.source_topics, &dead_letter.source.record().topic)),
+            (Filter::SourcePartitions, allows(&selection.source_partitions, &dead_letter.source.record().partition)),
             (Filter::DeadLettered, self.matches_time(dead_letter.timestamp)),
         ])
     }
@@ -286,6 +286,7 @@ pub fn cause(cause: dead_letter::Cause) -> Cause {
 mod tests {
     use super::*;
     use crate::kafka::Coordinates;
+    use crate::ledger::dead_letter::Source;
     use serde_json::{Value, json};
 
     fn dead_letter() -> DeadLetter {
@@ -294,7 +295,7 @@ mod tests {
             offset: 7,
             timestamp: 1_000,
             group: "orders".into(),
-            source: Coordinates::new("orders", 1, 70),
+            source: Source::Known(Coordinates::new("orders", 1, 70)),
             original_timestamp: None,
             cause: dead_letter::Cause::Rejected,
             message: "Offset rejected by client.".into(),

@@ -1,7 +1,8 @@
 //! A selected dead letter, reduced to what a replay needs to find, order and send its message.
 
+use crate::kafka::TopicId;
 use crate::kafka::record::Headers;
-use crate::kafka::{Coordinates, TopicId};
+use crate::ledger::dead_letter::Source;
 use crate::ledger::{Origin, Position};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -9,8 +10,7 @@ pub struct SelectedDeadLetter {
     /// The partition and offset in the dead-letter topic.
     pub partition: i32,
     pub offset: i64,
-    /// The coordinates of the record that failed.
-    pub source: Coordinates,
+    pub source: Source,
     /// Nil unless the dead letter is known to come from the current topic of that name.
     pub source_id: TopicId,
     /// Set if the record that failed is a replayed one.
@@ -23,7 +23,7 @@ pub struct SelectedDeadLetter {
 
 impl SelectedDeadLetter {
     /// A dead letter whose record a producer wrote.
-    pub fn new(partition: i32, offset: i64, source: Coordinates, source_id: TopicId) -> Self {
+    pub fn new(partition: i32, offset: i64, source: Source, source_id: TopicId) -> Self {
         Self {
             partition,
             offset,
@@ -36,6 +36,8 @@ impl SelectedDeadLetter {
     }
 
     pub fn origin(&self) -> Position<'_> {
-        self.replayed_from.as_ref().map_or(Position::new(&self.source, self.source_id), |origin| origin.position())
+        self.replayed_from
+            .as_ref()
+            .map_or(Position::new(self.source.record(), self.source_id), |origin| origin.position())
     }
 }

@@ -25,12 +25,12 @@ pub struct Shifts {
 
 impl Shifts {
     pub fn note_wrong(&mut self, dead_letter: &DeadLetter) {
-        let until = self.wrong_until.entry(dead_letter.source.topic_partition()).or_insert(i64::MIN);
+        let until = self.wrong_until.entry(dead_letter.source.record().topic_partition()).or_insert(i64::MIN);
         *until = hour(dead_letter).max(*until);
     }
 
     pub fn note_unproven(&mut self, dead_letter: &DeadLetter, may_be_migrated: bool) {
-        let by_hour = self.unproven.entry(dead_letter.source.topic_partition()).or_default();
+        let by_hour = self.unproven.entry(dead_letter.source.record().topic_partition()).or_default();
         by_hour
             .entry(hour(dead_letter))
             .or_default()
@@ -84,7 +84,7 @@ fn hour(dead_letter: &DeadLetter) -> i64 {
 mod tests {
     use super::*;
     use crate::kafka::Coordinates;
-    use crate::ledger::dead_letter::Cause;
+    use crate::ledger::dead_letter::{Cause, Source};
 
     fn dead_letter(offset: i64, source_partition: i32, hour: i64) -> DeadLetter {
         DeadLetter {
@@ -92,7 +92,7 @@ mod tests {
             offset,
             timestamp: hour * HOUR,
             group: "billing".into(),
-            source: Coordinates::new("orders", source_partition, offset),
+            source: Source::Known(Coordinates::new("orders", source_partition, offset)),
             original_timestamp: None,
             cause: Cause::Other,
             message: "".into(),

@@ -36,13 +36,13 @@ pub async fn new_job(
     observed: &Observed,
     planned: PreviewPlan,
 ) -> Result<Job, StartError> {
-    let is_source = |topic: &String| observed.scan.selected_by_source.keys().any(|partition| partition.topic == *topic);
+    let record_topics = observed.record_topics();
     let target = start.destination.topic.clone();
     let mut ids = BTreeMap::new();
     let mut partitions = BTreeMap::new();
     for (name, info) in &observed.topics {
         // The scan also looked up topics without selected messages. Changes to those must not affect the replay.
-        let is_involved = target.as_ref() == Some(name) || is_source(name);
+        let is_involved = target.as_ref() == Some(name) || record_topics.contains(name);
         if is_involved && let Some(topic) = info.found() {
             ids.insert(name.clone(), topic.id);
             partitions.insert(name.clone(), topic.partitions.len() as i32);

@@ -218,6 +218,7 @@ mod tests {
     use crate::kafka::Coordinates;
     use crate::ledger::dead_letter;
     use crate::ledger::dead_letter::DeadLetter;
+    use crate::ledger::dead_letter::Source;
 
     fn snapshot(account: Account) -> Snapshot {
         Snapshot {
@@ -281,7 +282,7 @@ mod tests {
             offset,
             timestamp: 0,
             group: "orders".into(),
-            source: Coordinates::new("t".repeat(249), 0, offset),
+            source: Source::Known(Coordinates::new("t".repeat(249), 0, offset)),
             original_timestamp: None,
             cause: dead_letter::Cause::Other,
             message: message.to_owned().into(),
@@ -296,7 +297,7 @@ mod tests {
         let account = |offsets: [i64; 2]| {
             let returned = |i| Returned {
                 replayed: (0, i),
-                target: dead_letter_at(i, "").source,
+                target: dead_letter_at(i, "").source.record().clone(),
                 dead_letter: dead_letter_at(i, ""),
                 is_in_same_queue: true,
             };
@@ -316,7 +317,7 @@ mod tests {
         (account.sent, account.uncertain, account.in_doubt) = (scattered(), scattered(), scattered());
         let returned = |i| Returned {
             replayed: (0, i),
-            target: dead_letter_at(i, "").source,
+            target: dead_letter_at(i, "").source.record().clone(),
             dead_letter: dead_letter_at(i, &message),
             is_in_same_queue: true,
         };

@@ -11,6 +11,7 @@ use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Order, ReadError, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Isolation, Span, TopicId, TopicPartition};
+use crate::ledger::dead_letter::Source;
 use crate::ledger::{Entry, History, Intent, IntentTarget, Origin, Uncertain};
 use crate::queue::handle::QueueHandle;
 use crate::scan::prepare::{ATTEMPT, DEAD_LETTER, ORIGIN, REPLAY, REPLAYED_FROM};
@@ -91,7 +92,7 @@ async fn resolve_one(queue: &QueueHandle, unresolved: UnresolvedIntent) -> Resul
             None => search.log_is_incomplete = true,
         }
     }
-    let sources = search.records.iter().map(|record| record.dead_letter.source.topic.clone());
+    let sources = search.records.iter().map(|record| record.dead_letter.source.record().topic.clone());
     let ids = queue.admin.topic_ids(&sources.chain(names).collect()).await?;
     // Requests address topics by name, so a target that was recreated during the scan would look as if nothing was sent.
     search.log_is_incomplete |=
@@ -181,6 +182,7 @@ impl TargetSearch {
             return;
         }
         let attempt = text(ATTEMPT).and_then(|attempt| attempt.parse().ok()).unwrap_or(1);
+        let source = Source::from_record(source, &dead_letter);
         self.records.push(AbortedRecord {
             dead_letter: SelectedDeadLetter {
                 attempt,
@@ -202,7 +204,8 @@ impl TargetSearch {
         let ids = TopicIds { topics: &ids, source_recreated: &unresolved.source_recreated };
         let has_origins = self.records.iter().all(|record| record.origin.is_some());
         for AbortedRecord { dead_letter, origin, .. } in &mut self.records {
-            dead_letter.source_id = ids.source_id(&dead_letter.source.topic, dead_letter.partition, dead_letter.offset);
+            dead_letter.source_id =
+                ids.source_id(&dead_letter.source.record().topic, dead_letter.partition, dead_letter.offset);
             dead_letter.replayed_from = origin.take().map(Box::new);
         }
         let mut moves = MovesBuilder::new(ids);

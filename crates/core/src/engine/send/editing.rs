@@ -30,10 +30,10 @@ impl BatchEditor {
     }
 
     pub fn editable(&self, dead_letter: &SelectedDeadLetter, record: &Record) -> Editable {
-        let link = self.lineage.link(Position::new(&dead_letter.source, dead_letter.source_id));
+        let link = self.lineage.link(Position::new(dead_letter.source.record(), dead_letter.source_id));
         Editable {
             dead_letter: (dead_letter.partition, dead_letter.offset),
-            topic: dead_letter.source.topic.clone(),
+            topic: dead_letter.source.record().topic.clone(),
             record: record.clone(),
             replay: link.map(|link| link.replay),
         }

@@ -53,7 +53,8 @@ impl<'a> MovesBuilder<'a> {
 
     /// Records of one target partition must be added in the order of their offsets.
     pub fn add(&mut self, dead_letter: &'a SelectedDeadLetter, target: &'a TopicPartition, offset: i64) {
-        let SelectedDeadLetter { source, source_id, attempt, .. } = dead_letter;
+        let SelectedDeadLetter { source_id, attempt, .. } = dead_letter;
+        let source = dead_letter.source.record();
         let origin = dead_letter.origin();
         let key = (
             dead_letter.partition,
@@ -115,12 +116,13 @@ impl OpenMove {
 mod tests {
     use super::*;
     use crate::kafka::Coordinates;
+    use crate::ledger::dead_letter::Source;
 
     #[test]
     fn moves_pair_dead_letters_and_origins_with_their_records() {
         let sent = [(5, 1), (3, 2), (4, 2), (9, 7)];
         let dead_letters = sent.map(|(offset, origin)| {
-            SelectedDeadLetter::new(0, offset, Coordinates::new("orders", 0, origin), TopicId::nil())
+            SelectedDeadLetter::new(0, offset, Source::Known(Coordinates::new("orders", 0, origin)), TopicId::nil())
         });
         let target = TopicPartition::new("orders", 0);
         let (topics, source_recreated) = Default::default();

@@ -44,7 +44,7 @@ impl Parser {
         let mut untraced = Vec::new();
         let mut links = Vec::new();
         for dead_letter in parsed.iter_mut().flatten().map(|parsed| &mut parsed.0) {
-            let record = Position::new(&dead_letter.source, dead_letter.source_id);
+            let record = Position::new(dead_letter.source.record(), dead_letter.source_id);
             let Some(link) = self.lineage.link(record) else { continue };
             if link.replay.group == self.group {
                 dead_letter.attempt = link.sent().attempt + 1;
@@ -76,7 +76,8 @@ impl Parser {
     fn parse_headers(&mut self, record: &Record) -> Result<(SelectedDeadLetter, PositionClaim), UnsendableReason> {
         let parsed = self.route.provenance.format.parse(record).map_err(UnsendableReason::InvalidDeadLetter)?;
         let claim = PositionClaim::new(&parsed, parsed.has_payload.then(|| fingerprint(record)));
-        let source_id = self.route.topic_ids().source_id(&parsed.source.topic, parsed.partition, parsed.offset);
+        let source_id =
+            self.route.topic_ids().source_id(&parsed.source.record().topic, parsed.partition, parsed.offset);
         let mut dead_letter = SelectedDeadLetter::new(parsed.partition, parsed.offset, parsed.source, source_id);
         if let Some(writer) = &mut self.error_headers {
             if record.framed_size() > MAX_CONTEXT_BYTES

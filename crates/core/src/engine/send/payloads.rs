@@ -51,18 +51,18 @@ impl<'r> FetchedPayloads<'r> {
         if claim.embedded.is_none() && claim.timestamp.is_none() && !is_replaced {
             return;
         }
-        let found = self.originals.get(&dead_letter.source);
+        let found = self.originals.get(dead_letter.source.record());
         match claim.resolve_again(found, is_replaced).payload {
             PayloadSource::Original => {}
             PayloadSource::Embedded if !claim.is_exact && !self.route.allows_inexact_copies => {
-                let reason = UnsendableReason::InexactCopy { original: dead_letter.source.clone() };
+                let reason = UnsendableReason::InexactCopy { original: dead_letter.source.record().clone() };
                 self.unavailable.insert((dead_letter.partition, dead_letter.offset), reason);
             }
             PayloadSource::Embedded => {
                 self.needs_embedded.insert(self.coordinates(dead_letter));
             }
             PayloadSource::Unavailable => {
-                let original = dead_letter.source.clone();
+                let original = dead_letter.source.record().clone();
                 let reason = match found {
                     None => UnsendableReason::OriginalMissing { original },
                     Some(_) => UnsendableReason::OriginalReplaced { original },
@@ -86,10 +86,10 @@ impl<'r> FetchedPayloads<'r> {
                 return embedded.map(Content::Embedded).ok_or(UnsendableReason::DeadLetterDeleted);
             }
         }
-        let original = self.originals.take(&dead_letter.source);
+        let original = self.originals.take(dead_letter.source.record());
         original
             .map(Content::Original)
-            .ok_or_else(|| UnsendableReason::OriginalMissing { original: dead_letter.source.clone() })
+            .ok_or_else(|| UnsendableReason::OriginalMissing { original: dead_letter.source.record().clone() })
     }
 }
 
@@ -97,6 +97,7 @@ impl<'r> FetchedPayloads<'r> {
 mod tests {
     use super::*;
     use crate::engine::send::route::samples;
+    use crate::ledger::dead_letter::Source;
     use crate::scan::resolve::PositionClaim;
     use std::sync::Arc;
 
@@ -110,7 +111,7 @@ mod tests {
     }
 
     fn parsed(embedded: Option<&str>) -> ParsedDeadLetter {
-        let dead_letter = SelectedDeadLetter::new(1, 9, source(), Default::default());
+        let dead_letter = SelectedDeadLetter::new(1, 9, Source::Known(source()), Default::default());
         ParsedDeadLetter {
             dead_letter: Arc::new(dead_letter),
             claim: PositionClaim {

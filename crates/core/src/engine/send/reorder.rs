@@ -137,7 +137,7 @@ fn interleave(mut lanes: Vec<impl Iterator<Item = PendingDeadLetter>>, ready: &m
 fn size(pending: &PendingDeadLetter) -> usize {
     let Ok(parsed) = &pending.parsed else { return DEAD_LETTER_BYTES };
     let headers: usize = parsed.dead_letter.error_headers.iter().map(|header| header.framed_size()).sum();
-    DEAD_LETTER_BYTES + parsed.dead_letter.source.topic.len() + headers
+    DEAD_LETTER_BYTES + parsed.dead_letter.source.record().topic.len() + headers
 }
 
 /// Copies the headers, which share a buffer with those of dead letters that do not wait.
@@ -157,13 +157,14 @@ mod tests {
     use crate::engine::send::dead_letters::ParsedDeadLetter;
     use crate::kafka::offset_set::by_partition;
     use crate::kafka::{Coordinates, TopicId};
+    use crate::ledger::dead_letter::Source;
     use crate::scan::selected::SelectedDeadLetter;
     use proptest::prelude::*;
 
     /// Even origins are in one partition, and odd ones in another.
     fn pending(offset: i64, origin: i64) -> PendingDeadLetter {
         let source = Coordinates::new("orders", (origin % 2) as i32, origin);
-        let dead_letter = Arc::new(SelectedDeadLetter::new(0, offset, source, TopicId::from_u128(1)));
+        let dead_letter = Arc::new(SelectedDeadLetter::new(0, offset, Source::Known(source), TopicId::from_u128(1)));
         PendingDeadLetter {
             partition: 0,
             offset,

@@ -8,6 +8,7 @@ use crate::kafka::partitioner::KeyHash;
 use crate::kafka::record::Codec;
 use crate::kafka::sender::OutgoingRecord;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
+use crate::ledger::dead_letter::Source;
 use crate::scan::prepare::{LimitViolation, Provenance, TargetLimits};
 use crate::scan::selected::SelectedDeadLetter;
 use std::collections::{BTreeMap, BTreeSet};
@@ -59,7 +60,7 @@ impl Route {
         key: Option<&[u8]>,
     ) -> Result<Arc<TopicPartition>, UnknownTargetError> {
         let partitions = self.target(dead_letter)?;
-        let original = dead_letter.source.partition;
+        let original = dead_letter.source.record().partition;
         let count = partitions.len() as i32;
         let partition = if self.keeps_partition(&dead_letter.source, count) {
             original
@@ -74,20 +75,20 @@ impl Route {
     /// Every partition that the message may go to, for use before its key is known.
     pub fn candidates(&self, dead_letter: &SelectedDeadLetter) -> Result<&[Arc<TopicPartition>], UnknownTargetError> {
         let partitions = self.target(dead_letter)?;
-        let original = dead_letter.source.partition;
+        let original = dead_letter.source.record().partition;
         let keeps_partition = self.keeps_partition(&dead_letter.source, partitions.len() as i32);
         Ok(if keeps_partition { &partitions[original as usize..][..1] } else { partitions })
     }
 
-    fn keeps_partition(&self, source: &Coordinates, partition_count: i32) -> bool {
-        let is_known = !self.provenance.format.lacks_coordinates(&source.topic);
-        self.partitioning == Partitioning::Source && is_known && source.partition < partition_count
+    fn keeps_partition(&self, source: &Source, partition_count: i32) -> bool {
+        self.partitioning == Partitioning::Source
+            && source.position().is_some_and(|position| position.partition < partition_count)
     }
 
     fn target(&self, dead_letter: &SelectedDeadLetter) -> Result<&[Arc<TopicPartition>], UnknownTargetError> {
-        let topic = self.target.as_ref().unwrap_or(&dead_letter.source.topic);
+        let topic = self.target.as_ref().unwrap_or(&dead_letter.source.record().topic);
         let partitions = self.partitions.get(topic);
-        let is_unknown = partitions.is_empty() || self.provenance.format.lacks_coordinates(topic);
+        let is_unknown = partitions.is_empty() || (self.target.is_none() && !dead_letter.source.is_known());
         if is_unknown { Err(UnknownTargetError { topic: topic.clone() }) } else { Ok(partitions) }
     }
 
@@ -175,7 +176,7 @@ mod tests {
     use super::*;
 
     fn dead_letter(partition: i32) -> SelectedDeadLetter {
-        SelectedDeadLetter::new(0, 0, Coordinates::new("orders", partition, 7), TopicId::nil())
+        SelectedDeadLetter::new(0, 0, Source::Known(Coordinates::new("orders", partition, 7)), TopicId::nil())
     }
 
     fn route(partitioning: Partitioning, target: Option<&str>) -> Route {
@@ -209,11 +210,14 @@ mod tests {
     #[test]
     fn unpreviewed_topic_is_neither_target_nor_source() {
         let mut dead_letter = dead_letter(0);
-        dead_letter.source.topic = "forged".into();
+        dead_letter.source =
+            Source::Known(Coordinates { topic: "forged".into(), ..dead_letter.source.record().clone() });
         assert!(route(Partitioning::Source, None).choose(&dead_letter, None).is_err());
         let route = route(Partitioning::Source, None);
         assert!(route.knows_source(&Coordinates::new("orders", 5, 1)));
-        assert!(!route.knows_source(&Coordinates::new("orders", 6, 1)) && !route.knows_source(&dead_letter.source));
+        assert!(
+            !route.knows_source(&Coordinates::new("orders", 6, 1)) && !route.knows_source(dead_letter.source.record())
+        );
     }
 
     #[test]

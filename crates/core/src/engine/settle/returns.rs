@@ -238,8 +238,13 @@ impl ReturnWatcher {
             let Some(dead_letter) = format.parse(&record).ok().filter(|parsed| parsed.group == self.group) else {
                 return;
             };
-            if let Some(replayed) = sent.dead_letter_sent_to(&dead_letter.source) {
-                returned.push(Returned { replayed, target: dead_letter.source.clone(), dead_letter, is_in_same_queue });
+            if let Some(replayed) = sent.dead_letter_sent_to(dead_letter.source.record()) {
+                returned.push(Returned {
+                    replayed,
+                    target: dead_letter.source.record().clone(),
+                    dead_letter,
+                    is_in_same_queue,
+                });
             } else if is_application && let Some(replayed) = replayed_by_headers(&record, provenance) {
                 by_headers.insert(replayed, dead_letter);
             }

@@ -96,7 +96,10 @@ fn any_of(phrase: &str, values: &[impl Display]) -> Option<String> {
 /// For a target other than the source topic, also lists the groups that read it, because the messages are new to them.
 fn describe_target(scan: &ScanResult, targets: &[PreviewTarget]) -> String {
     match targets {
-        [target] if scan.selected_by_source.keys().any(|source| source.topic != target.topic) => {
+        [target]
+            if !scan.without_source.is_empty()
+                || scan.selected_by_source.keys().any(|source| source.topic != target.topic) =>
+        {
             let readers = target.groups.iter().filter(|group| group.will_receive).map(|group| group.group_id.as_str());
             let readers = readers.collect::<Vec<_>>().join(", ");
             if readers.is_empty() {

@@ -47,8 +47,10 @@ pub fn targets(request: &PreviewRequest<'_>, observed: &Observed, settling_group
     for (source, dead_letters) in &observed.scan.selected_by_source {
         *messages.entry(target_topic(request.spec).unwrap_or(&source.topic)).or_default() += count(dead_letters);
     }
-    if target_topic(request.spec).is_none() {
-        messages.retain(|topic, _| !observed.format.lacks_coordinates(topic));
+    if let Some(target) = target_topic(request.spec)
+        && !observed.scan.without_source.is_empty()
+    {
+        *messages.entry(target).or_default() += count(&observed.scan.without_source);
     }
     messages.into_iter().map(|(topic, count)| preview_target(observed, settling_group, topic, count)).collect()
 }

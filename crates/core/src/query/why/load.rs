@@ -186,13 +186,13 @@ impl<'a> Loader<'a> {
             }
         }
         let references =
-            records.iter().map(|(message, record)| RecordRef::new(&message.dead_letter.source.topic, record));
+            records.iter().map(|(message, record)| RecordRef::new(&message.dead_letter.source.record().topic, record));
         let decoder = self.snapshot.scope.payloads.decoder(references).await?;
         for (message, record) in records {
             if self.failed_bytes >= MAX_DECODED_BYTES / 2 {
                 break;
             }
-            let payload = Payload::decode(&decoder, &message.dead_letter.source.topic, record);
+            let payload = Payload::decode(&decoder, &message.dead_letter.source.record().topic, record);
             self.failed_bytes += payload.memory();
             self.loaded.failed.push(FailedMessage {
                 payload,

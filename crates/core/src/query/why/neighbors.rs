@@ -92,7 +92,7 @@ impl SourceLogs {
 
 /// A message that returned from a replay is compared with the neighbors of the record that failed first.
 fn first_failure(message: &Message) -> &Coordinates {
-    let source = &message.dead_letter.source;
+    let source = message.dead_letter.source.record();
     match &message.replayed {
         Some(replayed)
             if replayed.returns > 0

@@ -6,7 +6,7 @@ use super::{ParseDeadLetterError, check_offset};
 use crate::api::text::is_topic_name;
 use crate::kafka::Coordinates;
 use crate::kafka::record::Record;
-use crate::ledger::dead_letter::{Cause, DeadLetter};
+use crate::ledger::dead_letter::{Cause, DeadLetter, Source};
 use std::borrow::Cow;
 
 /// The prefix of all context headers.
@@ -43,7 +43,7 @@ pub fn parse(record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
         offset: record.offset,
         timestamp: record.timestamp,
         group: name(headers, GROUP)?,
-        source,
+        source: Source::Known(source),
         original_timestamp: None,
         cause,
         message,
@@ -185,7 +185,7 @@ mod tests {
             offset: 7,
             timestamp: 99,
             group: "billing".into(),
-            source: Coordinates::new("orders", 3, 41),
+            source: Source::Known(Coordinates::new("orders", 3, 41)),
             original_timestamp: None,
             cause: Cause::DeliveryLimit,
             message: DELIVERY_LIMIT.into(),

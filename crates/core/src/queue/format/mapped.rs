@@ -11,7 +11,7 @@ use crate::api::{
 };
 use crate::kafka::Coordinates;
 use crate::kafka::record::{Header, Record};
-use crate::ledger::dead_letter::{Cause, DeadLetter};
+use crate::ledger::dead_letter::{Cause, DeadLetter, Source};
 use crate::time::Millis;
 
 /// Limits the name of another owner, which a warning quotes.
@@ -49,7 +49,7 @@ pub struct MappedFormat {
     pub name: DeadLetterFormat,
     pub mapping: HeaderMapping,
     /// The dead-letter topic.
-    pub topic: String,
+    topic: String,
     group: String,
     timestamp_headers: Option<&'static TimestampHeaders>,
     /// The headers to strip. Those that the mapping names are included.
@@ -92,13 +92,16 @@ impl MappedFormat {
 
     pub fn parse(&self, record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
         let headers = self.headers(record);
-        let source = self.source(&headers)?;
+        let source = match self.position(&headers)? {
+            Some(position) => Source::Known(position),
+            None => Source::Unknown { dead_letter: Coordinates::new(&self.topic, record.partition, record.offset) },
+        };
         Ok(DeadLetter {
             partition: record.partition,
             offset: record.offset,
             timestamp: record.timestamp,
             group: self.owner(&headers),
-            source: source.unwrap_or_else(|| Coordinates::new(&self.topic, record.partition, record.offset)),
+            source,
             original_timestamp: self.original_timestamp(&headers),
             cause: Cause::Other,
             message: self.find_exception(&headers).class.to_owned().into(),
@@ -161,7 +164,7 @@ impl MappedFormat {
     }
 
     /// Returns `None` for a dead letter without coordinates.
-    fn source(&self, headers: &NewestFirst<'_>) -> Result<Option<Coordinates>, ParseDeadLetterError> {
+    fn position(&self, headers: &NewestFirst<'_>) -> Result<Option<Coordinates>, ParseDeadLetterError> {
         let HeaderMapping { topic: Some(topic), partition: Some(partition), offset: Some(offset), .. } = &self.mapping
         else {
             return Ok(None);

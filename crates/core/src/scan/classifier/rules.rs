@@ -30,12 +30,12 @@ impl<'a> Rules<'a> {
     }
 
     pub fn fetches(&self, dead_letter: &DeadLetter, fetch: Fetch) -> bool {
-        if !self.can_be_read(&dead_letter.source) {
+        if !self.can_be_read(dead_letter.source.record()) {
             return false;
         }
         let may_be_missing = || {
             !dead_letter.has_exact_payload()
-                && (dead_letter.cause == Cause::DeliveryLimit || self.is_compacted(&dead_letter.source))
+                && (dead_letter.cause == Cause::DeliveryLimit || self.is_compacted(dead_letter.source.record()))
         };
         fetch == Fetch::All || may_be_missing() || matches!(self.age(dead_letter), Age::Unknown | Age::DuringRecreation)
     }
@@ -49,7 +49,7 @@ impl<'a> Rules<'a> {
         originals: &Originals,
         fetch: Fetch,
     ) -> Message {
-        let source = &dead_letter.source;
+        let source = dead_letter.source.record();
         let age = self.age(&dead_letter);
         let record = originals.get(source);
         let needs_fingerprint = record.is_some() || age != Age::Current || fetch == Fetch::All;
@@ -94,7 +94,7 @@ impl<'a> Rules<'a> {
         let index = &self.past.index;
         let action = self.last_action(message);
         let is_unavailable = message.resolution.payload == PayloadSource::Unavailable;
-        let source = &dead_letter.source;
+        let source = dead_letter.source.record();
         let collision = self.collision(message);
         let facts = Facts {
             is_in_doubt: index.is_in_doubt(partition, offset),
@@ -117,13 +117,16 @@ impl<'a> Rules<'a> {
     /// Whether the source offset is within the log and holds no record, in a topic where only a marker can cause that.
     pub fn is_marker(&self, message: &Message, originals: &Originals, fetch: Fetch) -> bool {
         let dead_letter = &message.dead_letter;
-        let is_gap = || self.fetches(dead_letter, fetch) && originals.get(&dead_letter.source).is_none();
-        may_be_marker(message) && !message.resolution.replaced && is_gap() && !self.is_compacted(&dead_letter.source)
+        let is_gap = || self.fetches(dead_letter, fetch) && originals.get(dead_letter.source.record()).is_none();
+        may_be_marker(message)
+            && !message.resolution.replaced
+            && is_gap()
+            && !self.is_compacted(dead_letter.source.record())
     }
 
     /// What is known about the source topic without reading the record.
     pub fn age(&self, dead_letter: &DeadLetter) -> Age {
-        let source = &dead_letter.source;
+        let source = dead_letter.source.record();
         if self.is_past_end(source) {
             return Age::Earlier;
         }
@@ -133,9 +136,10 @@ impl<'a> Rules<'a> {
 
     /// Whether the position is certainly wrong although its topic is not known to have been recreated, as after a migration.
     pub fn is_misplaced(&self, message: &Message) -> bool {
-        let DeadLetter { source, timestamp, .. } = &message.dead_letter;
+        let source = message.dead_letter.source.record();
         let is_wrong = message.resolution.is_original == IsOriginal::No || self.is_past_end(source);
-        is_wrong && self.timeline(source).is_none_or(|timeline| timeline.age(*timestamp) != Age::Earlier)
+        is_wrong
+            && self.timeline(source).is_none_or(|timeline| timeline.age(message.dead_letter.timestamp) != Age::Earlier)
     }
 
     /// Whether the record that failed may have been written by the replay with this UID, even in a topic that is gone.
@@ -144,7 +148,7 @@ impl<'a> Rules<'a> {
             return message.replayed.as_ref().is_some_and(|replayed| replayed.replay.uid == uid);
         }
         let dead_letter = &message.dead_letter;
-        let mut links = self.past.lineage.links_of_any_id(&dead_letter.source);
+        let mut links = self.past.lineage.links_of_any_id(dead_letter.source.record());
         links.any(|link| {
             link.replay.uid == uid
                 && !self.predates(dead_letter, &link)
@@ -185,7 +189,7 @@ impl<'a> Rules<'a> {
 
     /// Resolves a dead letter of the current topic from the log's offsets alone.
     fn assume_resolution(&self, dead_letter: &DeadLetter) -> Resolution {
-        let payload = if self.can_be_read(&dead_letter.source) {
+        let payload = if self.can_be_read(dead_letter.source.record()) {
             PayloadSource::Original
         } else if dead_letter.has_payload {
             PayloadSource::Embedded
@@ -209,7 +213,7 @@ impl<'a> Rules<'a> {
     /// Decides the age if a replay wrote to the dead letter's source offset in the current topic. That can happen after the dead
     /// letter was written only if the topic was recreated. Offsets decide where they can, because clocks may be wrong.
     fn age_by_ledger(&self, dead_letter: &DeadLetter) -> Option<Age> {
-        let source = &dead_letter.source;
+        let source = dead_letter.source.record();
         let link = self.past.lineage.link(Position::new(source, self.current_id(source)?))?;
         if self.predates(dead_letter, &link) {
             return Some(Age::Earlier);
@@ -242,7 +246,7 @@ impl<'a> Rules<'a> {
             return false;
         }
         let dead_letter = &message.dead_letter;
-        self.past.lineage.links_of_any_id(&dead_letter.source).any(|link| {
+        self.past.lineage.links_of_any_id(dead_letter.source.record()).any(|link| {
             let has_closed_earlier = link.is_committed() && link.replay.group == self.group && self.target.is_none();
             let may_have_written = if message.source_id.is_nil() {
                 self.may_come_from(message, link.sent().target_id, link.replay.started_at)
@@ -271,7 +275,7 @@ impl<'a> Rules<'a> {
     /// A failure on one topic says nothing about a message that was sent to another, but it does follow a dismissal.
     fn has_returned_since(&self, message: &Message, action: &Action) -> bool {
         let Some(replay) = message.returned_from() else { return false };
-        let is_on_target = self.target.is_none_or(|target| target == message.dead_letter.source.topic);
+        let is_on_target = self.target.is_none_or(|target| target == message.dead_letter.source.record().topic);
         (is_on_target || state_after(action.kind) == State::Dismissed)
             && self.past.index.is_at_or_after(&replay.uid, action)
     }
@@ -283,7 +287,7 @@ impl<'a> Rules<'a> {
         if is_certain {
             return None;
         }
-        let collisions = self.past.index.of_any_id(&dead_letter.source).into_iter().filter(|(id, action)| {
+        let collisions = self.past.index.of_any_id(dead_letter.source.record()).into_iter().filter(|(id, action)| {
             (id.is_nil() || message.source_id.is_nil())
                 && self.may_come_from(message, *id, action.replay.started_at)
                 && !self.was_distinguished(dead_letter, action)
@@ -293,10 +297,10 @@ impl<'a> Rules<'a> {
 
     fn may_come_from(&self, message: &Message, id: TopicId, handled_at: Millis) -> bool {
         let dead_letter = &message.dead_letter;
-        if message.resolution.replaced && self.current_id(&dead_letter.source) == Some(id) {
+        if message.resolution.replaced && self.current_id(dead_letter.source.record()) == Some(id) {
             return false;
         }
-        self.timeline(&dead_letter.source)
+        self.timeline(dead_letter.source.record())
             .is_none_or(|timeline| timeline.may_have_had(id, handled_at, dead_letter.timestamp))
     }
 

@@ -71,7 +71,7 @@ impl Tracer {
             let mut next = Vec::new();
             for ((index, link), at) in pending.into_iter().zip(&wanted) {
                 let previous = at.as_ref().and_then(|at| fetched.get(at)?.as_ref());
-                let previous = previous.map(|dead_letter| (dead_letter.source.offset, dead_letter.timestamp));
+                let previous = previous.map(|dead_letter| (dead_letter.source.record().offset, dead_letter.timestamp));
                 match traces[index].step(&link, previous, group).map(|record| lineage.link(record)) {
                     Some(Some(earlier)) => next.push((index, earlier)),
                     Some(None) => traces[index].is_origin_known = true,

@@ -104,14 +104,16 @@ impl EditPass<'_> {
         let can_be_read = |source: &&Coordinates| {
             self.topics.get(&source.topic).is_some_and(|topic| topic.is_readable() && topic.contains(source))
         };
-        let sources: Vec<_> = selected.iter().map(|(_, dead_letter)| &dead_letter.source).filter(can_be_read).collect();
+        let sources: Vec<_> =
+            selected.iter().map(|(_, dead_letter)| dead_letter.source.record()).filter(can_be_read).collect();
         let max_bytes = if selected.len() > 1 { MAX_FETCH_BYTES } else { usize::MAX };
         Ok(fetcher.fetch_within(sources, max_bytes).await?)
     }
 
     /// Chooses the record that the engine would send. The scan has already reported the messages that have none.
     fn resolve(&self, (record, dead_letter): Selected, originals: &Fetched<Record>) -> Option<Editable> {
-        let DeadLetter { partition, offset, ref source, .. } = dead_letter;
+        let DeadLetter { partition, offset, .. } = dead_letter;
+        let source = dead_letter.source.record();
         let is_replaced = by_partition::contains(&self.scan.from_other_topics, partition, offset);
         let claim = PositionClaim::new(&dead_letter, dead_letter.has_payload.then(|| fingerprint(&record)));
         let original = originals.get(source);

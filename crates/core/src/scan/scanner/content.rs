@@ -207,7 +207,8 @@ impl Scanner<'_> {
         if !self.content.decodes() {
             return self.fetch_summaries("", dead_letters, fetch, options).await;
         }
-        let topics: BTreeSet<_> = dead_letters.iter().map(|dead_letter| dead_letter.source.topic.as_str()).collect();
+        let topics: BTreeSet<_> =
+            dead_letters.iter().map(|dead_letter| dead_letter.source.record().topic.as_str()).collect();
         self.content.prepare(self.classifier.scope.payloads, &topics).await?;
         // A record does not name its topic, on which its schema may depend, so each topic is fetched on its own.
         let mut by_topic = Vec::new();
@@ -215,7 +216,7 @@ impl Scanner<'_> {
             if topics.len() == 1 {
                 return self.match_topic(topic, dead_letters, fetch, options).await;
             }
-            let from_topic = dead_letters.iter().filter(|dead_letter| dead_letter.source.topic == *topic);
+            let from_topic = dead_letters.iter().filter(|dead_letter| dead_letter.source.record().topic == *topic);
             by_topic.push(self.match_topic(topic, &from_topic.cloned().collect::<Vec<_>>(), fetch, options).await?);
         }
         let copied = |(at, summary): (_, &RecordSummary)| (at, *summary);
@@ -277,7 +278,7 @@ impl Scanner<'_> {
     }
 
     pub(super) fn judge_embedded(&self, message: &Message, content: &mut Content) {
-        let topic = &message.dead_letter.source.topic;
+        let topic = &message.dead_letter.source.record().topic;
         let lacks_headers = !self.classifier.scope.format.keeps_headers();
         content.verdict =
             content.embedded.as_ref().map(|embedded| self.content.verdict(topic, embedded, lacks_headers));

@@ -40,8 +40,7 @@ impl SourceLimits {
 impl Scanner<'_> {
     pub(super) fn source_limits(&self, topic: &str) -> SourceLimits {
         let topics = &self.classifier.topics;
-        // A dead-letter topic that stands in for the source says nothing about how its producers partition.
-        let source = topics.get(topic).filter(|_| !self.classifier.scope.format.lacks_coordinates(topic));
+        let source = topics.get(topic);
         let target = self.classifier.scope.send.and_then(|send| topics.get(send.target.unwrap_or(topic)));
         SourceLimits {
             topic: topic.to_owned(),
@@ -61,14 +60,14 @@ impl Scanner<'_> {
         limits: &SourceLimits,
     ) -> Findings {
         let Message { dead_letter, resolution, .. } = message;
-        let source = &dead_letter.source;
+        let source = dead_letter.source.record();
         let rules = self.classifier.rules();
-        let lacks_coordinates = self.classifier.scope.format.lacks_coordinates(&source.topic);
+        let is_source_known = dead_letter.source.is_known();
         let mut findings = Findings {
             context_too_large: content.context_bytes > MAX_CONTEXT_BYTES,
             implausible: is_implausible(dead_letter.timestamp, rules.now) || is_too_early(dead_letter.timestamp),
-            not_committed: message.is_source_current && !lacks_coordinates && self.is_uncommitted(source),
-            inexact: message.has_only_inexact_copy() || (lacks_coordinates && !dead_letter.is_exact),
+            not_committed: message.is_source_current && is_source_known && self.is_uncommitted(source),
+            inexact: message.has_only_inexact_copy() || (!is_source_known && !dead_letter.is_exact),
             misplaced: rules.is_misplaced(message) && rules.age(dead_letter) != Age::Earlier,
             ..Findings::default()
         };
@@ -87,12 +86,15 @@ impl Scanner<'_> {
             findings.original_timestamp = Some(timestamp);
             findings.aborted = originals.uncommitted.get(source).is_some() && rules.is_stable(source);
             findings.implausible |= is_implausible(timestamp, rules.now);
-            findings.expires_soon = limits.expires_soon(timestamp, rules.now);
+            findings.expires_soon = is_source_known && limits.expires_soon(timestamp, rules.now);
         }
         if !resolution.replaced {
             findings.key = record.info.key;
         }
-        findings.hashed_key = record.hashes.and_then(|hashes| limits.hashed_key(hashes));
+        // A dead-letter topic says nothing about how the source's producers partition.
+        if is_source_known {
+            findings.hashed_key = record.hashes.and_then(|hashes| limits.hashed_key(hashes));
+        }
         if let Some(target) = limits.target {
             let context = if findings.context_too_large { 0 } else { content.context_bytes };
             let overhead = self.overhead(source.topic.len(), message.origin().topic.len());

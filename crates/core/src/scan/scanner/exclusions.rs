@@ -50,7 +50,7 @@ impl Scanner<'_> {
         let dead_letter = self.classifier.scope.format.parse(record).ok()?;
         let is_excluded = dead_letter.group == self.classifier.scope.group
             && self.matcher.is_excluded(&dead_letter)
-            && self.matcher.matches_source(&dead_letter.source);
+            && self.matcher.matches_source(dead_letter.source.record());
         is_excluded.then(|| (dead_letter, self.content(record)))
     }
 

@@ -205,7 +205,7 @@ impl<'a> IncrementalScanner<'a> {
         let rules = self.rules();
         let sources: Vec<_> = dead_letters
             .iter()
-            .map(|dead_letter| &dead_letter.source)
+            .map(|dead_letter| dead_letter.source.record())
             .filter(|source| rules.can_be_read(source))
             .collect();
         let options = SummaryOptions { fingerprint: true, hashes: false, max_bytes: usize::MAX };
@@ -218,7 +218,7 @@ impl<'a> IncrementalScanner<'a> {
         let messages = classifier.classify(dead_letters, |index| embedded[index].0, &originals, Fetch::All).await?;
 
         let mut resolved = messages.into_iter().zip(embedded).map(|(message, (_, embedded, error))| {
-            let source = &message.dead_letter.source;
+            let source = message.dead_letter.source.record();
             let record = match message.resolution.payload {
                 PayloadSource::Original => records.get(source).map(|(_, original)| original.clone()),
                 PayloadSource::Embedded => embedded,
@@ -232,8 +232,9 @@ impl<'a> IncrementalScanner<'a> {
 
     /// A forged dead letter can name any topic that the operator may read, so topics the group does not read count as denied.
     fn deny_unless_source(&mut self, dead_letter: &DeadLetter) {
-        let topic = &dead_letter.source.topic;
-        if !self.sources.contains(topic) && !self.scanner.classifier.scope.format.lacks_coordinates(topic) {
+        if let Some(Coordinates { topic, .. }) = dead_letter.source.position()
+            && !self.sources.contains(topic)
+        {
             let denied = TopicInfo { lookup: TopicLookup::NotAuthorized, configs: None, log_ranges: BTreeMap::new() };
             self.scanner.classifier.topics.insert(topic.clone(), denied);
         }

@@ -35,8 +35,8 @@ impl Scanner<'_> {
         let past = self.classifier.past;
         self.result.newest_failure = self.result.newest_failure.max(Some(dead_letter.timestamp));
         self.deliveries.note_failure(&past.lineage, &dead_letter);
-        self.note_if_named(&dead_letter.source);
-        let may_be_replayed = past.lineage.links_of_any_id(&dead_letter.source).next().is_some();
+        self.note_if_named(dead_letter.source.record());
+        let may_be_replayed = past.lineage.links_of_any_id(dead_letter.source.record()).next().is_some();
         let error_miss = || self.matcher.error_miss(&dead_letter, self.classifier.scope.format.error_texts(record));
         if let Some(filter) = self.matcher.miss(&dead_letter, may_be_replayed).or_else(error_miss) {
             self.result.misses.add(filter, &dead_letter);
@@ -54,7 +54,7 @@ impl Scanner<'_> {
             self.result.skip_handled(state_after(action.kind), Some(&action));
             return None;
         }
-        if !may_be_replayed && self.limit.as_ref().is_some_and(|limit| limit.is_beyond(&dead_letter.source)) {
+        if !may_be_replayed && self.limit.as_ref().is_some_and(|limit| limit.is_beyond(dead_letter.source.record())) {
             return None;
         }
         Some((dead_letter, self.content(record)))
@@ -82,7 +82,7 @@ impl Scanner<'_> {
             return false;
         }
         if !self.is_searchable(message, content) {
-            let source = &message.dead_letter.source;
+            let source = message.dead_letter.source.record();
             self.result.skip_unsearchable(source, self.classifier.rules().may_hide(source));
             return false;
         }

@@ -55,7 +55,7 @@ fn is_scattered(candidates: &[Candidate]) -> bool {
     let mut highest = BTreeMap::new();
     let mut behind = 0;
     for (dead_letter, _) in candidates.iter().take(SAMPLE) {
-        let source = &dead_letter.source;
+        let source = dead_letter.source.record();
         let highest = highest.entry((source.partition, &source.topic)).or_insert(source.offset);
         behind += usize::from(source.offset < *highest - NEARBY_OFFSETS);
         *highest = source.offset.max(*highest);
@@ -103,7 +103,7 @@ impl ParsedReader {
 mod tests {
     use super::*;
     use crate::kafka::Coordinates;
-    use crate::ledger::dead_letter::Cause;
+    use crate::ledger::dead_letter::{Cause, Source};
 
     fn candidates(origins: impl Iterator<Item = i64>) -> Vec<Candidate> {
         let dead_letter = |origin| DeadLetter {
@@ -111,7 +111,7 @@ mod tests {
             offset: 0,
             timestamp: 0,
             group: "billing".into(),
-            source: Coordinates::new("orders", 0, origin),
+            source: Source::Known(Coordinates::new("orders", 0, origin)),
             original_timestamp: None,
             cause: Cause::Rejected,
             message: "".into(),

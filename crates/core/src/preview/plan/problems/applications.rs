@@ -1,7 +1,6 @@
 //! Problems that arise only where an application writes the dead letters and commits offsets.
 
-use super::messages::grant;
-use super::messages::{dead_letters_from, for_target};
+use super::messages::{for_target, grant};
 use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::text::pluralize;
 use crate::api::{CommitOrder, DeadLetterFormat, Problem, ProblemType};
@@ -17,11 +16,10 @@ pub(super) fn no_coordinates(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if target_topic(input.request.spec).is_some() {
         return Vec::new();
     }
-    let dead_letters = dead_letters_from(input, |source| input.observed.format.lacks_coordinates(&source.topic));
     let sources = input.observed.application.iter().flat_map(|application| &application.sources);
     let example = sources.take(3).map(String::as_str).collect::<Vec<_>>().join(", ");
     let example = if example.is_empty() { example } else { format!(" (the group reads {example})") };
-    let found = MessageProblem::new(ProblemType::TargetMissing, &dead_letters, |count| {
+    let found = MessageProblem::new(ProblemType::TargetMissing, &input.observed.scan.without_source, |count| {
         format!(
             "{count} dead <letter does|letters do> not say which topic <its message|their messages> came from{example}"
         )

@@ -170,7 +170,6 @@ fn target_partitions(input: &RuleInput<'_>) -> BTreeSet<TopicPartition> {
     };
     let by_key = input.request.spec.target.as_ref().is_some_and(|target| target.partitioning == Partitioning::Key);
     let sources = input.observed.scan.selected_by_source.keys();
-    let sources = sources.filter(|source| !input.observed.format.lacks_coordinates(&source.topic));
     match target_topic(input.request.spec) {
         Some(topic) => partitions(topic).into_iter().collect(),
         None if by_key => sources.flat_map(|source| partitions(&source.topic)).collect(),

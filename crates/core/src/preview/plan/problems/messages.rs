@@ -184,9 +184,7 @@ pub(super) fn unknown_source(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let are_sources_declared =
         observed.application.as_ref().is_some_and(|application| application.are_sources_declared);
     let is_read = |source: &TopicPartition| match &observed.application {
-        Some(application) => {
-            application.sources.contains(&source.topic) || observed.format.lacks_coordinates(&source.topic)
-        }
+        Some(application) => application.sources.contains(&source.topic),
         None => observed.groups.get(input.request.group).is_some_and(|group| group.offsets.contains_key(source)),
     };
     let is_unknown = |source: &TopicPartition| {

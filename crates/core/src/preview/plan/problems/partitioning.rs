@@ -84,9 +84,6 @@ impl<'a> Placement<'a> {
         }
         let mut flows = Vec::new();
         for (source, dead_letters) in &scan.selected_by_source {
-            if input.observed.format.lacks_coordinates(&source.topic) {
-                continue;
-            }
             let target = target_topic(spec).unwrap_or(&source.topic);
             let Some(target_partitions) = partitions(target) else { continue };
             let earlier_count = earlier_layouts.get(source.topic.as_str()).map(|layout| layout.partitions as usize);

@@ -32,7 +32,7 @@ fn coordinates(prefix: &str, is_binary: bool, offset: i64) -> Vec<(String, Vec<u
 }
 
 fn source(format: &Format, record: &Record) -> Result<String, String> {
-    format.parse(record).map(|parsed| parsed.source.to_string()).map_err(|error| error.to_string())
+    format.parse(record).map(|parsed| parsed.source.record().to_string()).map_err(|error| error.to_string())
 }
 
 #[test]
@@ -109,7 +109,8 @@ fn only_connect_accepts_a_record_without_coordinates() {
         let parsed = source(&named(&name.to_string()), &record(&[("tenant", "a")]));
         assert_eq!(parsed.ok(), (name == DeadLetterFormat::Connect).then(|| "dlt-1@7".into()), "{name}");
     }
-    assert!(named("Connect").lacks_coordinates("dlt") && !Format::default().lacks_coordinates("dlt"));
+    assert_eq!(named("Connect").parse(&record(&[("tenant", "a")])).unwrap().source.position(), None);
+    assert!(named("Connect").parse(&record(&coordinates("__connect.errors.", false, 5))).unwrap().source.is_known());
 }
 
 #[test]
@@ -156,7 +157,7 @@ fn custom_mapping_trims_the_topic_and_strips_what_it_names() {
     ]);
     let parsed = format.parse(&record).unwrap();
     assert_eq!(
-        (parsed.source.to_string().as_str(), &*parsed.message, parsed.is_exact),
+        (parsed.source.record().to_string().as_str(), &*parsed.message, parsed.is_exact),
         ("orders-0@3", "System.Exception", false)
     );
     assert_eq!(Vec::from_iter(format.error_texts(&record)), [&b"System.Exception"[..], b"no iban"]);
@@ -176,7 +177,7 @@ proptest! {
         let mut headers = coordinates("kafka_dlt-original-", true, 5);
         headers.push((format!("kafka_dlt-{header}"), [prefix.as_bytes(), &value].concat()));
         if let Ok(parsed) = named("Spring").parse(&record(&headers)) {
-            prop_assert!(parsed.source.partition >= 0 && parsed.source.offset >= 0 && parsed.source.topic.is_ascii());
+            prop_assert!(parsed.source.record().partition >= 0 && parsed.source.record().offset >= 0 && parsed.source.record().topic.is_ascii());
             prop_assert!(parsed.message.bytes().all(|byte| byte.is_ascii_graphic()));
         }
     }
