@@ -2,7 +2,6 @@
 //! responses, and unsendable messages. Kafka is modeled as a list of records and the ledger as a list of entries.
 
 use proptest::prelude::*;
-use redrive::kafka::offset_set::by_partition::count;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive::kafka::{TopicId, TopicPartition};
 use redrive::ledger::{End, Entry, History, Intent, Move, Outcome, Release, Start, Uncertain};
@@ -131,7 +130,7 @@ impl World {
     fn new(policy: Policy, selected: i64, resumes: bool) -> Self {
         let start = Start { uid: UID.into(), selected: sets(0..selected), ..Start::default() };
         let account = Account::new(start.selected.clone(), PartitionSets::new());
-        let canary = Canary::new(policy, count(&account.remaining()), true);
+        let canary = Canary::new(policy, account.remaining().count(), true);
         let owner = Owner { account, index: SentIndex::default(), canary, intended: Vec::new(), batches: 0 };
         let target = Vec::new();
         let ledger = vec![Entry::Start(start)];
@@ -167,7 +166,7 @@ impl World {
         let history = self.history();
         let Some(replay) = history.replay(UID) else { return };
         let owner = &mut self.owner;
-        let left_out = |account: &Account| count(&account.uncertain) + count(&account.skipped);
+        let left_out = |account: &Account| account.uncertain.count() + account.skipped.count();
         let before = left_out(&owner.account);
         let new = owner.account.update_from_ledger(&replay, &mut owner.index);
         let sent = new.iter().map(|moved| moved.dlq_offsets.len()).sum();
@@ -215,7 +214,7 @@ impl World {
             drop(self.replace_owner());
             return;
         }
-        self.returned += u64::from(tick.returns && count(&self.owner.account.sent) > 0);
+        self.returned += u64::from(tick.returns && self.owner.account.sent.count() > 0);
         // The consumers settle everything immediately, because this model is about sending.
         let sent = self.owner.canary.step().filter(|step| step.end.is_none()).map_or(0, |step| step.sent);
         let settlement = Settlement { settled: sent, ..Settlement::default() };
@@ -327,7 +326,7 @@ impl World {
         prop_assert_eq!(replay.sent(), committed, "the ledger lists exactly what was committed");
         let account = &self.owner.account;
         let parts = [&account.sent, &account.uncertain, &account.skipped, &account.remaining()].map(count);
-        prop_assert_eq!(parts.iter().sum::<u64>(), count(&account.selected), "sums add up: {:?}", parts);
+        prop_assert_eq!(parts.iter().sum::<u64>(), account.selected.count(), "sums add up: {:?}", parts);
         if self.finished {
             let appended = sets(self.target.iter().filter(|record| !record.committed).map(|record| record.dlq_offset));
             prop_assert_eq!(&replay.uncertain_offsets(), &appended, "exactly the aborted records are uncertain");

@@ -40,7 +40,6 @@ use self::state::{Ending, Phase};
 use self::steps::ActiveSteps;
 use crate::api::StepVerdict;
 use crate::api::outcome::Reason;
-use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{End, Entry, Release};
 use crate::time::now;
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,7 +76,7 @@ pub struct Snapshot {
 pub async fn run(job: Job, requests: Receiver<Requests>, snapshots: Sender<Option<Snapshot>>) {
     tracing::info!(
         group = job.group,
-        selected = count(&job.start.selected),
+        selected = job.start.selected.count(),
         dismisses = job.start.dismisses,
         resumed = job.is_started,
         "the replay is starting"
@@ -272,13 +271,13 @@ impl Run {
         let account = &self.account;
         tracing::info!(
             %reason,
-            selected = count(&account.selected),
-            sent = count(&account.sent),
+            selected = account.selected.count(),
+            sent = account.sent.count(),
             settled = self.phase.steps().map(ActiveSteps::settled),
             returned = account.returned(),
-            uncertain = count(&account.uncertain),
-            skipped = count(&account.skipped),
-            dismissed = count(&account.dismissed),
+            uncertain = account.uncertain.count(),
+            skipped = account.skipped.count(),
+            dismissed = account.dismissed.count(),
             "the replay has finished"
         );
     }
@@ -287,11 +286,11 @@ impl Run {
     fn final_counts(&self) -> BTreeMap<String, u64> {
         let account = &self.account;
         let mut counts = vec![
-            ("selected", count(&account.selected)),
-            ("sent", count(&account.sent)),
-            ("uncertain", count(&account.uncertain)),
-            ("skipped", count(&account.skipped)),
-            ("dismissed", count(&account.dismissed)),
+            ("selected", account.selected.count()),
+            ("sent", account.sent.count()),
+            ("uncertain", account.uncertain.count()),
+            ("skipped", account.skipped.count()),
+            ("dismissed", account.dismissed.count()),
             ("returned", account.returned()),
         ];
         // Only a run that has steps knows about settlement.
@@ -301,7 +300,7 @@ impl Run {
         if let Some(outstanding) = self.outstanding()
             && outstanding.doubt.is_some()
         {
-            counts.push((settle::post_run::DOUBTED, count(&outstanding.unsettled)));
+            counts.push((settle::post_run::DOUBTED, outstanding.unsettled.count()));
         }
         counts.into_iter().map(|(name, count)| (name.to_string(), count)).collect()
     }
@@ -316,7 +315,7 @@ impl Run {
     async fn hand_over(&mut self) -> Result<(), RunError> {
         let release = Release { uid: self.job.start.uid.clone(), at: now() };
         self.record(vec![Entry::Release(release)]).await?;
-        tracing::info!(sent = count(&self.account.sent), "the replay was handed over");
+        tracing::info!(sent = self.account.sent.count(), "the replay was handed over");
         Ok(())
     }
 
@@ -324,7 +323,7 @@ impl Run {
         if reason == Reason::LedgerLost {
             // The in-flight batch can no longer be resolved, and it cannot commit without its ledger entry.
             let in_doubt = std::mem::take(&mut self.account.in_doubt);
-            by_partition::add(&mut self.account.uncertain, &in_doubt);
+            self.account.uncertain.add(&in_doubt);
         }
         if let Some(topic) = error.lost_topic()
             && self.job.settling_group.is_some()

@@ -1,10 +1,10 @@
 //! A set of offsets in one partition. It is compact in memory and in the ledger, whether the offsets are contiguous or
 //! scattered.
 
-pub mod by_partition;
 mod members;
+mod partition_sets;
 
-pub use by_partition::PartitionSets;
+pub use partition_sets::PartitionSets;
 
 use self::members::Members;
 use base64::Engine;

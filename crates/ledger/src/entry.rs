@@ -2,7 +2,7 @@
 
 use super::moves::{Move, Origins};
 use super::position::Partition;
-use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
+use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive_kafka::{TopicId, TopicPartition};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -211,7 +211,7 @@ impl Outcome {
                 self.moves.push(new_move);
             }
         }
-        by_partition::add(&mut self.skipped, &later.skipped);
+        self.skipped.add(&later.skipped);
     }
 }
 
@@ -261,7 +261,7 @@ impl Dismissed {
     pub fn dlq_offsets(&self) -> PartitionSets {
         let mut offsets = self.gone.clone();
         for dismissal in &self.dismissals {
-            offsets.entry(dismissal.dlq_partition).or_default().union_with(&dismissal.dlq_offsets);
+            offsets.partition_mut(dismissal.dlq_partition).union_with(&dismissal.dlq_offsets);
         }
         offsets
     }

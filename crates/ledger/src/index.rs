@@ -8,7 +8,7 @@ use super::history::{FinishedReplays, History};
 use super::position::Position;
 use super::replay_history::StartedReplay;
 use super::replay_ref::ReplayRef;
-use redrive_kafka::offset_set::{PartitionSets, by_partition};
+use redrive_kafka::offset_set::PartitionSets;
 use redrive_kafka::{Coordinates, TopicId};
 use std::sync::Arc;
 
@@ -100,16 +100,16 @@ impl ReplayIndex {
     /// Returns whether the action's replay selected this dead letter.
     pub fn was_selected_with(&self, action: &Action, partition: i32, offset: i64) -> bool {
         let replay = self.replay(&action.replay.uid);
-        replay.is_some_and(|replay| by_partition::contains(&replay.start().selected, partition, offset))
+        replay.is_some_and(|replay| replay.start().selected.contains(partition, offset))
     }
 
     /// Returns whether the dead letter may be on its target without any owner having checked yet.
     pub fn is_in_doubt(&self, partition: i32, offset: i64) -> bool {
-        by_partition::contains(&self.in_doubt, partition, offset)
+        self.in_doubt.contains(partition, offset)
     }
 
     pub fn is_redundant(&self, partition: i32, offset: i64) -> bool {
-        let is_in = |table: &ActionTable| by_partition::contains(&table.redundant, partition, offset);
+        let is_in = |table: &ActionTable| table.redundant.contains(partition, offset);
         is_in(&self.recent) || self.tables_at(partition, offset).any(|table| is_in(&table))
     }
 

@@ -3,7 +3,7 @@
 use super::entry::{Dismissed, End, Entry, Intent, Outcome, Start, Uncertain, Unconfirmed};
 use super::moves::Move;
 use super::position::Partition;
-use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
+use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
 use serde::{Deserialize, Serialize};
 use std::ops::Deref;
 use std::sync::Arc;
@@ -186,7 +186,7 @@ impl ReplayHistory {
     /// Returns the dead letters that were dismissed.
     pub fn dismissed(&self) -> PartitionSets {
         let mut dismissed = PartitionSets::new();
-        self.dismissed.iter().for_each(|entry| by_partition::add(&mut dismissed, &entry.dlq_offsets()));
+        self.dismissed.iter().for_each(|entry| dismissed.add(&entry.dlq_offsets()));
         dismissed
     }
 
@@ -206,7 +206,7 @@ impl ReplayHistory {
     pub fn unresolved(&self) -> PartitionSets {
         let mut unresolved = self.intent.as_ref().map(|intent| intent.dlq_offsets.clone()).unwrap_or_default();
         for resolved in [self.sent(), self.uncertain_offsets(), self.skipped()] {
-            by_partition::subtract(&mut unresolved, &resolved);
+            unresolved.subtract(&resolved);
         }
         unresolved
     }
@@ -214,12 +214,12 @@ impl ReplayHistory {
 
 pub(super) fn merged<'s>(sets: impl Iterator<Item = &'s PartitionSets>) -> PartitionSets {
     let mut merged = PartitionSets::new();
-    sets.for_each(|set| by_partition::add(&mut merged, set));
+    sets.for_each(|set| merged.add(set));
     merged
 }
 
 fn add_move(sets: &mut PartitionSets, sent_move: &Move) {
-    sets.entry(sent_move.dlq_partition).or_default().union_with(&sent_move.dlq_offsets);
+    sets.partition_mut(sent_move.dlq_partition).union_with(&sent_move.dlq_offsets);
 }
 
 /// Returns whether a replay's unlocated records may have gone to `topic`. `None` means their source topics.

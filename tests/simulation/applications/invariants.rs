@@ -11,7 +11,6 @@ use crate::simulation::world::World;
 use kube::ResourceExt;
 use redrive::api::outcome::{self, Reason};
 use redrive::api::{DLQReplay, Progress, SettlementStrength, Strategy, conditions};
-use redrive::kafka::offset_set::by_partition;
 use redrive::ledger::Unconfirmed;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -83,7 +82,7 @@ impl World<Applications> {
             // Without coordinates, a return closes the old message and opens a new one.
             let is_replaced = !has_coordinates && has_failed(application, last.position, now());
             !(is_replaced || has_succeeded(application, last.position, now()))
-                || lists.any(|list| by_partition::contains(list, partition, offset))
+                || lists.any(|list| list.contains(partition, offset))
         };
         let mut seen = BTreeSet::new();
         let messages =

@@ -90,7 +90,7 @@ fn replay_in_format_1(kafka: &mut Kafka, group: &'static str, rng: &mut Rng) -> 
         let (topic, partition, _) = dead_letter.source;
         let offset = kafka.logs(SOURCE)[partition].append_plain(record(dead_letter.value.clone(), now()));
         trace(format!("an older version replays {dead_letter} for {group} to {SOURCE}-{partition}@{offset}"));
-        selected.entry(dead_letter.location.0).or_default().insert(dead_letter.location.1);
+        selected.insert(dead_letter.location.0, dead_letter.location.1);
         sends.push(EarlierSend { group, dead_letter, position: (topic, partition, offset), at: now() });
     }
     let ends: BTreeMap<_, _> = kafka.logs(DEAD_LETTERS).iter().map(|log| log.end).enumerate().collect();

@@ -5,7 +5,6 @@ use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition, ShareGro
 use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
 use crate::simulation::system::Millis;
 use bytes::Bytes;
-use redrive::kafka::offset_set::by_partition;
 use redrive::ledger::{Dismissed, Uncertain, Unconfirmed};
 
 /// A record that a replay wrote, during the run or before it.
@@ -25,7 +24,7 @@ impl SentRecord<'_> {
     pub fn is_listed_in(&self, entry: &Unconfirmed) -> bool {
         let (partition, offset) = self.dead_letter;
         self.replay.as_ref() == Some(&entry.uid)
-            && [&entry.expired, &entry.skipped].iter().any(|list| by_partition::contains(list, partition, offset))
+            && [&entry.expired, &entry.skipped].iter().any(|list| list.contains(partition, offset))
     }
 }
 

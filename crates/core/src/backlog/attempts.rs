@@ -2,7 +2,7 @@
 
 use super::chunk::keep_oldest;
 use crate::api::MAX_AUTO_ATTEMPTS;
-use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
+use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::scan::identity::MessageSet;
 use crate::scan::message::{Message, State};
 use crate::time::Millis;
@@ -64,7 +64,7 @@ impl AttemptTally {
         }
         keep_oldest(&mut self.oldest_other, message.first_failed_at());
         if is_selected && is_unsendable {
-            self.lost.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
+            self.lost.insert(dead_letter.partition, dead_letter.offset);
         }
     }
 
@@ -83,7 +83,7 @@ impl AttemptTally {
             group.oldest_failure = oldest(group.oldest_failure, theirs.oldest_failure);
         }
         self.oldest_other = oldest(self.oldest_other, other.oldest_other);
-        by_partition::add(&mut self.lost, &other.lost);
+        self.lost.add(&other.lost);
     }
 
     pub fn add_up<'a>(tallies: impl Iterator<Item = &'a Self>) -> Attempts {

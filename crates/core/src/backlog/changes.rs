@@ -1,7 +1,7 @@
 //! Decides which chunks are out of date. Pure.
 
 use super::chunk::Chunk;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{Checkpoint, History, Lineage, PositionSet, ReplayHistory};
 use crate::scan::topics::{LogRange, TopicInfo};
 use crate::time::Millis;
@@ -69,8 +69,8 @@ impl<'a> LedgerChanges<'a> {
             if let Some(entry) = &replay.unconfirmed
                 && previous.and_then(|previous| previous.unconfirmed_at) != revision.unconfirmed_at
             {
-                by_partition::add(&mut changes.reopened_dead_letters, &entry.expired);
-                by_partition::add(&mut changes.reopened_dead_letters, &entry.skipped);
+                changes.reopened_dead_letters.add(&entry.expired);
+                changes.reopened_dead_letters.add(&entry.skipped);
             }
         }
         changes
@@ -79,7 +79,7 @@ impl<'a> LedgerChanges<'a> {
     fn add_handled(&mut self, replay: &ReplayHistory) {
         let redundant = replay.start.iter().map(|start| &start.redundant);
         for handled in [&replay.sent(), &replay.uncertain_offsets(), &replay.dismissed()].into_iter().chain(redundant) {
-            by_partition::add(&mut self.handled_dead_letters, handled);
+            self.handled_dead_letters.add(handled);
         }
         for (partition, offsets) in replay.messages() {
             self.handled_messages.add(partition, offsets);

@@ -193,11 +193,10 @@ impl Counter {
         let mut needed = PositionSet::default();
         for chunk in chunks().filter(|chunk| !chunk.dead_letters.is_empty()) {
             open.messages.add(&chunk.pending);
-            open.dead_letters.entry(chunk.span.partition).or_default().union_with(&chunk.dead_letters);
+            open.dead_letters.partition_mut(chunk.span.partition).union_with(&chunk.dead_letters);
             if !chunk.unconfirmed_dead_letters.is_empty() {
                 open.unconfirmed_dead_letters
-                    .entry(chunk.span.partition)
-                    .or_default()
+                    .partition_mut(chunk.span.partition)
                     .union_with(&chunk.unconfirmed_dead_letters);
             }
             chunk.needed_originals.iter().for_each(|(at, offsets)| needed.add(at, offsets));

@@ -6,7 +6,6 @@ use super::settle::checkpoint::{checkpointed_messages, recorded_settlement};
 use super::settle::returns::{Returned, SentIndex};
 use super::settle::unconfirmed::UnconfirmedMessages;
 use crate::kafka::TopicPartition;
-use crate::kafka::offset_set::by_partition::{self, count};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::ledger::{Move, ReplayHistory};
 use std::collections::BTreeMap;
@@ -47,7 +46,7 @@ impl Account {
     pub fn update_from_ledger<'h>(&mut self, history: &'h ReplayHistory, index: &mut SentIndex) -> Vec<&'h Move> {
         self.in_doubt.clear();
         let contains = |sets: &PartitionSets, sent_move: &Move| {
-            sent_move.dlq_offsets.iter().all(|offset| by_partition::contains(sets, sent_move.dlq_partition, offset))
+            sent_move.dlq_offsets.iter().all(|offset| sets.contains(sent_move.dlq_partition, offset))
         };
         let moves = history.outcomes.iter().flat_map(|outcome| &outcome.moves);
         let new_moves: Vec<_> = moves.filter(|sent_move| !contains(&self.sent, sent_move)).collect();
@@ -61,41 +60,39 @@ impl Account {
         uncertain
             .filter(|sent_move| !contains(&previously_uncertain, sent_move))
             .for_each(|sent_move| index.add(sent_move));
-        by_partition::add(&mut self.skipped, &history.skipped());
+        self.skipped.add(&history.skipped());
         self.dismissed = history.dismissed();
         self.checkpointed = checkpointed_messages(history);
         self.unconfirmed = UnconfirmedMessages::recorded(history);
         if let Some(settled) = recorded_settlement(history) {
-            by_partition::add(&mut self.returned, &settled.returned);
+            self.returned.add(&settled.returned);
         }
         if let Some(end) = &history.end {
-            by_partition::add(&mut self.returned, &end.returned);
+            self.returned.add(&end.returned);
         }
         new_moves
     }
 
     pub fn add_sent(&mut self, sent_move: &Move) {
-        self.sent.entry(sent_move.dlq_partition).or_default().union_with(&sent_move.dlq_offsets);
+        self.sent.partition_mut(sent_move.dlq_partition).union_with(&sent_move.dlq_offsets);
     }
 
     pub fn add_skipped(&mut self, skipped: &PartitionSets) {
-        by_partition::add(&mut self.skipped, skipped);
+        self.skipped.add(skipped);
     }
 
     /// Counts each message once, even if it returns more than once.
     pub fn add_returned(&mut self, returned: Vec<Returned>) {
         for message in returned {
             let (partition, offset) = message.replayed;
-            if self.returned.entry(partition).or_default().insert(offset)
-                && self.listed_returns.len() < MAX_LISTED_RETURNS
-            {
+            if self.returned.insert(partition, offset) && self.listed_returns.len() < MAX_LISTED_RETURNS {
                 self.listed_returns.push(message);
             }
         }
     }
 
     pub fn returned(&self) -> u64 {
-        count(&self.returned)
+        self.returned.count()
     }
 
     pub fn returned_offsets(&self) -> &PartitionSets {
@@ -105,15 +102,15 @@ impl Account {
     /// The sent messages that have not returned.
     pub fn not_returned(&self) -> PartitionSets {
         let mut offsets = self.sent.clone();
-        by_partition::subtract(&mut offsets, &self.returned);
+        offsets.subtract(&self.returned);
         offsets
     }
 
     /// The sent messages about which the ledger does not say what became of them.
     pub fn unresolved(&self) -> PartitionSets {
         let mut offsets = self.not_returned();
-        by_partition::subtract(&mut offsets, &self.checkpointed);
-        by_partition::subtract(&mut offsets, &self.unconfirmed.all());
+        offsets.subtract(&self.checkpointed);
+        offsets.subtract(&self.unconfirmed.all());
         offsets
     }
 
@@ -129,16 +126,16 @@ impl Account {
     /// How many messages may never have been processed, including the uncertain ones.
     pub fn unconfirmed_count(&self) -> u64 {
         let mut offsets = self.unconfirmed.all();
-        by_partition::add(&mut offsets, &self.uncertain);
-        by_partition::subtract(&mut offsets, &self.returned);
-        count(&offsets)
+        offsets.add(&self.uncertain);
+        offsets.subtract(&self.returned);
+        offsets.count()
     }
 
     /// The messages that still have to be sent or dismissed.
     pub fn remaining(&self) -> PartitionSets {
         let mut remaining = self.selected.clone();
         let handled = [&self.sent, &self.uncertain, &self.in_doubt, &self.skipped, &self.dismissed];
-        handled.into_iter().for_each(|handled| by_partition::subtract(&mut remaining, handled));
+        handled.into_iter().for_each(|handled| remaining.subtract(handled));
         remaining
     }
 
@@ -149,8 +146,8 @@ impl Account {
             outcomes.flat_map(|outcome| &outcome.moves).map(|sent_move| sent_move.dlq_offsets.len()).sum()
         });
         PriorProgress {
-            sent: count(&self.sent),
-            left_out: count(&self.uncertain) + count(&self.skipped).saturating_sub(skipped_at_start),
+            sent: self.sent.count(),
+            left_out: self.uncertain.count() + self.skipped.count().saturating_sub(skipped_at_start),
             last_step: history.intent.as_ref().map(|intent| (intent.step, intent.size)),
             sent_in_last_step,
         }
@@ -168,7 +165,7 @@ pub fn target_offsets<'m>(
 pub fn dead_letters<'m>(moves: impl IntoIterator<Item = &'m Move>) -> PartitionSets {
     let mut offsets = PartitionSets::new();
     for sent_move in moves {
-        offsets.entry(sent_move.dlq_partition).or_default().union_with(&sent_move.dlq_offsets);
+        offsets.partition_mut(sent_move.dlq_partition).union_with(&sent_move.dlq_offsets);
     }
     offsets
 }

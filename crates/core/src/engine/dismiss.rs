@@ -6,7 +6,6 @@ use super::steps::POLL_INTERVAL;
 use super::{Run, RunError};
 use crate::api::outcome::Reason;
 use crate::api::text::pluralize;
-use crate::kafka::offset_set::by_partition::{self, count};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::ledger::{Dismissal, Dismissed, Entry, Origins};
 use crate::time::now;
@@ -26,8 +25,8 @@ impl Run {
     /// Dismisses the next dead letters, unless the replay is cancelled or suspended.
     pub(super) async fn dismiss_next(&mut self) -> Result<(), RunError> {
         let requests = *self.requests.borrow_and_update();
-        let dismissed = count(&self.account.dismissed);
-        let selected = count(&self.account.selected);
+        let dismissed = self.account.dismissed.count();
+        let selected = self.account.selected.count();
         if requests.cancel {
             let message = format!(
                 "cancelled: {dismissed} of {selected} marked as handled; the others are untouched. Dismissed messages stay dismissed"
@@ -64,7 +63,7 @@ impl Run {
         let marked = entry.dlq_offsets();
         let handled = pending.len();
         self.record(vec![Entry::Dismissed(entry)]).await?;
-        by_partition::add(&mut self.account.dismissed, &marked);
+        self.account.dismissed.add(&marked);
         if let Some(dismissing) = self.phase.dismissal_mut() {
             dismissing.reader.take(handled);
             dismissing.next_entry += 1;
@@ -78,7 +77,7 @@ fn dismissal_entry(uid: &str, number: u32, pending: &[PendingDeadLetter]) -> Dis
     let mut gone = PartitionSets::new();
     for PendingDeadLetter { partition, offset, parsed, .. } in pending {
         let Ok(parsed) = parsed else {
-            gone.entry(*partition).or_default().insert(*offset);
+            gone.insert(*partition, *offset);
             continue;
         };
         let dead_letter = &parsed.dead_letter;

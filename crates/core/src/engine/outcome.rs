@@ -11,7 +11,6 @@ use super::settle::offsets::Cause;
 use crate::api::outcome::Reason;
 use crate::api::text::{counted, pluralize};
 use crate::api::{SettlementStrength, Tolerance};
-use crate::kafka::offset_set::by_partition::count;
 use crate::ledger::{Claim, Start};
 use crate::queue::settlement::CommitRule;
 
@@ -45,17 +44,17 @@ const UNTOUCHED: &str = "untouched by this replay";
 
 impl<'a> Tally<'a> {
     fn new(account: &'a Account) -> Self {
-        Self { account, sent: count(&account.sent), selected: count(&account.selected), unsent_state: UNTOUCHED }
+        Self { account, sent: account.sent.count(), selected: account.selected.count(), unsent_state: UNTOUCHED }
     }
 
     /// Describes the messages that were not sent, as clauses to append to a sentence.
     fn unsent_clauses(&self) -> String {
-        let untouched = count(&self.account.remaining());
-        let uncertain = count(&self.account.uncertain);
+        let untouched = self.account.remaining().count();
+        let uncertain = self.account.uncertain.count();
         let parts = [
             (uncertain, format!("{uncertain} <is|are> uncertain")),
             (untouched, format!("the other {untouched} <is|are> {}", self.unsent_state)),
-            (count(&self.account.skipped), self.skipped()),
+            (self.account.skipped.count(), self.skipped()),
         ];
         parts
             .into_iter()
@@ -65,7 +64,7 @@ impl<'a> Tally<'a> {
     }
 
     fn returned_of_sent(&self) -> u64 {
-        count(&self.account.sent) - count(&self.account.not_returned())
+        self.account.sent.count() - self.account.not_returned().count()
     }
 
     /// An uncertain message does not count as sent, but a consumer that reads uncommitted records can fail on it.
@@ -78,7 +77,7 @@ impl<'a> Tally<'a> {
 
     fn skipped(&self) -> String {
         let skipped = &self.account.skipped;
-        format!("{} <was|were> skipped: dead letters {}", count(skipped), format_offsets(skipped))
+        format!("{} <was|were> skipped: dead letters {}", skipped.count(), format_offsets(skipped))
     }
 }
 
@@ -90,7 +89,7 @@ pub fn explain(verdict: &Verdict, criteria: Criteria<'_>, account: &Account, cou
     match verdict {
         // A new owner sees these messages behind the group's offsets, but an earlier one knew better.
         Verdict::AllSettled | Verdict::WithinTolerance if !account.unconfirmed.is_empty() => {
-            (Reason::Unconfirmed, unconfirmed(&tally, group, count(&account.unconfirmed.all()), None))
+            (Reason::Unconfirmed, unconfirmed(&tally, group, account.unconfirmed.all().count(), None))
         }
         Verdict::AllSettled => with_strength(all_settled(&tally), strength),
         Verdict::WithinTolerance => with_strength(within_tolerance(&tally, max_returned), strength),
@@ -131,8 +130,8 @@ pub fn revise(
     }
     let tally = Tally::new(account);
     let returns = Returns { sent: tally.sent, returned: account.returned(), failed_step };
-    let counts = StepCounts { expired: count(&outstanding.expired), ..StepCounts::default() };
-    let skipped = count(&account.unconfirmed.skipped);
+    let counts = StepCounts { expired: outstanding.expired.count(), ..StepCounts::default() };
+    let skipped = account.unconfirmed.skipped.count();
     let verdict = if reason == MessagesReturned || returns.exceed(criteria.max_returned) {
         Verdict::Returned
     } else if counts.expired > 0 {
@@ -142,13 +141,13 @@ pub fn revise(
         // The message of `Unsettled` already explains the doubt.
         let is_explained = reason == Unsettled && doubt.is_some();
         return (!is_explained).then(|| (Unconfirmed, unconfirmed(&tally, criteria.group, skipped, doubt)));
-    } else if count(&outstanding.unsettled) > 0 {
+    } else if outstanding.unsettled.count() > 0 {
         // The messages that were thought to be lost have returned, so the reason no longer holds.
         if !matches!(reason, Expired | Unconfirmed) {
             return None;
         }
         Verdict::Unsettled(Cause::Waiting)
-    } else if count(&account.remaining()) > 0 {
+    } else if account.remaining().count() > 0 {
         return Some((SettledLate, settled_late(&tally)));
     } else if returns.returned > 0 {
         Verdict::WithinTolerance
@@ -185,9 +184,9 @@ fn unconfirmed(tally: &Tally<'_>, group: &str, messages: u64, doubt: Option<&str
 
 /// Returns `reason`, unless a message is uncertain or every message was skipped.
 fn success_unless_incomplete(reason: Reason, tally: &Tally<'_>, message: String) -> (Reason, String) {
-    let all_skipped = tally.sent == 0 && count(&tally.account.skipped) > 0;
+    let all_skipped = tally.sent == 0 && tally.account.skipped.count() > 0;
     let message = if tally.sent == 0 { "nothing was sent".to_owned() } else { pluralize(tally.sent, &message) };
-    match count(&tally.account.uncertain) {
+    match tally.account.uncertain.count() {
         0 if all_skipped => {
             (Reason::Failed, format!("{message}{}. The preview's problems give the reasons", tally.unsent_clauses()))
         }
@@ -211,7 +210,7 @@ fn within_tolerance(tally: &Tally<'_>, max_returned: Tolerance) -> (Reason, Stri
     let message = format!(
         "{} <message was|messages were> sent: {} settled and {} returned{}, within the tolerance of {max_returned}",
         tally.sent,
-        count(&tally.account.not_returned()),
+        tally.account.not_returned().count(),
         tally.returned_of_sent(),
         tally.uncertain_returns()
     );
@@ -302,7 +301,7 @@ pub fn interrupted_message(previous_claim: Option<&Claim>, account: &Account) ->
         ),
         None => "the operator process exited or lost its lease during the replay".to_string(),
     };
-    let uncertain = if count(&account.uncertain) == 0 { "; none is uncertain" } else { "" };
+    let uncertain = if account.uncertain.count() == 0 { "; none is uncertain" } else { "" };
     format!("{cause}: {} of {} sent{}{uncertain}", tally.sent, tally.selected, tally.unsent_clauses())
 }
 

@@ -5,7 +5,6 @@ use super::accounting::Account;
 use super::{Requests, Snapshot};
 use crate::api::outcome::Reason;
 use crate::kafka::admin::{Admin, TopicLookup};
-use crate::kafka::offset_set::by_partition::count;
 use crate::queue::handle::QueueHandle;
 use jiff::Timestamp;
 use parking_lot::Mutex;
@@ -36,7 +35,7 @@ const ACL_CHECK_TIMEOUT: Duration = Duration::from_millis(600);
 
 /// The message that acknowledges a cancel while Kafka is not responding.
 fn unconfirmed_cancel_message(account: &Account) -> String {
-    let message = if count(&account.in_doubt) == 0 {
+    let message = if account.in_doubt.count() == 0 {
         "cancelled: nothing more is sent. Kafka has not responded since, so status.settled may be out of date"
     } else {
         "cancelled; Kafka has not yet reported the outcome of the messages in status.inDoubt. They are not sent again until it does"

@@ -23,7 +23,6 @@ use super::accounting::Account;
 use super::settle::sampler;
 use super::steps::{ActiveSteps, POLL_INTERVAL, RecordedState};
 use super::{Job, Requests, Run, RunError};
-use crate::kafka::offset_set::by_partition;
 use crate::ledger::Entry;
 use std::time::Duration;
 
@@ -91,7 +90,7 @@ impl ActiveSteps {
         if unsendable.is_empty() {
             let remaining = account.remaining();
             unsendable = std::mem::take(&mut self.suspects);
-            unsendable.retain(|message| by_partition::contains(&remaining, message.partition, message.offset));
+            unsendable.retain(|message| remaining.contains(message.partition, message.offset));
         }
         (!unsendable.is_empty()).then_some(unsendable)
     }

@@ -24,7 +24,6 @@ use super::{Job, RunError};
 use crate::api::StepVerdict;
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{Invalidation, Move, ReplayHistory, Settled};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -108,7 +107,7 @@ impl ActiveSteps {
             None => ReturnWatcher::from_starts(&job.group, Vec::new()),
         };
         let remaining = Account::new(job.start.selected.clone(), job.start.skipped.clone()).remaining();
-        let canary = Canary::new(job.policy, count(&remaining), job.settling_group.is_some());
+        let canary = Canary::new(job.policy, remaining.count(), job.settling_group.is_some());
         Ok(Self::new(job, canary, baseline, returns, remaining))
     }
 
@@ -197,13 +196,13 @@ impl ActiveSteps {
         watched.merge(self.watched.clone());
         let causes = [&self.settlement.cause, &self.earlier_settlement.cause];
         let doubt = watched.invalidation().or(causes.into_iter().find(|cause| cause.invalidates_offsets()));
-        if self.canary.sent() != count(&account.sent) {
+        if self.canary.sent() != account.sent.count() {
             return None;
         }
         let mut unsettled = index.dead_letters_at(watched.unsettled());
-        by_partition::subtract(&mut unsettled, &account.unconfirmed.all());
+        unsettled.subtract(&account.unconfirmed.all());
         let mut expired = index.dead_letters_at(watched.expired());
-        by_partition::subtract(&mut expired, account.returned_offsets());
+        expired.subtract(account.returned_offsets());
         Some(Outstanding {
             unsettled,
             expired,
@@ -230,7 +229,7 @@ impl ActiveSteps {
         for watched in [&self.watched, &self.earlier] {
             let mut offsets = watched.unsettled().clone();
             offsets.retain(|partition, _| partition.topic == topic);
-            by_partition::add(&mut dead_letters, &index.dead_letters_at(&offsets));
+            dead_letters.add(&index.dead_letters_at(&offsets));
         }
         dead_letters
     }

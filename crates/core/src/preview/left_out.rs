@@ -50,7 +50,6 @@ fn decode(list: &[PartitionRanges]) -> Option<PartitionSets> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kafka::offset_set::by_partition;
 
     fn scan(skips: &PreviewSkips) -> ScanResult {
         let mut scan = ScanResult::default();
@@ -62,16 +61,16 @@ mod tests {
     #[test]
     fn skips_survive_a_round_trip() {
         let skips = PreviewSkips {
-            in_doubt: by_partition::from_pairs([(0, 1), (0, 2), (3, 9)]),
-            phantoms: by_partition::from_pairs([(0, 7)]),
+            in_doubt: PartitionSets::from_pairs([(0, 1), (0, 2), (3, 9)]),
+            phantoms: PartitionSets::from_pairs([(0, 7)]),
         };
         assert_eq!(record(&scan(&skips)).as_ref().and_then(restore), Some(skips));
     }
 
     #[test]
     fn empty_or_oversized_skips_are_not_recorded() {
-        let scattered = by_partition::from_pairs((0..10_000).map(|index| (0, 2 * index)));
-        let many_partitions = by_partition::from_pairs((0..300).map(|partition| (partition, 0)));
+        let scattered = PartitionSets::from_pairs((0..10_000).map(|index| (0, 2 * index)));
+        let many_partitions = PartitionSets::from_pairs((0..300).map(|partition| (partition, 0)));
         for phantoms in [PartitionSets::new(), scattered, many_partitions] {
             assert_eq!(record(&scan(&PreviewSkips { phantoms, ..PreviewSkips::default() })), None);
         }

@@ -11,7 +11,6 @@ pub use self::required_headers::RequiredHeaders;
 use crate::backlog::{Backlogs, OpenMessages};
 use crate::kafka::admin::{Admin, AdminError, BrokerError, Configs, Topic};
 use crate::kafka::config;
-use crate::kafka::offset_set::by_partition;
 use crate::kafka::share_groups::{GroupKind, Reader as GroupReader, ShareGroup};
 use crate::kafka::{Span, TopicPartition};
 use crate::ledger::{History, Ledger, Lineage};
@@ -245,8 +244,8 @@ fn keep_unsent_skips(scope: &mut Scope<'_>, history: &History) {
         return;
     }
     let mut resolved = in_doubt.clone();
-    by_partition::subtract(&mut resolved, &history.unsent(scope.group));
-    by_partition::subtract(in_doubt, &resolved);
+    resolved.subtract(&history.unsent(scope.group));
+    in_doubt.subtract(&resolved);
 }
 
 /// The dead-letter topic that a share group is configured with, if any.

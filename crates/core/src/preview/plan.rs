@@ -20,7 +20,6 @@ use crate::api::{self, Preview, Problem, Time};
 use crate::engine::canary::Policy;
 use crate::kafka::admin::Configs;
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::{Span, TopicId};
 use crate::scan::message::Message;
 use crate::scan::received::Received;
@@ -86,7 +85,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
         selection_version: Some(api::SELECTION_VERSION),
         format: observed.format.name(),
         settlement: application.map(|application| application.rule.strength()),
-        without_coordinates: Some(signed(count(&observed.scan.without_source))).filter(|count| *count > 0),
+        without_coordinates: Some(signed(observed.scan.without_source.count())).filter(|count| *count > 0),
         destination: describe::destination(&targets),
         messages: signed(observed.scan.messages),
         entries: signed(observed.scan.dead_letters),
@@ -210,7 +209,7 @@ fn already_replayed(scan: &ScanResult) -> Option<api::AlreadyReplayed> {
 
 fn received(received: &Received) -> api::Received {
     api::Received {
-        messages: signed(count(&received.dead_letters)),
+        messages: signed(received.dead_letters.count()),
         replay: received.replay.clone(),
         offsets: left_out::first_ranges(&received.dead_letters).0,
     }
@@ -220,7 +219,7 @@ fn payload(scan: &ScanResult) -> api::Payload {
     api::Payload {
         original: signed(scan.original),
         copy_only: signed(scan.embedded_only),
-        unavailable: signed(count(&scan.unavailable) + count(&scan.replaced)),
+        unavailable: signed(scan.unavailable.count() + scan.replaced.count()),
     }
 }
 

@@ -8,7 +8,6 @@ use crate::api::Action;
 use crate::api::dlq_query::{
     Activity, ActivityAnswer, ActivityEdit, ActivityEnd, ActivityQuestion, DEFAULT_LIMIT, Recipient,
 };
-use crate::kafka::offset_set::by_partition::count;
 use crate::ledger::{Edit, End, StartedReplay};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,9 +64,9 @@ fn row(replay: &StartedReplay) -> Activity {
         reason: start.reason.clone(),
         started_at: time(start.at),
         targets: targets.into_iter().cloned().collect(),
-        selected: count(&start.selected),
-        sent: count(&replay.sent()),
-        dismissed: count(&replay.dismissed()),
+        selected: start.selected.count(),
+        sent: replay.sent().count(),
+        dismissed: replay.dismissed().count(),
         offsets,
         offsets_complete,
         edit: start.edit.clone().map(|Edit { by, digest, description, changed }| ActivityEdit {

@@ -10,7 +10,7 @@ use super::view::{View, record_location};
 use crate::api::dlq_query::{Attempt, MessageAnswer, MessageQuestion, Recipient, RecordLocation};
 use crate::api::outcome::Reason;
 use crate::kafka::Coordinates;
-use crate::kafka::offset_set::by_partition;
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::record::Record;
 use crate::ledger::{Move, StartedReplay};
 use crate::scan::message::Message;
@@ -111,7 +111,7 @@ fn attempts_at(snapshot: &Snapshot<'_>, at: &Coordinates, returned_record: Optio
     let attempt = |replay: StartedReplay| {
         let start = replay.start();
         let target = moves(&replay).find_map(|sent| target_of(sent, at));
-        (target.is_some() || by_partition::contains(&replay.dismissed(), at.partition, at.offset)).then(|| Attempt {
+        (target.is_some() || replay.dismissed().contains(at.partition, at.offset)).then(|| Attempt {
             replay: start.name.clone(),
             by: start.requested_by.clone(),
             reason: start.reason.clone(),
@@ -123,7 +123,7 @@ fn attempts_at(snapshot: &Snapshot<'_>, at: &Coordinates, returned_record: Optio
             cut_off: replay.uncertain_moves().any(|(sent, ..)| target_of(sent, at).is_some()),
         })
     };
-    let candidates = snapshot.past.history.candidates_for(&by_partition::from_pairs([(at.partition, at.offset)]));
+    let candidates = snapshot.past.history.candidates_for(&PartitionSets::from_pairs([(at.partition, at.offset)]));
     candidates.filter(|replay| replay.is_for_group(snapshot.scope.group)).filter_map(attempt).collect()
 }
 

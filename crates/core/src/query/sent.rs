@@ -7,7 +7,7 @@ use super::snapshot::Snapshot;
 use crate::api::PartitionRanges;
 use crate::api::dlq_query::{Recipient, SentAnswer, SentMessages, SentQuestion};
 use crate::kafka::Span;
-use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
+use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::ledger::{Move, ReplayHistory};
 
 /// Limits the dead letters per page.
@@ -21,13 +21,15 @@ pub fn answer(
 ) -> Result<Page, QueryError> {
     let replay = snapshot.replay(&request.replay)?;
     let (partition, offset) = request.cursor.as_deref().map_or(Ok((0, 0)), parse_position)?;
-    let mut pending = replay.start().selected.clone().split_off(&partition);
-    pending.entry(partition).and_modify(|set| *set = set.within(offset, i64::MAX));
-    let count = by_partition::count(&pending);
+    let mut pending = PartitionSets::new();
+    for (&next, set) in replay.start().selected.range(partition..) {
+        *pending.partition_mut(next) = if next == partition { set.within(offset, i64::MAX) } else { set.clone() };
+    }
+    let count = pending.count();
     let uncertain = uncertain(&replay);
     let mut unsent = pending.clone();
     for handled in [&replay.sent(), &replay.dismissed(), &uncertain] {
-        by_partition::subtract(&mut unsent, handled);
+        unsent.subtract(handled);
     }
     fit(recipient, count.min(MAX_PAGE_SIZE) as usize, |page_size| {
         let (spans, cursor) = first_page(&pending, page_size as u64);
@@ -44,7 +46,7 @@ pub fn answer(
 fn uncertain(replay: &ReplayHistory) -> PartitionSets {
     let mut uncertain = replay.uncertain_offsets();
     if replay.end.is_none() {
-        by_partition::add(&mut uncertain, &replay.unresolved());
+        uncertain.add(&replay.unresolved());
     }
     uncertain
 }
@@ -101,7 +103,7 @@ mod tests {
 
     #[test]
     fn pages_are_contiguous() {
-        let offsets = by_partition::from_pairs([(0, 3), (0, 9), (2, 5)]);
+        let offsets = PartitionSets::from_pairs([(0, 3), (0, 9), (2, 5)]);
         for (count, shown, next) in [(1, "3", Some("0@9")), (2, "3,9", Some("2@5")), (3, "3,9 5", None)] {
             let (spans, cursor) = first_page(&offsets, count);
             let ranges: Vec<_> = ranges(&offsets, &spans).into_iter().map(|entry| entry.ranges).collect();

@@ -17,7 +17,7 @@ use super::snapshot::Snapshot;
 use super::{superseded, time};
 use crate::api::PartitionRanges;
 use crate::api::dlq_query::{Finding, Outage, Recipient, WhyAnswer, WhyQuestion};
-use crate::kafka::offset_set::by_partition;
+use crate::kafka::offset_set::PartitionSets;
 use crate::scan::scanner::Audience;
 use crate::scan::select::Matcher;
 use redrive_payload::explain::{self, Explanation, Failed, Neighbor, Sample};
@@ -65,7 +65,7 @@ fn explain_loaded(loaded: &Loaded, logs: &SourceLogs) -> Explanation {
 fn build_answer(choice: &Choice, loaded: &Loaded, explanation: Explanation) -> WhyAnswer {
     let failed = loaded.failed.len() as u64;
     let unexplained =
-        by_partition::from_pairs(explanation.unexplained.iter().map(|row| loaded.failed[*row].dead_letter));
+        PartitionSets::from_pairs(explanation.unexplained.iter().map(|row| loaded.failed[*row].dead_letter));
     let ranges =
         unexplained.iter().map(|(&partition, offsets)| PartitionRanges { partition, ranges: offsets.to_ranges() });
     WhyAnswer {

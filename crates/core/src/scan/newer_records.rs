@@ -96,7 +96,7 @@ impl KeyedMessages {
                 }
             }
             for message in messages.iter().filter(|message| newest.supersedes(message)) {
-                superseded.dead_letters.entry(message.dead_letter.0).or_default().insert(message.dead_letter.1);
+                superseded.dead_letters.insert(message.dead_letter.0, message.dead_letter.1);
                 if superseded.examples.len() < MAX_EXAMPLES {
                     superseded.examples.push(Coordinates::new(&partition.topic, partition.partition, message.offset));
                 }

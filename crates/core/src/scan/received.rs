@@ -97,7 +97,7 @@ impl Deliveries {
             if processed.contains(target)
                 && let Some((partition, offset)) = selected.get(&origin)
             {
-                dead_letters.entry(*partition).or_default().insert(*offset);
+                dead_letters.insert(*partition, *offset);
                 has_any = true;
             }
         }

@@ -268,13 +268,13 @@ impl ScanResult {
 
     pub fn skip_in_doubt(&mut self, dead_letter: &DeadLetter) {
         self.in_doubt += 1;
-        self.in_doubt_offsets.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
+        self.in_doubt_offsets.insert(dead_letter.partition, dead_letter.offset);
     }
 
     pub fn skip_phantom(&mut self, dead_letter: &DeadLetter) {
         self.phantoms += 1;
         self.mark_redundant(dead_letter);
-        self.phantom_offsets.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
+        self.phantom_offsets.insert(dead_letter.partition, dead_letter.offset);
     }
 
     /// Counts a dead letter that content filters cannot be applied to. `is_denied` means that ACLs are the reason.
@@ -285,7 +285,7 @@ impl ScanResult {
     }
 
     pub fn mark_redundant(&mut self, dead_letter: &DeadLetter) {
-        self.redundant.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
+        self.redundant.insert(dead_letter.partition, dead_letter.offset);
     }
 
     pub fn skip_unreadable(&mut self, error: impl ToString) {
@@ -393,5 +393,5 @@ impl ScanResult {
 }
 
 fn insert(sets: &mut PartitionSets, dead_letter: &DeadLetter) {
-    sets.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
+    sets.insert(dead_letter.partition, dead_letter.offset);
 }

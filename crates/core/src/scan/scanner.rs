@@ -29,7 +29,7 @@ use super::scope::{ScanError, Scope};
 use super::select::{Matcher, Verdict};
 use super::shifts::Shifts;
 use super::timeline::Age;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Fetcher, Order, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
@@ -221,12 +221,12 @@ impl<'a> Scanner<'a> {
     async fn scan_deferred(&mut self, priority: usize) -> Result<(), ScanError> {
         let offsets = std::mem::take(&mut self.deferred[priority - 1]);
         // Time order makes the choice among several dead letters of a message repeatable.
-        let mut reader = self.open(by_partition::spans(&offsets), Order::ByTime);
+        let mut reader = self.open(offsets.spans(), Order::ByTime);
         while !self.is_full()
             && let Some(records) = reader.next_batch().await
         {
             let mut records = records?;
-            records.retain(|record| by_partition::contains(&offsets, record.partition, record.offset));
+            records.retain(|record| offsets.contains(record.partition, record.offset));
             let candidates = records.iter().filter_map(|record| self.prefilter(record)).collect();
             let batch = self.classify(candidates, Fetch::All).await?;
             self.add_batch(batch, priority)?;
@@ -286,7 +286,7 @@ impl<'a> Scanner<'a> {
             let DeadLetter { partition, offset, .. } = message.dead_letter;
             let priority = priority(&message);
             if priority > max_priority {
-                self.deferred[priority - 1].entry(partition).or_default().insert(offset);
+                self.deferred[priority - 1].insert(partition, offset);
             } else if self.result.seen.contains(&message) {
                 self.result.add_duplicate(&message);
             } else if self.limit.as_mut().is_none_or(|limit| limit.take(&message)) {

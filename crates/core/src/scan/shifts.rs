@@ -3,7 +3,7 @@
 //! A migration shifts all offsets of a partition alike. If a neighbor has the same timestamp as the record that failed and the
 //! copy is not exact, only the other dead letters show that.
 
-use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
+use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::{Span, TopicPartition};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::time::Millis;
@@ -31,14 +31,9 @@ impl Shifts {
 
     pub fn note_unproven(&mut self, dead_letter: &DeadLetter, may_be_migrated: bool) {
         let by_hour = self.unproven.entry(dead_letter.source.record().topic_partition()).or_default();
-        by_hour
-            .entry(hour(dead_letter))
-            .or_default()
-            .entry(dead_letter.partition)
-            .or_default()
-            .insert(dead_letter.offset);
+        by_hour.entry(hour(dead_letter)).or_default().insert(dead_letter.partition, dead_letter.offset);
         if may_be_migrated {
-            self.may_be_migrated.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
+            self.may_be_migrated.insert(dead_letter.partition, dead_letter.offset);
         }
     }
 
@@ -56,9 +51,9 @@ impl Shifts {
             for offset in unproven.first().into_iter().chain(unproven.last()) {
                 offsets.insert_range((offset - NEARBY_OFFSETS).max(0)..=offset + NEARBY_OFFSETS);
             }
-            nearby.entry(span.partition).or_default().union_with(&offsets.within(span.from, span.until));
+            nearby.partition_mut(span.partition).union_with(&offsets.within(span.from, span.until));
         }
-        by_partition::subtract(&mut nearby, selected);
+        nearby.subtract(selected);
         nearby
     }
 
@@ -69,7 +64,7 @@ impl Shifts {
         for (source, until) in &self.wrong_until {
             let Some(by_hour) = self.unproven.get(source) else { continue };
             for (_, dead_letters) in by_hour.range(..=until + 1) {
-                by_partition::add(suspects.entry(source.topic.clone()).or_default(), dead_letters);
+                suspects.entry(source.topic.clone()).or_default().add(dead_letters);
             }
         }
         suspects
@@ -111,14 +106,14 @@ mod tests {
         assert!(shifts.suspects().is_empty());
         shifts.note_wrong(&dead_letter(4, 0, 10));
         shifts.note_wrong(&dead_letter(5, 0, 2));
-        assert_eq!(shifts.suspects(), [("orders".into(), by_partition::from_pairs([(0, 0), (0, 2)]))].into());
+        assert_eq!(shifts.suspects(), [("orders".into(), PartitionSets::from_pairs([(0, 0), (0, 2)]))].into());
     }
 
     #[test]
     fn unselected_dead_letters_are_checked_only_near_possibly_migrated_ones() {
         let mut shifts = Shifts::default();
         let spans = [Span { partition: 0, from: 5, until: 1000 }];
-        let selected = by_partition::from_pairs([(0, 10), (0, 500), (0, 990)]);
+        let selected = PartitionSets::from_pairs([(0, 10), (0, 500), (0, 990)]);
         shifts.note_unproven(&dead_letter(990, 0, 0), false);
         assert!(shifts.nearby(&spans, &selected).is_empty());
         shifts.note_unproven(&dead_letter(10, 0, 0), true);

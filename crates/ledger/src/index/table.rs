@@ -5,7 +5,7 @@ use crate::moves::Move;
 use crate::position::{Partition, PartitionMap, Position};
 use crate::replay_history::{ReplayHistory, StartedReplay, may_have_sent_to};
 use crate::replay_ref::ReplayRef;
-use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
+use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive_kafka::{Coordinates, TopicId};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -77,7 +77,7 @@ impl ActionTable {
         let target = scope.target.as_deref();
         let start = replay.start();
         self.replays.insert(start.uid.clone(), replay.clone());
-        by_partition::add(&mut self.redundant, &start.redundant);
+        self.redundant.add(&start.redundant);
         let replay_ref = Arc::new(ReplayRef::new(scope.dlq, start));
         let at = replay.last_action_time().unwrap_or(start.at);
         let action = |kind| Action { kind, replay: replay_ref.clone(), at, order: (replay.start_position, kind as u8) };

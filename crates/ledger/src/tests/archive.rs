@@ -2,7 +2,7 @@
 
 use super::*;
 use redrive_kafka::Coordinates;
-use redrive_kafka::offset_set::by_partition;
+use redrive_kafka::offset_set::PartitionSets;
 use std::collections::BTreeSet;
 
 const OFFSETS: i64 = 60;
@@ -131,7 +131,7 @@ proptest! {
             prop_assert!(found.end.take().is_some());
             found.released = expected.released;
             prop_assert!(found == *expected, "{} differs", start.uid);
-            prop_assert!(!by_partition::contains(&start.selected, 0, offset) || candidates.contains(&start.uid));
+            prop_assert!(!start.selected.contains(0, offset) || candidates.contains(&start.uid));
         }
     }
 

@@ -4,7 +4,6 @@ use super::error::StartError;
 use crate::api::{self, Action, DLQReplay, DLQReplaySpec, Preview};
 use crate::controllers::context::Context;
 use crate::kafka::TopicId;
-use crate::kafka::offset_set::by_partition::count;
 use crate::ledger::{self, Start};
 use kube::ResourceExt;
 use redrive_core::preview::observe::Observed;
@@ -57,7 +56,7 @@ pub fn ledger_entry(object: &DLQReplay, observed: &Observed) -> Option<ledger::E
         by: annotation(api::EDITED_BY).or_else(|| annotation(api::REPLAY_REQUESTED_BY)),
         digest: result.digest.clone(),
         description: edit.describe(),
-        changed: count(&result.changed),
+        changed: result.changed.count(),
     })
 }
 

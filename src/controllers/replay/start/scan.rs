@@ -146,11 +146,10 @@ fn guess_skips(in_doubt: PartitionSets, phantoms: PartitionSets) -> Vec<PreviewS
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kafka::offset_set::by_partition;
 
     #[test]
     fn guesses_each_nonempty_combination() {
-        let some = || by_partition::from_pairs([(0, 1)]);
+        let some = || PartitionSets::from_pairs([(0, 1)]);
         let none = PartitionSets::new;
         let guesses = |in_doubt, phantoms| -> Vec<_> {
             guess_skips(in_doubt, phantoms).iter().map(|skips| (skips.in_doubt.len(), skips.phantoms.len())).collect()

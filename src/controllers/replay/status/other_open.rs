@@ -1,7 +1,6 @@
 //! Counts the open messages that a replay did not select, so that its result does not suggest that the queue is empty.
 
 use crate::controllers::context::Context;
-use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{PositionSet, ReplayHistory};
 use redrive_core::backlog::OpenMessages;
 use redrive_core::queue::Queue;
@@ -27,13 +26,13 @@ fn count_own(open: &OpenMessages, replay: &ReplayHistory) -> u64 {
     let mut unsent = replay.start.as_ref().map(|start| start.selected.clone()).unwrap_or_default();
     let mut origins = PositionSet::default();
     for (sent_move, ..) in replay.sent_moves().chain(replay.uncertain_moves()) {
-        unsent.entry(sent_move.dlq_partition).or_default().subtract(&sent_move.dlq_offsets);
+        unsent.partition_mut(sent_move.dlq_partition).subtract(&sent_move.dlq_offsets);
         let (partition, offsets) = sent_move.origins_or_sources();
         origins.add(partition, offsets);
     }
     let mut closed = unsent.clone();
-    by_partition::subtract(&mut closed, &open.dead_letters);
-    let mut own = count(&unsent) - count(&closed);
+    closed.subtract(&open.dead_letters);
+    let mut own = unsent.count() - closed.count();
     for (partition, offsets) in origins.iter() {
         if let Some(open) = open.messages.positions().get(partition) {
             own += offsets.len() - offsets.len_without(open);

@@ -3,7 +3,6 @@
 use crate::api::outcome::{self, Reason};
 use crate::api::{self, DLQReplayStatus, PartitionRanges, Progress, StepVerdict, Time, conditions};
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::offset_set::by_partition::count;
 use jiff::Timestamp;
 use redrive_core::engine::accounting::Account;
 use redrive_core::engine::canary::Step;
@@ -137,24 +136,24 @@ pub fn progress(account: &Account, step_counts: Option<&StepCounts>, previous: &
     let final_count = |name: &str| account.final_counts.get(name).copied();
     let settled = step_counts.map(|counts| counts.settled).or_else(|| final_count("settled"));
     let expired = step_counts.map(|counts| counts.expired).or_else(|| final_count("expired"));
-    let dismissed = signed(count(&account.dismissed));
+    let dismissed = signed(account.dismissed.count());
     let unconfirmed = signed(account.unconfirmed_count());
     // A new owner reopens what the ledger does not list as settled, even if an earlier status counted it.
-    let max_settled = signed(count(&account.sent).saturating_sub(count(&account.unconfirmed.all())));
+    let max_settled = signed(account.sent.count().saturating_sub(account.unconfirmed.all().count()));
     Progress {
         unconfirmed: (unconfirmed > 0).then_some(unconfirmed),
         other_open: previous.other_open,
-        selected: signed(count(&account.selected)),
-        sent: signed(count(&account.sent)),
-        uncertain: signed(count(&account.uncertain)),
+        selected: signed(account.selected.count()),
+        sent: signed(account.sent.count()),
+        uncertain: signed(account.uncertain.count()),
         settled: settled.map_or(previous.settled, signed).min(max_settled),
         unsettled: None,
         expired: expired.map_or(previous.expired, signed),
         returned: signed(account.returned().max(final_count("returned").unwrap_or(0))).max(previous.returned),
-        skipped: signed(count(&account.skipped)),
+        skipped: signed(account.skipped.count()),
         dismissed: (dismissed > 0).then_some(dismissed),
-        in_doubt: signed(count(&account.in_doubt)),
-        remaining: signed(count(&account.remaining())),
+        in_doubt: signed(account.in_doubt.count()),
+        remaining: signed(account.remaining().count()),
     }
 }
 

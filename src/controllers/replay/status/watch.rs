@@ -4,7 +4,6 @@
 use super::report;
 use crate::api::outcome::{self, Reason};
 use crate::api::{DLQReplay, DLQReplayStatus, PartitionRanges, Watch, clip, conditions};
-use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive_core::engine::settle::post_run::{Checkpoint, PollResult};
 use redrive_core::engine::{Outstanding, Snapshot};
@@ -26,7 +25,7 @@ pub fn begin(status: &mut DLQReplayStatus, last_snapshot: &Snapshot) {
     let Some(outstanding) = &last_snapshot.outstanding else {
         return begin_from_counts(status, last_snapshot.reason, &last_snapshot.message);
     };
-    let has_pending = count(&outstanding.unsettled) + count(&last_snapshot.account.uncertain) > 0;
+    let has_pending = outstanding.unsettled.count() + last_snapshot.account.uncertain.count() > 0;
     let explains_unconfirmed = outstanding.doubt.is_some() && !last_snapshot.account.unconfirmed.is_empty();
     if has_pending || explains_unconfirmed || outstanding.group_was_empty {
         status.watch = Some(new_watch(has_pending, last_snapshot.reason, &last_snapshot.message));
@@ -63,8 +62,8 @@ pub fn apply_poll(status: &mut DLQReplayStatus, poll_result: &PollResult<'_>) {
 
 fn set_outstanding(status: &mut DLQReplayStatus, outstanding: &Outstanding) {
     let progress = status.progress.get_or_insert_default();
-    progress.unsettled = Some(signed(count(&outstanding.unsettled)));
-    progress.expired = signed(count(&outstanding.expired));
+    progress.unsettled = Some(signed(outstanding.unsettled.count()));
+    progress.expired = signed(outstanding.expired.count());
     if let Some(watch) = &mut status.watch {
         watch.doubt = outstanding.doubt.as_ref().map(|doubt| clip(doubt, MAX_DOUBT_CHARS));
         watch.group_was_empty = outstanding.group_was_empty;
@@ -102,8 +101,8 @@ pub fn checkpoint(status: &DLQReplayStatus) -> Checkpoint {
     let unsettled = parse_offsets(&status.unsettled);
     let expired = parse_offsets(&status.expired);
     Checkpoint {
-        is_complete: progress.unsettled == Some(signed(count(&unsettled)))
-            && progress.expired == signed(count(&expired)),
+        is_complete: progress.unsettled == Some(signed(unsettled.count()))
+            && progress.expired == signed(expired.count()),
         outstanding: Outstanding {
             unsettled,
             expired,

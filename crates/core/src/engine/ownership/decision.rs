@@ -2,7 +2,6 @@
 
 use crate::api::outcome::Reason;
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{End, History, ReplayHistory, Start, StartedReplay};
 
 /// What the run knows in addition to the ledger.
@@ -116,14 +115,14 @@ fn decide_new(history: &History, run: &RunState<'_>) -> Decision {
 fn recreated_replay_outcome(first_run: &ReplayHistory, start: &Start) -> (Reason, String) {
     let mut remaining = start.selected.clone();
     for handled in [first_run.sent(), first_run.uncertain_offsets(), first_run.dismissed()] {
-        by_partition::subtract(&mut remaining, &handled);
+        remaining.subtract(&handled);
     }
-    let handled_none = count(&remaining) == count(&start.selected);
-    by_partition::subtract(&mut remaining, &first_run.skipped());
-    let (reason, detail) = match count(&remaining) {
+    let handled_none = remaining.count() == start.selected.count();
+    remaining.subtract(&first_run.skipped());
+    let (reason, detail) = match remaining.count() {
         0 if handled_none => (Reason::SelectionChanged, ", and could send none of its messages".to_owned()),
         0 => (Reason::AlreadyReplayed, String::new()),
-        left => (Reason::SelectionChanged, format!(", and left {left} of {} messages", count(&start.selected))),
+        left => (Reason::SelectionChanged, format!(", and left {left} of {} messages", start.selected.count())),
     };
     let message = format!(
         "a DLQReplay with this name and spec has already run{detail}; the object was recreated since, and nothing is sent. To replay the current dead letters, create one with a different name that does not include replayed messages"

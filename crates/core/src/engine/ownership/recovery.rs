@@ -7,7 +7,7 @@
 use crate::engine::send::moves::{MovesBuilder, TopicIds};
 use crate::kafka::admin::{AdminError, OffsetSpec, Topic, TopicLookup};
 use crate::kafka::config;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Order, ReadError, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Isolation, Span, TopicId, TopicPartition};
@@ -178,7 +178,7 @@ impl TargetSearch {
         let dead_letter = text(DEAD_LETTER).and_then(Coordinates::parse);
         let source = text(REPLAYED_FROM).and_then(Coordinates::parse);
         let (Some(dead_letter), Some(source)) = (dead_letter, source) else { return };
-        if !is_from_replay || !by_partition::contains(&self.unresolved, dead_letter.partition, dead_letter.offset) {
+        if !is_from_replay || !self.unresolved.contains(dead_letter.partition, dead_letter.offset) {
             return;
         }
         let attempt = text(ATTEMPT).and_then(|attempt| attempt.parse().ok()).unwrap_or(1);
@@ -218,7 +218,7 @@ impl TargetSearch {
         }
         let mut unlocated = if self.log_is_incomplete { unresolved.dlq_offsets } else { PartitionSets::new() };
         let located = self.records.iter().map(|record| (record.dead_letter.partition, record.dead_letter.offset));
-        by_partition::subtract(&mut unlocated, &by_partition::from_pairs(located));
+        unlocated.subtract(&PartitionSets::from_pairs(located));
         if moves.is_empty() && unlocated.is_empty() {
             return None;
         }

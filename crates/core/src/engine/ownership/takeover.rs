@@ -12,7 +12,6 @@ use crate::engine::settle::sampler;
 use crate::engine::state::Phase;
 use crate::engine::steps::{ActiveSteps, POLL_INTERVAL};
 use crate::engine::{Requests, Run, RunError, outcome};
-use crate::kafka::offset_set::by_partition::count;
 use crate::ledger::{Claim, Entry, History, ReplayHistory};
 
 impl Run {
@@ -179,6 +178,6 @@ impl Run {
 
     /// How many messages are uncertain or unsendable.
     fn left_out(&self) -> u64 {
-        count(&self.account.uncertain) + count(&self.account.skipped)
+        self.account.uncertain.count() + self.account.skipped.count()
     }
 }

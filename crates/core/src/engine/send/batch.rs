@@ -7,7 +7,7 @@ use super::payloads::{Content, FetchedPayloads};
 use super::route::{LimitsByTopic, Route};
 use super::unsendable::{Unsendable, UnsendableReason, offsets_of};
 use crate::kafka::TopicPartition;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Fetcher, ReadError};
 use crate::kafka::sender::{Acknowledgment, OutgoingRecord};
 use crate::kafka::settings::Settings;
@@ -70,7 +70,7 @@ impl Batch {
 
     /// The offsets of the dead letters that are about to be sent.
     pub fn offsets(&self) -> PartitionSets {
-        by_partition::from_pairs(
+        PartitionSets::from_pairs(
             self.dead_letters.iter().map(|dead_letter| (dead_letter.partition, dead_letter.offset)),
         )
     }
@@ -314,7 +314,7 @@ fn build_record(
 pub fn unsent(dead_letters: &[Arc<SelectedDeadLetter>], acknowledged: &[Acknowledgment]) -> PartitionSets {
     let mut sent = acknowledged.iter().map(|ack| ack.index).peekable();
     let unsent = dead_letters.iter().enumerate().filter(|(index, _)| sent.next_if_eq(index).is_none());
-    by_partition::from_pairs(unsent.map(|(_, dead_letter)| (dead_letter.partition, dead_letter.offset)))
+    PartitionSets::from_pairs(unsent.map(|(_, dead_letter)| (dead_letter.partition, dead_letter.offset)))
 }
 
 /// Builds the ledger entries of a batch: which dead letters were acknowledged, and at which target offsets.

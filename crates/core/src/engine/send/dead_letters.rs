@@ -6,7 +6,7 @@ use super::reorder::Reorder;
 use super::unsendable::UnsendableReason;
 use crate::engine::Job;
 use crate::kafka::admin::{Admin, AdminError, BrokerError, OffsetSpec, TopicLookup};
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Order, ReadError, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
@@ -75,7 +75,7 @@ pub struct DeadLetterReader {
 impl DeadLetterReader {
     /// `unread` holds the dead-letter offsets that remain to be sent.
     pub fn new(job: &Job, mut unread: PartitionSets) -> Self {
-        unread.retain(|_, set| !set.is_empty());
+        unread.remove_empty_partitions();
         Self {
             admin: job.queue.admin.clone(),
             settings: job.queue.settings.clone(),
@@ -83,7 +83,7 @@ impl DeadLetterReader {
             topic_id: job.queue.dead_letter_topic_id,
             reader: None,
             was_out_of_range: false,
-            reorder: (!job.start.dismisses).then(|| Reorder::new(by_partition::count(&unread))),
+            reorder: (!job.start.dismisses).then(|| Reorder::new(unread.count())),
             unread,
             deleted: PartitionSets::new(),
             unparsed: Vec::new(),
@@ -137,10 +137,9 @@ impl DeadLetterReader {
     }
 
     fn next_deleted(&mut self) -> Option<(i32, i64)> {
-        let (partition, set) = self.deleted.iter_mut().find(|(_, set)| !set.is_empty())?;
-        let offset = set.first()?;
-        set.remove(offset);
-        Some((*partition, offset))
+        let (partition, offset) = self.deleted.iter().find_map(|(partition, set)| Some((*partition, set.first()?)))?;
+        self.deleted.remove(partition, offset);
+        Some((partition, offset))
     }
 
     /// Removes the first `count` buffered dead letters.
@@ -150,9 +149,7 @@ impl DeadLetterReader {
 
     /// Removes the first `count` buffered dead letters, except for those in `unsent`, which come next.
     pub fn take_except(&mut self, count: usize, unsent: &PartitionSets) {
-        let is_unsent = |pending: &PendingDeadLetter| {
-            unsent.get(&pending.partition).is_some_and(|set| set.contains(pending.offset))
-        };
+        let is_unsent = |pending: &PendingDeadLetter| unsent.contains(pending.partition, pending.offset);
         let kept: Vec<_> = self.buffered.drain(..count.min(self.buffered.len())).filter(is_unsent).collect();
         kept.into_iter().rev().for_each(|pending| self.buffered.push_front(pending));
     }
@@ -162,7 +159,7 @@ impl DeadLetterReader {
         match reader.next_batch().await {
             Some(Ok(mut records)) => {
                 self.was_out_of_range = false;
-                records.retain(|record| self.mark_read(record.partition, record.offset));
+                records.retain(|record| self.unread.remove(record.partition, record.offset));
                 self.unparsed = records;
             }
             // Retention probably overtook the reader, and reopening finds out what is gone. A second failure means that the offset
@@ -190,13 +187,13 @@ impl DeadLetterReader {
                 partition: partition.clone(),
                 broker_error,
             })?;
-            let Some(unread) = self.unread.get_mut(&partition.partition) else { continue };
+            let unread = self.unread.partition_mut(partition.partition);
             let deleted = unread.within(0, start);
             unread.subtract(&deleted);
-            self.deleted.entry(partition.partition).or_default().union_with(&deleted);
+            self.deleted.partition_mut(partition.partition).union_with(&deleted);
         }
-        self.unread.retain(|_, set| !set.is_empty());
-        let spans = by_partition::spans(&self.unread);
+        self.unread.remove_empty_partitions();
+        let spans = self.unread.spans();
         let reader = Reader::open(&self.settings, &self.topic, spans, Isolation::ReadUncommitted, Order::ByTime);
         self.reader = Some(reader);
         Ok(())
@@ -223,14 +220,5 @@ impl DeadLetterReader {
             None => self.buffered.extend(parsed),
         }
         Ok(())
-    }
-
-    fn mark_read(&mut self, partition: i32, offset: i64) -> bool {
-        let Some(unread) = self.unread.get_mut(&partition) else { return false };
-        let was_unread = unread.remove(offset);
-        if unread.is_empty() {
-            self.unread.remove(&partition);
-        }
-        was_unread
     }
 }

@@ -5,7 +5,7 @@ use super::PIPELINE_RATE;
 use crate::engine::settle::targets::{check_sample, sample};
 use crate::engine::{Requests, Run, RunError};
 use crate::kafka::TopicPartition;
-use crate::kafka::offset_set::by_partition;
+use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{Intent, IntentTarget};
 use crate::time::now;
 use std::collections::BTreeSet;
@@ -56,7 +56,7 @@ impl Run {
         };
         let (step, size) = steps.canary.step().map_or((0, 0), |step| (step.number, step.size));
         let uid = self.job.start.uid.clone();
-        let dlq_offsets = by_partition::from_pairs(pending.iter().map(|pending| (pending.partition, pending.offset)));
+        let dlq_offsets = PartitionSets::from_pairs(pending.iter().map(|pending| (pending.partition, pending.offset)));
         let targets = partitions.into_iter().map(target).collect();
         let (settled, invalidation) = steps.checkpoint();
         Ok((Intent { uid, step, size, dlq_offsets, targets, settled, invalidation, at: now() }, pending.len() as u64))

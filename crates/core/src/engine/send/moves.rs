@@ -1,6 +1,6 @@
 //! Groups sent messages into the ledger's `Move`s: one for each combination of dead-letter, source, origin and target partition.
 
-use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
+use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::{TopicId, TopicPartition};
 use crate::ledger::{Move, Origins};
 use crate::scan::selected::SelectedDeadLetter;
@@ -41,7 +41,7 @@ impl TopicIds<'_> {
 
     /// The ID of a dead letter's source topic, or the nil ID if that topic has been recreated since.
     pub fn source_id(&self, topic: &str, dlq_partition: i32, dlq_offset: i64) -> TopicId {
-        let is_recreated = by_partition::contains(self.source_recreated, dlq_partition, dlq_offset);
+        let is_recreated = self.source_recreated.contains(dlq_partition, dlq_offset);
         if is_recreated { TopicId::nil() } else { self.topic_id(topic) }
     }
 }

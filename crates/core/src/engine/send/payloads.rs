@@ -131,7 +131,7 @@ mod tests {
     ) -> String {
         let mut route = samples::route();
         if is_replaced {
-            route.replaced.insert(1, [9].into_iter().collect());
+            route.replaced.insert(1, 9);
         }
         choose(&route, &parsed(embedded), original, reread)
     }

@@ -67,7 +67,7 @@ impl Reorder {
         let lane = partitions.entry(origin.partition).or_default();
         if self.pass == Pass::Survey || lane.put_off_from.is_some_and(|from| sequence >= from) {
             lane.expected.insert(sequence);
-            self.next_pass.entry(pending.partition).or_default().insert(pending.offset);
+            self.next_pass.insert(pending.partition, pending.offset);
         } else if self.pass == Pass::Informed && lane.is_next(sequence) {
             lane.expected.remove(sequence);
             ready.push_back(pending);
@@ -83,7 +83,7 @@ impl Reorder {
             {
                 self.waiting_bytes -= size(&last);
                 lane.put_off_from = Some(sequence);
-                self.next_pass.entry(partition).or_default().insert(offset);
+                self.next_pass.insert(partition, offset);
             }
         }
     }
@@ -155,7 +155,6 @@ fn detached(mut pending: PendingDeadLetter) -> PendingDeadLetter {
 mod tests {
     use super::*;
     use crate::engine::send::dead_letters::ParsedDeadLetter;
-    use crate::kafka::offset_set::by_partition;
     use crate::kafka::{Coordinates, TopicId};
     use crate::ledger::dead_letter::Source;
     use crate::scan::selected::SelectedDeadLetter;
@@ -176,7 +175,7 @@ mod tests {
     /// Returns the origins in the order of sending, and the most bytes that waited. The dead letter at offset `deleted` is gone
     /// after the first pass.
     fn send(origins: &[i64], mut reorder: Reorder, deleted: i64) -> (Vec<i64>, usize) {
-        let mut unread = by_partition::from_pairs((0..origins.len() as i64).map(|offset| (0, offset)));
+        let mut unread = PartitionSets::from_pairs((0..origins.len() as i64).map(|offset| (0, offset)));
         let mut ready = VecDeque::new();
         let mut peak = 0;
         while !unread.is_empty() {
@@ -185,7 +184,7 @@ mod tests {
                 peak = peak.max(reorder.waiting_bytes);
             }
             unread = reorder.end_pass(&mut ready);
-            by_partition::subtract(&mut unread, &by_partition::from_pairs([(0, deleted)]));
+            unread.subtract(&PartitionSets::from_pairs([(0, deleted)]));
         }
         (ready.iter().map(|pending| origins[pending.offset as usize]).collect(), peak)
     }

@@ -3,7 +3,7 @@
 use super::moves::TopicIds;
 use crate::api::Partitioning;
 use crate::kafka::admin::{Admin, AdminError};
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::partitioner::KeyHash;
 use crate::kafka::record::Codec;
 use crate::kafka::sender::OutgoingRecord;
@@ -49,7 +49,7 @@ impl Route {
 
     /// Whether the dead letter's source coordinates no longer refer to its message.
     pub fn is_replaced(&self, dead_letter: &SelectedDeadLetter) -> bool {
-        by_partition::contains(&self.replaced, dead_letter.partition, dead_letter.offset)
+        self.replaced.contains(dead_letter.partition, dead_letter.offset)
     }
 
     /// Chooses the target partition. A message without a key that cannot keep its partition number goes to that number modulo

@@ -12,7 +12,7 @@ use crate::engine::steps::{ActiveSteps, RecordedState};
 use crate::engine::{Job, Requests, Run, RunError};
 use crate::kafka::TopicPartition;
 use crate::kafka::admin::TopicLookup;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::sender::{Acknowledgment, Rejection, SendError};
 use crate::ledger::{Entry, Intent, Move, Outcome};
 use crate::scan::selected::SelectedDeadLetter;
@@ -70,7 +70,7 @@ impl Run {
         let moves = committed_moves.get_or_init(|| batch::moves(&self.job.route, &dead_letters, &acknowledged));
         let unsent = batch::unsent(&dead_letters, &acknowledged);
         steps.builder.consume(handled, &unsent);
-        self.note_sent(moves, &skipped, handled as u64 - by_partition::count(&unsent), started);
+        self.note_sent(moves, &skipped, handled as u64 - unsent.count(), started);
         match self.phase.steps_mut() {
             Some(steps) if !unsent.is_empty() => steps.note_truncated(acknowledged.len() as u64),
             Some(steps) => steps.intended = intended.unwrap_or(steps.intended),

@@ -1,7 +1,7 @@
 //! Describes messages that cannot be sent, and how a user can exclude them. Pure.
 
 use super::route::UnknownTargetError;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::queue::format::ParseDeadLetterError;
 use crate::queue::format::broker::MAX_CONTEXT_BYTES;
@@ -61,7 +61,7 @@ pub fn explain(unsendable: &[Unsendable]) -> String {
 }
 
 pub fn offsets_of(unsendable: &[Unsendable]) -> PartitionSets {
-    by_partition::from_pairs(unsendable.iter().map(|entry| (entry.partition, entry.offset)))
+    PartitionSets::from_pairs(unsendable.iter().map(|entry| (entry.partition, entry.offset)))
 }
 
 /// Formats offsets as "7-9,12 of partition 0; 3 of partition 1". A long list ends in "...".

@@ -25,7 +25,6 @@ mod skipped;
 pub use self::cause::Cause;
 use super::hold::Hold;
 use crate::kafka::offset_set::OffsetSet;
-use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -101,6 +100,10 @@ pub struct Settlement {
 
 /// The offsets of sent messages, by target partition.
 pub type Offsets = BTreeMap<TopicPartition, OffsetSet>;
+
+fn count(offsets: &Offsets) -> u64 {
+    offsets.values().map(OffsetSet::len).sum()
+}
 
 /// Messages that are watched until each has settled, expired or been skipped. A settled message stays settled, even if
 /// the target's retention deletes it later.

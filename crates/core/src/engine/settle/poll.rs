@@ -8,7 +8,6 @@ use crate::engine::accounting::Account;
 use crate::engine::canary::{Observation, Phase};
 use crate::engine::steps::ActiveSteps;
 use crate::engine::{DlqState, Job, Requests, RunError};
-use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::Settled;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -117,8 +116,8 @@ impl ActiveSteps {
 
     fn returned_in_step(&self, account: &Account) -> u64 {
         let mut returned = account.returned_offsets().clone();
-        by_partition::subtract(&mut returned, &self.before_step);
-        count(&returned)
+        returned.subtract(&self.before_step);
+        returned.count()
     }
 
     /// Advances the settled checkpoint if every sent message has settled or returned. Without a tolerance a return ends the

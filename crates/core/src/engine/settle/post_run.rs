@@ -21,7 +21,6 @@ use crate::engine::outcome::{self, Criteria};
 use crate::engine::requests::DlqState;
 use crate::kafka::admin::AdminError;
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{LedgerError, ReplayHistory};
 use crate::time::{Millis, now};
 
@@ -100,7 +99,7 @@ impl PostRunWatch {
             outstanding.doubt = outstanding.doubt.take().or_else(|| recorded_doubt(history));
         }
         // The ledger is written before the status, so it may be ahead.
-        by_partition::subtract(&mut outstanding.unsettled, &account.unconfirmed.all());
+        outstanding.unsettled.subtract(&account.unconfirmed.all());
         Self {
             watched: WatchedMessages::new(index.offsets_of(&outstanding.unsettled), Sample::default()),
             uncertain: index.offsets_of(&account.uncertain),
@@ -124,7 +123,7 @@ impl PostRunWatch {
         let baseline = sample(&self.job, [self.watched.unsettled(), &self.uncertain]).await?;
         let Checkpoint { outstanding, is_complete, settled, .. } = &mut self.checkpoint;
         let unsettled = self.watched.unsettled().clone();
-        if !*is_complete && *settled > count(&self.account.checkpointed) && !deleted(&unsettled, &baseline).is_empty() {
+        if !*is_complete && *settled > self.account.checkpointed.count() && !deleted(&unsettled, &baseline).is_empty() {
             outstanding.doubt.get_or_insert_with(|| SETTLEMENT_UNKNOWN.into());
         }
         self.watched = WatchedMessages::new(unsettled, baseline.clone());
@@ -242,12 +241,12 @@ impl PostRunWatch {
         let account = &self.account;
         let unconfirmed = account.unconfirmed.all();
         let mut unsettled = self.index.dead_letters_at(self.watched.unsettled());
-        by_partition::subtract(&mut unsettled, &unconfirmed);
+        unsettled.subtract(&unconfirmed);
         let mut settled = account.not_returned();
-        by_partition::subtract(&mut settled, &unsettled);
-        by_partition::subtract(&mut settled, &unconfirmed);
-        let settled = count(&settled);
-        let has_unsettled = count(&unsettled) > 0;
+        settled.subtract(&unsettled);
+        settled.subtract(&unconfirmed);
+        let settled = settled.count();
+        let has_unsettled = unsettled.count() > 0;
         let have_all_returned = !has_unsettled && unconfirmed.is_empty() && settled <= self.settled_at_end;
         let failed_step = if have_all_returned { self.checkpoint.unsettled_step } else { 0 };
         let Outstanding { doubt, group_was_empty, idle_epoch, .. } = &self.checkpoint.outstanding;

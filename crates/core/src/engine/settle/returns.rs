@@ -7,7 +7,7 @@ use super::retries::{self, Retries};
 use super::sampler::WatchError;
 use crate::engine::Job;
 use crate::kafka::admin::{Admin, OffsetSpec, Topic, TopicLookup};
-use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
+use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
@@ -45,7 +45,7 @@ impl SentIndex {
     pub fn dead_letters_at(&self, offsets: &Offsets) -> PartitionSets {
         let requested = self.all_moves().filter_map(|sent_move| Some((sent_move, offsets.get(&sent_move.target)?)));
         let overlapping = requested.filter(|(sent_move, offsets)| !offsets.is_disjoint(&sent_move.target_offsets));
-        by_partition::from_pairs(overlapping.flat_map(|(sent_move, offsets)| {
+        PartitionSets::from_pairs(overlapping.flat_map(|(sent_move, offsets)| {
             sent_move
                 .pairs()
                 .filter(|(_, offset)| offsets.contains(*offset))
@@ -57,9 +57,8 @@ impl SentIndex {
     pub fn offsets_of(&self, dlq_offsets: &PartitionSets) -> Offsets {
         let mut offsets = Offsets::new();
         for sent_move in self.all_moves() {
-            let requested = sent_move
-                .pairs()
-                .filter(|(dlq_offset, _)| by_partition::contains(dlq_offsets, sent_move.dlq_partition, *dlq_offset));
+            let requested =
+                sent_move.pairs().filter(|(dlq_offset, _)| dlq_offsets.contains(sent_move.dlq_partition, *dlq_offset));
             offsets
                 .entry(sent_move.target.clone())
                 .or_default()
@@ -74,7 +73,7 @@ impl SentIndex {
         let moves = self.all_moves().filter(|sent_move| wanted.contains_key(&sent_move.dlq_partition));
         moves.flat_map(move |sent_move| {
             let Move { dlq_partition, target, .. } = sent_move;
-            let pairs = sent_move.pairs().filter(|(offset, _)| by_partition::contains(wanted, *dlq_partition, *offset));
+            let pairs = sent_move.pairs().filter(|(offset, _)| wanted.contains(*dlq_partition, *offset));
             pairs.map(|(offset, sent_to)| {
                 ((*dlq_partition, offset), Coordinates::new(&target.topic, target.partition, sent_to))
             })
@@ -250,7 +249,7 @@ impl ReturnWatcher {
             }
         };
         cursor.read(&job.queue.admin, &job.queue.settings, visit).await?;
-        for (replayed, target) in sent.targets_of(&by_partition::from_pairs(by_headers.keys().copied())) {
+        for (replayed, target) in sent.targets_of(&PartitionSets::from_pairs(by_headers.keys().copied())) {
             let dead_letter = by_headers.remove(&replayed);
             returned.extend(dead_letter.map(|dead_letter| Returned {
                 replayed,

@@ -3,7 +3,6 @@
 use super::offsets::{Offsets, Sample, SettlingKind, WatchedMessages};
 use super::returns::SentIndex;
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{Entry, ReplayHistory, Unconfirmed};
 use crate::time::now;
 
@@ -37,7 +36,7 @@ impl UnconfirmedMessages {
         };
         if is_in_doubt {
             for offsets in [watched.passed(sample), deleted(watched.unsettled(), sample)] {
-                by_partition::add(&mut found.skipped, &index.dead_letters_at(&offsets));
+                found.skipped.add(&index.dead_letters_at(&offsets));
             }
         }
         found
@@ -45,25 +44,25 @@ impl UnconfirmedMessages {
 
     /// Adds the messages that are not listed yet. A listed message keeps its cause.
     pub fn add(&mut self, other: &Self) {
-        by_partition::add(&mut self.expired, &other.expired);
-        by_partition::subtract(&mut self.expired, &self.skipped);
-        by_partition::add(&mut self.skipped, &other.skipped);
-        by_partition::subtract(&mut self.skipped, &self.expired);
+        self.expired.add(&other.expired);
+        self.expired.subtract(&self.skipped);
+        self.skipped.add(&other.skipped);
+        self.skipped.subtract(&self.expired);
     }
 
     pub fn remove(&mut self, messages: &PartitionSets) {
-        by_partition::subtract(&mut self.expired, messages);
-        by_partition::subtract(&mut self.skipped, messages);
+        self.expired.subtract(messages);
+        self.skipped.subtract(messages);
     }
 
     pub fn all(&self) -> PartitionSets {
         let mut all = self.expired.clone();
-        by_partition::add(&mut all, &self.skipped);
+        all.add(&self.skipped);
         all
     }
 
     pub fn is_empty(&self) -> bool {
-        count(&self.expired) + count(&self.skipped) == 0
+        self.expired.count() + self.skipped.count() == 0
     }
 
     pub fn to_entry(&self, uid: &str) -> Entry {

@@ -10,7 +10,6 @@ use crate::engine::settle::offsets::{Cause, Sample, WatchedMessages};
 use crate::engine::settle::targets::sample;
 use crate::engine::{Job, RunError};
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{Invalidation, Outcome, ReplayHistory, Settled};
 use std::collections::BTreeMap;
 
@@ -21,8 +20,8 @@ impl ActiveSteps {
         let current =
             sample(job, &history.sent_moves().map(|(sent_move, ..)| sent_move.target.clone()).collect()).await?;
         let (mut watched, mut earlier) = restore_watched(history, &current);
-        let skipped = count(&job.start.skipped);
-        let selected = count(&account.selected) - skipped;
+        let skipped = job.start.skipped.count();
+        let selected = account.selected.count() - skipped;
         let prior = account.prior_progress(history, skipped);
         let mut canary = Canary::resume(job.policy, selected, job.settling_group.is_some(), prior, clock.now());
         restore_invalidation(history, &mut watched, &mut earlier);
@@ -88,8 +87,8 @@ fn watch_sent(watched: &mut WatchedMessages, outcome: &Outcome, settled: Option<
     match settled {
         Some(settled) if outcome.batch < settled.batches => {
             let mut messages = dead_letters(&outcome.moves);
-            by_partition::subtract(&mut messages, &settled.returned);
-            watched.add_settled(count(&messages));
+            messages.subtract(&settled.returned);
+            watched.add_settled(messages.count());
         }
         _ => target_offsets(&outcome.moves).for_each(|(partition, offsets)| watched.add(partition, offsets)),
     }
@@ -103,7 +102,7 @@ fn earlier_steps(history: &ReplayHistory, current: &Sample) -> Vec<Step> {
         let begin = || (Step::begin(outcome.step, 0, outcome.at), WatchedMessages::default());
         let (step, watched) = steps.entry(outcome.step).or_insert_with(begin);
         step.sent += outcome.moves.iter().map(|sent_move| sent_move.dlq_offsets.len()).sum::<u64>();
-        step.left_out += count(&outcome.skipped);
+        step.left_out += outcome.skipped.count();
         step.size = step.sent + step.left_out;
         watch_sent(watched, outcome, recorded_settlement(history));
     }
@@ -186,14 +185,14 @@ mod tests {
 
     #[test]
     fn recorded_returns_do_not_count_as_settled() {
-        let returned = by_partition::from_pairs([(0, 101), (0, 110), (0, 111)]);
+        let returned = PartitionSets::from_pairs([(0, 101), (0, 110), (0, 111)]);
         let settled = Some(Settled { batches: 2, watch_starts: vec![], returned });
         let mut history = ReplayHistory::default();
         history.intent = Some(Intent { step: 2, settled, ..Intent::default() });
         history.outcomes = vec![outcome(1, 0, 100), outcome(2, 1, 110)];
         let (last, earlier) = restore_watched(&history, &Sample::default());
         assert_eq!((last.settlement().settled, earlier.settlement().settled), (8, 9));
-        assert_eq!(count(&before_last_step(&history)), 10);
+        assert_eq!(before_last_step(&history).count(), 10);
         let steps = earlier_steps(&history, &Sample::default());
         assert_eq!((steps[0].settled, steps[0].returned, steps[0].end), (9, 1, Some(StepVerdict::Settled)));
     }

@@ -8,7 +8,6 @@ use crate::engine::progress::SUSPENDED_MESSAGE;
 use crate::engine::settle::offsets::Cause;
 use crate::engine::settle::poll::PollContext;
 use crate::engine::{DlqState, Run, RunError, StepCounts, outcome};
-use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{Entry, Intent};
 use crate::time::now;
 use futures::FutureExt;
@@ -89,13 +88,13 @@ impl Run {
             steps.canary.record_step_started(number, size, steps.clock.now());
             steps.intended = 0;
             steps.before_step = self.account.sent.clone();
-            by_partition::add(&mut steps.before_step, &self.account.uncertain);
+            steps.before_step.add(&self.account.uncertain);
         }
     }
 
     pub fn publish_action(&self, action: &Action) {
-        let sent = count(&self.account.sent);
-        let selected = count(&self.account.selected);
+        let sent = self.account.sent.count();
+        let selected = self.account.selected.count();
         let throttled = self.job.queue.throttle_reason().map(String::from);
         let (reason, activity, mut notes) = match action {
             Action::BeginStep { .. } | Action::Send { .. } => (Reason::Sending, "sending".into(), vec![throttled]),

@@ -1,7 +1,7 @@
 //! Sample observations for tests.
 
 use super::{GroupInfo, Observed};
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::share_groups::GroupKind;
 use crate::kafka::{TopicPartition, config};
 use crate::ledger::History;
@@ -18,12 +18,12 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> Observed {
     for (name, range) in selected {
         let source = TopicPartition::new(*name, 0);
         let dead_letters = PartitionSets::from([(0, range.clone().collect())]);
-        by_partition::add(&mut scan.selected, &dead_letters);
+        scan.selected.add(&dead_letters);
         scan.selected_by_source.insert(source.clone(), dead_letters);
         topics.insert(source.topic.clone(), topic_info(name, 0..100, &[]));
         offsets.insert(source, Some(0));
     }
-    scan.messages = by_partition::count(&scan.selected);
+    scan.messages = scan.selected.count();
     scan.dead_letters = scan.messages;
     let configs = configs(&[(config::TOPIC_NAME, "dlq.orders"), (config::OFFSET_RESET, "earliest")]);
     let group = GroupInfo { kind: Some(GroupKind::Share), configs, losses: Vec::new(), share: None, offsets };

@@ -2,7 +2,6 @@
 
 use crate::api::{self, EditPreview, MAX_EDIT_FAILURES, MAX_FILTER_REPORT_CHARS, PartitionRanges, Unmatched, clip};
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::offset_set::by_partition::{self, count};
 use crate::preview::left_out;
 use crate::scan::edit::pass::EditResult;
 use crate::signed;
@@ -14,10 +13,10 @@ pub fn preview(edit: &EditResult) -> EditPreview {
     };
     EditPreview {
         digest: edit.digest.clone(),
-        changed: signed(count(&edit.changed)),
-        unchanged: signed(count(&edit.unchanged)),
-        already_edited: signed(count(&edit.already_edited)),
-        failed: signed(count(&edit.failed)),
+        changed: signed(edit.changed.count()),
+        unchanged: signed(edit.unchanged.count()),
+        already_edited: signed(edit.already_edited.count()),
+        failed: signed(edit.failed.count()),
         failures: edit.causes_by_count().into_iter().take(MAX_EDIT_FAILURES).map(failure).collect(),
         changed_sample: sample(&edit.changed),
         failed_sample: sample(&edit.failed),
@@ -26,7 +25,7 @@ pub fn preview(edit: &EditResult) -> EditPreview {
 
 fn sample(dead_letters: &PartitionSets) -> Vec<PartitionRanges> {
     let all = dead_letters.iter().flat_map(|(partition, offsets)| offsets.iter().map(|offset| (*partition, offset)));
-    left_out::first_ranges(&by_partition::from_pairs(all.take(api::KEPT_PREVIEW_ROWS))).0
+    left_out::first_ranges(&PartitionSets::from_pairs(all.take(api::KEPT_PREVIEW_ROWS))).0
 }
 
 /// The edit's part of the preview's summary.

@@ -17,8 +17,7 @@ pub use safety::ledger_unwritable_message;
 
 use crate::api::{Action, OnUnsendable, Problem, ProblemType};
 use crate::api::{Remedy, SpecField};
-use crate::kafka::offset_set::by_partition::count;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use rule::MessageProblem;
 
 pub struct Evaluation {
@@ -101,10 +100,10 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
     let always_skipped = always_skipped(input);
     let mut unsendable = always_skipped.clone();
     for entry in &message_problems {
-        by_partition::add(&mut unsendable, &entry.dead_letters);
+        unsendable.add(&entry.dead_letters);
     }
     // Skipping does not help if nothing would be left to send, and a dismissal sends nothing anyway.
-    let sendable = messages.saturating_sub(count(&unsendable));
+    let sendable = messages.saturating_sub(unsendable.count());
     let can_skip = !message_problems.is_empty() && sendable > 0 && spec.action != Action::Dismiss;
     let skips = can_skip && spec.on_unsendable == OnUnsendable::Skip;
     let mut problems = Vec::new();
@@ -129,12 +128,12 @@ fn always_skipped(input: &RuleInput<'_>) -> PartitionSets {
     let (spec, scan) = (input.request.spec, &input.observed.scan);
     let mut skipped = PartitionSets::new();
     if spec.action != Action::Dismiss {
-        by_partition::add(&mut skipped, &scan.compacted_away);
+        skipped.add(&scan.compacted_away);
     }
     if let Some(edit) = &scan.edit
         && spec.edit.as_ref().is_some_and(|edit| edit.skip_unchanged)
     {
-        by_partition::add(&mut skipped, &edit.unchanged);
+        skipped.add(&edit.unchanged);
     }
     skipped
 }

@@ -3,7 +3,6 @@
 use crate::api::text::{counted, pluralize};
 use crate::api::{FilterReport, Preview, clip};
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::offset_set::by_partition::count;
 use crate::scan::result::ScanResult;
 
 /// The schema's limit for `status.preview.summary`.
@@ -38,7 +37,7 @@ pub fn scope(scan: &ScanResult, preview: &Preview, skipped: &PartitionSets, runn
     let other_open = preview.other_open.unwrap_or(0).unsigned_abs();
     let mut parts = Vec::new();
     let total = counted(scan.messages, "message");
-    parts.push(match (scan.messages, count(skipped)) {
+    parts.push(match (scan.messages, skipped.count()) {
         (0, _) if problems.is_empty() && scan.unconfirmed_before + other_open == 0 => {
             "no dead letter matches: nothing to do".into()
         }

@@ -3,7 +3,6 @@
 use super::input::{PreviewRequest, target_topic};
 use crate::api::{GroupType, PreviewTarget, TargetGroup};
 use crate::kafka::TopicPartition;
-use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::share_groups::{GroupKind, Reader};
 use crate::preview::observe::{GroupInfo, Observed};
 use crate::scan::topics::TopicInfo;
@@ -45,12 +44,12 @@ fn sole_group(readers: &[&Reader]) -> Option<String> {
 pub fn targets(request: &PreviewRequest<'_>, observed: &Observed, settling_group: Option<&str>) -> Vec<PreviewTarget> {
     let mut messages: BTreeMap<&str, u64> = BTreeMap::new();
     for (source, dead_letters) in &observed.scan.selected_by_source {
-        *messages.entry(target_topic(request.spec).unwrap_or(&source.topic)).or_default() += count(dead_letters);
+        *messages.entry(target_topic(request.spec).unwrap_or(&source.topic)).or_default() += dead_letters.count();
     }
     if let Some(target) = target_topic(request.spec)
         && !observed.scan.without_source.is_empty()
     {
-        *messages.entry(target).or_default() += count(&observed.scan.without_source);
+        *messages.entry(target).or_default() += observed.scan.without_source.count();
     }
     messages.into_iter().map(|(topic, count)| preview_target(observed, settling_group, topic, count)).collect()
 }

@@ -1,7 +1,7 @@
 //! Tries an edit on every selected message, for a preview. Only the offsets of each outcome are kept.
 
 use super::{Applied, EditFailure, Editable, Editor};
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Fetched, Fetcher, Order, Reader};
 use crate::kafka::record::{Header, Record};
 use crate::kafka::{Coordinates, Isolation};
@@ -59,7 +59,7 @@ pub struct EditPass<'a> {
 impl EditPass<'_> {
     pub async fn run(&self) -> Result<EditResult, ScanError> {
         let Scope { settings, dead_letter_topic, payloads, .. } = *self.scope;
-        let spans = by_partition::spans(&self.scan.selected);
+        let spans = self.scan.selected.spans();
         let mut reader =
             Reader::open(settings, dead_letter_topic, spans, Isolation::ReadUncommitted, Order::ByPartition);
         let fetcher = Fetcher::new(settings);
@@ -89,7 +89,7 @@ impl EditPass<'_> {
     }
 
     fn select(&self, record: Record) -> Option<Selected> {
-        if !by_partition::contains(&self.scan.selected, record.partition, record.offset) {
+        if !self.scan.selected.contains(record.partition, record.offset) {
             return None;
         }
         let dead_letter = self.scope.format.parse(&record).ok()?;
@@ -114,7 +114,7 @@ impl EditPass<'_> {
     fn resolve(&self, (record, dead_letter): Selected, originals: &Fetched<Record>) -> Option<Editable> {
         let DeadLetter { partition, offset, .. } = dead_letter;
         let source = dead_letter.source.record();
-        let is_replaced = by_partition::contains(&self.scan.from_other_topics, partition, offset);
+        let is_replaced = self.scan.from_other_topics.contains(partition, offset);
         let claim = PositionClaim::new(&dead_letter, dead_letter.has_payload.then(|| fingerprint(&record)));
         let original = originals.get(source);
         let record = match claim.resolve_again(original, is_replaced).payload {
@@ -174,7 +174,7 @@ impl SizeCheck {
 
 impl EditResult {
     fn add(&mut self, (partition, offset): (i32, i64), verdict: Verdict) {
-        let insert = |offsets: &mut PartitionSets| _ = offsets.entry(partition).or_default().insert(offset);
+        let insert = |offsets: &mut PartitionSets| _ = offsets.insert(partition, offset);
         match verdict {
             Verdict::Changed { fits, again } => {
                 insert(&mut self.changed);
@@ -208,8 +208,8 @@ impl EditResult {
 impl ScanResult {
     /// Adds the result of an edit. The size of a changed message's original no longer matters.
     pub fn add_edit(&mut self, edit: EditResult) {
-        by_partition::subtract(&mut self.too_large, &edit.changed);
-        by_partition::add(&mut self.too_large, &edit.too_large);
+        self.too_large.subtract(&edit.changed);
+        self.too_large.add(&edit.too_large);
         self.edit = Some(edit);
     }
 }

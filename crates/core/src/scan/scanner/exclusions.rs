@@ -3,7 +3,7 @@
 
 use super::{Candidate, Scanner};
 use crate::kafka::Span;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Order;
 use crate::kafka::record::Record;
 use crate::scan::classifier::Fetch;
@@ -14,10 +14,10 @@ use crate::scan::scope::ScanError;
 impl Scanner<'_> {
     /// Excludes the messages of these dead letters from the scan that follows.
     pub async fn exclude(&mut self, offsets: &PartitionSets) -> Result<(), ScanError> {
-        let mut reader = self.open(by_partition::spans(offsets), Order::ByPartition);
+        let mut reader = self.open(offsets.spans(), Order::ByPartition);
         while let Some(records) = reader.next_batch().await {
             let mut records = records?;
-            records.retain(|record| by_partition::contains(offsets, record.partition, record.offset));
+            records.retain(|record| offsets.contains(record.partition, record.offset));
             let excluded = records
                 .iter()
                 .filter_map(|record| Some((self.classifier.scope.format.parse(record).ok()?, self.content(record))));

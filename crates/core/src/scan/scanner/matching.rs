@@ -2,7 +2,7 @@
 
 use super::reading::Parsed;
 use super::{Candidate, Content, Scanner};
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::DeadLetter;
@@ -98,7 +98,7 @@ impl Scanner<'_> {
     fn skip_as_previewed(&mut self, message: &Message) -> bool {
         let dead_letter = &message.dead_letter;
         let skipped = &self.classifier.scope.skipped;
-        let is_in = |offsets| by_partition::contains(offsets, dead_letter.partition, dead_letter.offset);
+        let is_in = |offsets| offsets.contains(dead_letter.partition, dead_letter.offset);
         if message.state == State::InDoubt || is_in(&skipped.in_doubt) {
             self.result.needs_recovery |= message.state == State::InDoubt;
             self.result.skip_in_doubt(dead_letter);
@@ -146,11 +146,11 @@ impl Remainder {
         let mut unconfirmed = replay.uncertain_offsets();
         let mut unsent = start.selected.clone();
         for handled in [&replay.sent(), &replay.dismissed(), &unconfirmed] {
-            by_partition::subtract(&mut unsent, handled);
+            unsent.subtract(handled);
         }
         if let Some(entry) = &replay.unconfirmed {
-            by_partition::add(&mut unconfirmed, &entry.expired);
-            by_partition::add(&mut unconfirmed, &entry.skipped);
+            unconfirmed.add(&entry.expired);
+            unconfirmed.add(&entry.skipped);
         }
         Ok(Self { uid: start.uid.clone(), unsent, unconfirmed })
     }
@@ -167,5 +167,5 @@ impl Remainder {
 }
 
 fn has(offsets: &PartitionSets, dead_letter: &DeadLetter) -> bool {
-    by_partition::contains(offsets, dead_letter.partition, dead_letter.offset)
+    offsets.contains(dead_letter.partition, dead_letter.offset)
 }

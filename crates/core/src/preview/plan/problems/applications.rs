@@ -5,7 +5,6 @@ use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::text::pluralize;
 use crate::api::{CommitOrder, DeadLetterFormat, Problem, ProblemType};
 use crate::api::{Remedy, SpecField};
-use crate::kafka::offset_set::by_partition::count;
 use crate::preview::plan::input::target_topic;
 
 /// The endings of the topics that Kafka Streams creates for an application.
@@ -58,7 +57,7 @@ pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 /// The warning for copies that would be sent. Unlike a broker's, they have their headers.
 pub(super) fn copies_sent(input: &RuleInput<'_>) -> Vec<Problem> {
     let scan = &input.observed.scan;
-    let (subtype, count, message) = match count(&scan.inexact) {
+    let (subtype, count, message) = match scan.inexact.count() {
         _ if input.observed.application.is_none() => return Vec::new(),
         0 => (
             "ExactCopy",

@@ -5,7 +5,6 @@ use crate::api::Remedy;
 use crate::api::text::pluralize;
 use crate::api::{Action, Problem, ProblemType};
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{Start, StartedReplay};
 use crate::preview::plan::input::target_topic;
 
@@ -37,8 +36,8 @@ pub(super) fn edit_failed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 /// An edit that changes nothing usually has a mistyped path or header name.
 pub(super) fn edit_unused(input: &RuleInput<'_>) -> Vec<Problem> {
     let Some(edit) = &input.observed.scan.edit else { return Vec::new() };
-    let unchanged = count(&edit.unchanged);
-    if unchanged == 0 || count(&edit.changed) + count(&edit.already_edited) > 0 {
+    let unchanged = edit.unchanged.count();
+    if unchanged == 0 || edit.changed.count() + edit.already_edited.count() > 0 {
         return Vec::new();
     }
     let message = "the edit changes none of the messages; check its paths and header names".into();
@@ -47,7 +46,7 @@ pub(super) fn edit_unused(input: &RuleInput<'_>) -> Vec<Problem> {
 
 /// A rule such as one that adds a prefix corrupts a message that already has it.
 pub(super) fn edited_before(input: &RuleInput<'_>) -> Vec<Problem> {
-    let count = input.observed.scan.edit.as_ref().map_or(0, |edit| count(&edit.changed_again));
+    let count = input.observed.scan.edit.as_ref().map_or(0, |edit| edit.changed_again.count());
     let message = format!(
         "{count} <message|messages> returned from a replay with another edit, and this edit changes the edited <version|versions>; check the differences"
     );
@@ -66,9 +65,9 @@ pub(super) fn edit_unfinished(input: &RuleInput<'_>) -> Vec<Problem> {
     {
         let start = replay.start();
         let mut unsent = intersection(&input.observed.scan.selected, &start.selected);
-        by_partition::subtract(&mut unsent, &start.skipped);
-        by_partition::subtract(&mut unsent, &replay.sent_or_uncertain_to(start.destination.topic.as_deref()));
-        if let count @ 1.. = count(&unsent) {
+        unsent.subtract(&start.skipped);
+        unsent.subtract(&replay.sent_or_uncertain_to(start.destination.topic.as_deref()));
+        if let count @ 1.. = unsent.count() {
             let message = format!(
                 "{} was to send {count} of these messages with an edit, and this replay sends <it|them> unedited; to keep the edit, continue that replay instead",
                 start.name
@@ -109,7 +108,7 @@ pub(super) fn other_version_sent(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let mut dead_letters = PartitionSets::new();
     for replay in input.observed.history.replays().filter(|replay| replay.is_for_group(input.request.group)) {
         if !has_same_edit(input, replay.start()) {
-            by_partition::add(&mut dead_letters, &sent_differently(input, &replay));
+            dead_letters.add(&sent_differently(input, &replay));
         }
     }
     unsendable("OtherVersionSent", &dead_letters, "state the same edit as then", |count| {
@@ -129,18 +128,18 @@ fn sent_differently(input: &RuleInput<'_>, replay: &StartedReplay) -> PartitionS
         // Other dead letters of those messages hold the original too, unless they are newer than the replay.
         for (partition, offsets) in scan.replayed_by.get(&start.uid).into_iter().flatten() {
             let end = start.dead_letter_ends.get(partition).copied().unwrap_or(0);
-            sent.entry(*partition).or_default().union_with(&offsets.within(0, end));
+            sent.partition_mut(*partition).union_with(&offsets.within(0, end));
         }
     }
     let changed = scan.edit.as_ref().map(|edit| intersection(&sent, &edit.changed)).unwrap_or_default();
     let mut unconfirmed = replay.uncertain_offsets();
     for offsets in replay.unconfirmed.iter().flat_map(|entry| [&entry.expired, &entry.skipped]) {
-        by_partition::add(&mut unconfirmed, offsets);
+        unconfirmed.add(offsets);
     }
     // A user who resends an unconfirmed message has found that it was not processed, and may edit it again.
     let edited_again = intersection(&changed, &unconfirmed);
     let mut conflicts = if start.edit.is_some() { sent } else { changed };
-    by_partition::subtract(&mut conflicts, &edited_again);
+    conflicts.subtract(&edited_again);
     conflicts
 }
 
@@ -150,8 +149,8 @@ fn has_same_edit(input: &RuleInput<'_>, start: &Start) -> bool {
 
 fn intersection(first: &PartitionSets, second: &PartitionSets) -> PartitionSets {
     let mut only_first = first.clone();
-    by_partition::subtract(&mut only_first, second);
+    only_first.subtract(second);
     let mut both = first.clone();
-    by_partition::subtract(&mut both, &only_first);
+    both.subtract(&only_first);
     both
 }

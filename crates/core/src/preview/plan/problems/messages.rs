@@ -6,7 +6,6 @@ use crate::api::{PreviewTarget, ProblemType};
 use crate::api::{Remedy, SpecField};
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::offset_set::by_partition::{self, count};
 use crate::preview::plan::input::target_topic;
 use crate::queue::format::broker::MAX_CONTEXT_BYTES;
 use crate::scan::result::SuspectedReplacements;
@@ -168,8 +167,8 @@ pub(super) fn grant(acls: &str, topic: &str) -> Remedy {
 
 fn without<'a>(offsets: &PartitionSets, others: impl IntoIterator<Item = &'a PartitionSets>) -> PartitionSets {
     let mut remaining = offsets.clone();
-    for (partition, other) in others.into_iter().flatten() {
-        remaining.entry(*partition).or_default().subtract(other);
+    for other in others {
+        remaining.subtract(other);
     }
     remaining
 }
@@ -249,14 +248,14 @@ pub(super) fn for_target(
         Some(_) => input.observed.scan.selected.clone(),
         None => dead_letters_from(input, |source| source.topic == target.topic),
     };
-    MessageProblem { problem: problem(type_, count(&dead_letters), message), dead_letters }
+    MessageProblem { problem: problem(type_, dead_letters.count(), message), dead_letters }
 }
 
 pub(super) fn dead_letters_from(input: &RuleInput<'_>, matches: impl Fn(&TopicPartition) -> bool) -> PartitionSets {
     let mut dead_letters = PartitionSets::new();
     for (source, offsets) in &input.observed.scan.selected_by_source {
         if matches(source) {
-            by_partition::add(&mut dead_letters, offsets);
+            dead_letters.add(offsets);
         }
     }
     dead_letters

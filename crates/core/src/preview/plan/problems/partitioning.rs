@@ -4,7 +4,6 @@ use super::rule::{RuleInput, if_any, problem};
 use crate::api::text::pluralize;
 use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType};
 use crate::api::{Remedy, SpecField};
-use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::partitioner::KeyHash;
 use crate::preview::plan::input::{key_hash, target_topic};
 
@@ -89,7 +88,7 @@ impl<'a> Placement<'a> {
             let earlier_count = earlier_layouts.get(source.topic.as_str()).map(|layout| layout.partitions as usize);
             let earlier_count = earlier_count.filter(|count| (source.partition as usize) < *count);
             let flow = Flow {
-                messages: count(dead_letters),
+                messages: dead_letters.count(),
                 has_keys: scan.keys.may_have_any(source),
                 source_partition: source.partition as usize,
                 source_partitions: earlier_count.or(partitions(&source.topic)),

@@ -3,11 +3,10 @@
 use super::rule::{MessageProblem, RuleInput, if_any, problem};
 use crate::api::text::pluralize;
 use crate::api::{Problem, ProblemType, Remedy, SpecField};
-use crate::kafka::offset_set::by_partition::count;
 
 /// Only a warning, because the rules for copies and for messages without one decide whether the replay is blocked.
 pub(super) fn positions_differ(input: &RuleInput<'_>) -> Vec<Problem> {
-    if_any(count(&input.observed.scan.misplaced), |count| {
+    if_any(input.observed.scan.misplaced.count(), |count| {
         let message = format!(
             "the source <position|positions> in {count} dead <letter does|letters do> not match the <record|records> there, as after a migration that shifted the offsets. <That record is|Those records are> never sent, so only a dead letter's own copy can be"
         );

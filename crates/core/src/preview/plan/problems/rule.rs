@@ -5,7 +5,6 @@ use crate::api::text::pluralize;
 use crate::api::{PreviewTarget, Problem, ProblemType};
 use crate::engine::canary::Policy;
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::offset_set::by_partition::count;
 use crate::preview::observe::Observed;
 use crate::preview::plan::input::PreviewRequest;
 use crate::scan::select::exclusion;
@@ -28,7 +27,7 @@ pub(super) struct MessageProblem {
 impl MessageProblem {
     /// Returns `None` if there are no dead letters. `cause` receives their count, and is pluralized by it.
     pub fn new(type_: ProblemType, dead_letters: &PartitionSets, cause: impl FnOnce(u64) -> String) -> Option<Self> {
-        let count = count(dead_letters);
+        let count = dead_letters.count();
         (count > 0).then(|| Self {
             problem: problem(type_, count, pluralize(count, &cause(count))),
             dead_letters: dead_letters.clone(),

@@ -7,7 +7,6 @@ use crate::api::text::pluralize;
 use crate::api::{Canary, Problem, ProblemType, Target};
 use crate::api::{RECEIVED_SINCE, Remedy, SpecField};
 use crate::engine::canary::Policy;
-use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::offset_set::parse_ranges;
 use crate::preview::observe::RequiredHeaders;
 use crate::scan::newer_records::MAX_MESSAGES;
@@ -35,7 +34,7 @@ pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
 
 pub(super) fn received_since(input: &RuleInput<'_>) -> Vec<Problem> {
     let Some(received) = &input.observed.received else { return Vec::new() };
-    if_any(count(&received.dead_letters), |count| {
+    if_any(received.dead_letters.count(), |count| {
         let message = format!(
             "group {} has received {count} of the messages since, through the replay {}, and <it|they> did not fail again. Replaying would deliver <it|them> A SECOND TIME; dismiss <it|them> instead",
             input.request.group, received.replay
@@ -82,7 +81,7 @@ pub(super) fn headers_lost(input: &RuleInput<'_>) -> Vec<Problem> {
         return Vec::new();
     }
     if_any(scan.embedded_only, |embedded| {
-        let replaced = match count(&scan.replaced_with_embedded) {
+        let replaced = match scan.replaced_with_embedded.count() {
             0 => String::new(),
             replaced => format!("; for {replaced} of them, the topic was recreated"),
         };
@@ -204,7 +203,7 @@ fn old_records_problem(topic: &str, info: &TopicInfo, age_millis: i64) -> Option
 }
 
 pub(super) fn superseded(input: &RuleInput<'_>) -> Vec<Problem> {
-    if_any(count(&input.observed.scan.compacted_away), |count| {
+    if_any(input.observed.scan.compacted_away.count(), |count| {
         let message = format!(
             "{count} <message is|messages are> superseded: compaction removed <it|them> because <a newer record has the same key|newer records have the same keys>. <It is|They are> skipped, and stay<s|> open until you dismiss <it|them>"
         );
@@ -231,7 +230,7 @@ pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<Problem> {
         );
         return vec![Problem { blocking: true, ..problem(ProblemType::NewerRecordSameKey, 0, message) }];
     }
-    if_any(count(&superseded.dead_letters), |count| {
+    if_any(superseded.dead_letters.count(), |count| {
         let mut names: Vec<_> = superseded.examples.iter().map(ToString::to_string).collect();
         if count > names.len() as u64 {
             names.push("...".into());
