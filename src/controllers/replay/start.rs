@@ -262,7 +262,7 @@ fn explain_loss(object: &DLQReplay, ledger: &Ledger, loss: &str) -> String {
 pub fn explain_change(before: &Preview, after: &Preview, observed: &Observed) -> String {
     let taken_at = before.taken_at.0.as_millisecond();
     // `takenAt` is truncated to seconds, so a replay within that second may have come before the preview.
-    let later_replay = observed.scan.last_replay.as_ref().filter(|last| last.at >= taken_at + 1000);
+    let later_replay = observed.scan.earlier.last.as_ref().filter(|last| last.at >= taken_at + 1000);
     let cause = if after.messages > before.messages {
         // Nothing else can add messages within the same bounds.
         "some could not be selected then, because another replay was about to send them or reading their records was denied"

@@ -11,8 +11,10 @@ const MAX_RANGE_BYTES: usize = 8 << 10;
 
 /// Returns `None` if the scan skipped nothing, or more than fits in a status.
 pub fn record(scan: &ScanResult) -> Option<LeftOut> {
-    let left_out =
-        LeftOut { in_doubt: encode(&scan.in_doubt_offsets)?, without_record: encode(&scan.phantom_offsets)? };
+    let left_out = LeftOut {
+        in_doubt: encode(&scan.skipped.in_doubt_offsets)?,
+        without_record: encode(&scan.skipped.phantom_offsets)?,
+    };
     (left_out != LeftOut::default()).then_some(left_out)
 }
 
@@ -53,8 +55,8 @@ mod tests {
 
     fn scan(skips: &PreviewSkips) -> ScanResult {
         let mut scan = ScanResult::default();
-        scan.in_doubt_offsets = skips.in_doubt.clone();
-        scan.phantom_offsets = skips.phantoms.clone();
+        scan.skipped.in_doubt_offsets = skips.in_doubt.clone();
+        scan.skipped.phantom_offsets = skips.phantoms.clone();
         scan
     }
 

@@ -165,7 +165,7 @@ pub async fn observe(request: Request<'_>, backlogs: &Backlogs, queue: &Queue) -
     let topics = scanner.classifier.topics;
     let scan = scanner.result;
     let received = scanner.deliveries.received(&scope, &past.lineage, &topics).await?;
-    let others = if scans_all && scan.unconfirmed_before + scan.in_doubt == 0 {
+    let others = if scans_all && scan.skipped.unconfirmed + scan.skipped.in_doubt == 0 {
         Some(OtherMessages { newest_failure: scan.newest_failure, ..OtherMessages::default() })
     } else {
         backlogs.count_within(queue, COUNT_TIMEOUT).await.map(|open| other_messages(&open, &scan))
@@ -173,7 +173,9 @@ pub async fn observe(request: Request<'_>, backlogs: &Backlogs, queue: &Queue) -
     let targets = targets(&scope, &scan);
     let superseded = match skipped {
         Some(skipped) => skipped,
-        None => scan.keys.superseded(scope.settings, &topics, &past.lineage, Search::Compacted(&targets)).await?,
+        None => {
+            scan.keys.messages.superseded(scope.settings, &topics, &past.lineage, Search::Compacted(&targets)).await?
+        }
     };
     let readers = if targets.is_empty() { Vec::new() } else { admin.readers(&targets).await? };
     let partitions = partitions(&topics, &targets);
@@ -186,7 +188,7 @@ pub async fn observe(request: Request<'_>, backlogs: &Backlogs, queue: &Queue) -
         has_original_timestamps: has_original_timestamps(&scope).await?,
         application: application::observe(queue, &committed, &readers, &targets).await?,
         cluster_id: cluster.id,
-        required_headers: required_headers::find(scope.settings, &scan.embedded_by_topic, &topics).await?,
+        required_headers: required_headers::find(scope.settings, &scan.payloads.embedded_by_topic, &topics).await?,
         dormant: dormant::find(admin, &readers, &partitions).await?,
         verification: verification(admin).await?,
         dead_letter_topics: look_up(admin, &dead_letter_topic_names).await?,
@@ -232,7 +234,7 @@ async fn scan<'a>(
 
 fn other_messages(open: &OpenMessages, scan: &ScanResult) -> OtherMessages {
     let others = open.messages.count_without(&scan.seen);
-    let unconfirmed = open.unconfirmed.saturating_sub(scan.unconfirmed).min(others);
+    let unconfirmed = open.unconfirmed.saturating_sub(scan.earlier.unconfirmed).min(others);
     OtherMessages { open: others, unconfirmed, newest_failure: open.newest_failure }
 }
 

@@ -93,7 +93,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
         other_unconfirmed: observed.others.map(|others| signed(others.unconfirmed)).filter(|count| *count > 0),
         last_failure_time: last_failure_time(observed),
         received: observed.received.as_ref().map(received),
-        filters: observed.scan.filters.clone().map(without_unchecked_paths),
+        filters: observed.scan.matching.filters.clone().map(without_unchecked_paths),
         edit: observed.scan.edit.as_ref().map(edit::preview),
         breakdown: breakdown(&observed.scan),
         already_replayed: already_replayed(&observed.scan),
@@ -163,7 +163,7 @@ fn token(request: &PreviewRequest<'_>, observed: &Observed) -> Result<String, se
         target: &json!(request.spec.target),
         bounds: &observed.bounds,
         offsets: &observed.scan.selected,
-        replayed: includes_replayed.then_some(&observed.scan.replayed_by),
+        replayed: includes_replayed.then_some(&observed.scan.earlier.replayed_by),
         edit: request.spec.edit.as_ref(),
     })
 }
@@ -195,13 +195,13 @@ fn breakdown(scan: &ScanResult) -> Vec<api::BreakdownRow> {
         hour: time(group.hour),
         count: signed(count),
     };
-    scan.breakdown(api::KEPT_PREVIEW_ROWS).into_iter().map(row).collect()
+    scan.breakdown.most_frequent(api::KEPT_PREVIEW_ROWS).into_iter().map(row).collect()
 }
 
 fn already_replayed(scan: &ScanResult) -> Option<api::AlreadyReplayed> {
-    let last = scan.last_replay.as_ref()?;
+    let last = scan.earlier.last.as_ref()?;
     Some(api::AlreadyReplayed {
-        messages: signed(scan.selected_again()),
+        messages: signed(scan.earlier.selected_again()),
         last_time: Some(time(last.at)),
         last_replay: Some(last.replay.name.clone()),
     })
@@ -217,9 +217,9 @@ fn received(received: &Received) -> api::Received {
 
 fn payload(scan: &ScanResult) -> api::Payload {
     api::Payload {
-        original: signed(scan.original),
-        copy_only: signed(scan.embedded_only),
-        unavailable: signed(scan.unavailable.count() + scan.replaced.count()),
+        original: signed(scan.payloads.original),
+        copy_only: signed(scan.payloads.embedded_only),
+        unavailable: signed(scan.payloads.unavailable.count() + scan.positions.replaced.count()),
     }
 }
 

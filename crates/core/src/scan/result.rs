@@ -97,9 +97,6 @@ pub struct SuspectedReplacements {
 
 #[derive(Clone, Debug, Default)]
 pub struct ScanResult {
-    pub misses: Misses,
-    /// Set if the selection has `where` or `contains`.
-    pub filters: Option<FilterReport>,
     /// Set if the replay has an edit.
     pub edit: Option<EditResult>,
     /// When the group's newest dead letter was written, matching or not.
@@ -118,29 +115,41 @@ pub struct ScanResult {
     pub without_source: PartitionSets,
     /// The others, by source partition.
     pub selected_by_source: BTreeMap<TopicPartition, PartitionSets>,
+    /// Phantoms, and duplicate dead letters of a message that is selected or was already handled.
+    pub redundant: PartitionSets,
+    pub samples: Vec<Message>,
+    pub matching: Matching,
+    pub skipped: Skipped,
+    pub earlier: EarlierReplays,
+    pub payloads: PayloadSources,
+    pub positions: WrongPositions,
+    pub records: RecordChecks,
+    pub keys: Keys,
+    pub breakdown: Breakdown,
+}
+
+/// What the filters of the selection found.
+#[derive(Clone, Debug, Default)]
+pub struct Matching {
+    pub misses: Misses,
+    /// Set if the selection has `where` or `contains`.
+    pub filters: Option<FilterReport>,
+    /// Source addresses in the selection that no dead letter has, with the filter that each belongs to.
+    pub unmatched_addresses: Vec<(Filter, Coordinates)>,
+}
+
+/// The records that were scanned but not selected, for reasons other than a filter.
+#[derive(Clone, Debug, Default)]
+pub struct Skipped {
     /// Dead letters skipped because a replay sent their message and it has not returned.
-    pub replayed_before: u64,
+    pub replayed: u64,
     /// Dead letters skipped because their message was dismissed.
-    pub dismissed_before: u64,
+    pub dismissed: u64,
     /// Dead letters skipped because their message is unconfirmed.
-    pub unconfirmed_before: u64,
-    /// The latest replay of any message seen.
-    pub last_replay: Option<EarlierReplay>,
-    /// Selected messages that returned from an earlier replay.
-    pub returned: u64,
-    /// Selected messages that were replayed and did not return. Sending them again duplicates them.
-    pub repeated: u64,
-    /// Selected messages that may or may not have been processed.
     pub unconfirmed: u64,
-    /// Selected messages that were dismissed before.
-    pub previously_dismissed: u64,
-    /// Selected messages that were replayed or dismissed before, by the UID of the last replay that handled them.
-    pub replayed_by: BTreeMap<String, PartitionSets>,
     /// Dead letters for offsets that hold no record (transaction markers, compacted records).
     pub phantoms: u64,
     pub phantom_offsets: PartitionSets,
-    /// Phantoms, and duplicate dead letters of a message that is selected or was already handled.
-    pub redundant: PartitionSets,
     /// Records in the dead-letter topic that cannot be parsed, and the error for the first.
     pub unreadable: u64,
     pub first_unreadable: Option<String>,
@@ -155,14 +164,44 @@ pub struct ScanResult {
     pub unsearchable: u64,
     /// Dead letters that content filters cannot be applied to, because Read is denied, by source topic.
     pub read_denied: BTreeMap<String, u64>,
+}
+
+/// What earlier replays did with the messages.
+#[derive(Clone, Debug, Default)]
+pub struct EarlierReplays {
+    /// The latest replay of any message seen.
+    pub last: Option<EarlierReplay>,
+    /// Selected messages that returned from an earlier replay.
+    pub returned: u64,
+    /// Selected messages that were replayed and did not return. Sending them again duplicates them.
+    pub repeated: u64,
+    /// Selected messages that may or may not have been processed.
+    pub unconfirmed: u64,
+    /// Selected messages that were dismissed before.
+    pub dismissed: u64,
+    /// Selected messages that were replayed or dismissed before, by the UID of the last replay that handled them.
+    pub replayed_by: BTreeMap<String, PartitionSets>,
+}
+
+/// Where the selected messages can be read from.
+#[derive(Clone, Debug, Default)]
+pub struct PayloadSources {
     pub original: u64,
     pub embedded_only: u64,
     /// The `embedded_only` messages by source topic.
     pub embedded_by_topic: BTreeMap<String, u64>,
+    pub inexact: PartitionSets,
     /// Messages with neither an original record nor an embedded payload.
     pub unavailable: PartitionSets,
     /// The part of `unavailable` that may be phantoms, which look the same once retention has passed their offset.
     pub possible_phantoms: PartitionSets,
+    /// The part of `unavailable` that compaction has removed.
+    pub compacted_away: PartitionSets,
+}
+
+/// The selected messages whose source position holds another record, or may.
+#[derive(Clone, Debug, Default)]
+pub struct WrongPositions {
     /// Messages without an embedded payload whose source offset now holds a different record.
     pub replaced: PartitionSets,
     /// Messages whose source offset now holds a different record, and whose embedded payload is sent.
@@ -173,11 +212,11 @@ pub struct ScanResult {
     pub misplaced: PartitionSets,
     /// Messages whose position is unproven while others in their partition are wrong, by source topic.
     pub suspected_shifts: BTreeMap<String, PartitionSets>,
-    /// The part of `unavailable` that compaction has removed.
-    pub compacted_away: PartitionSets,
-    /// For each key hash, the number of keys that it does not map to their source partition.
-    pub hash_mismatches: [u64; 3],
-    pub added_partitions: AddedPartitions,
+}
+
+/// What stands out about the records that would be sent.
+#[derive(Clone, Debug, Default)]
+pub struct RecordChecks {
     /// The timestamp of the oldest original record, in milliseconds since the epoch.
     pub oldest_timestamp: Option<i64>,
     /// Messages that reached the group's delivery limit.
@@ -186,17 +225,25 @@ pub struct ScanResult {
     pub context_too_large: PartitionSets,
     pub keyless: PartitionSets,
     pub not_committed: PartitionSets,
-    pub inexact: PartitionSets,
     pub aborted: u64,
     pub implausible: u64,
     pub expires_soon: u64,
-    /// Source addresses in the selection that no dead letter has, with the filter that each belongs to.
-    pub unmatched_addresses: Vec<(Filter, Coordinates)>,
-    pub keys: KeyedMessages,
-    /// Counts by source topic, cause and hour.
+}
+
+/// The keys of the selected messages, and how they were partitioned.
+#[derive(Clone, Debug, Default)]
+pub struct Keys {
+    pub messages: KeyedMessages,
+    /// For each key hash, the number of keys that it does not map to their source partition.
+    pub hash_mismatches: [u64; 3],
+    pub added_partitions: AddedPartitions,
+}
+
+/// Counts the selected messages by source topic, cause and hour.
+#[derive(Clone, Debug, Default)]
+pub struct Breakdown {
     groups: BTreeMap<String, BTreeMap<(Cause, i64), u64>>,
     group_count: usize,
-    pub samples: Vec<Message>,
 }
 
 impl ScanResult {
@@ -206,7 +253,7 @@ impl ScanResult {
         self.seen.insert(message);
         self.dead_letters += 1;
         self.messages += 1;
-        self.count_state(message);
+        self.earlier.add(message);
         self.count_payload(message, &findings);
         self.count_details(dead_letter, &findings);
         insert(&mut self.selected, dead_letter);
@@ -218,9 +265,9 @@ impl ScanResult {
             insert(&mut self.from_other_topics, dead_letter);
         }
         if let Some(key) = findings.key {
-            self.keys.insert(message, key);
+            self.keys.messages.insert(message, key);
         }
-        self.count_group(dead_letter);
+        self.breakdown.add(dead_letter);
         if self.samples.len() < MAX_SAMPLES {
             self.samples.push(message.clone());
         }
@@ -232,93 +279,45 @@ impl ScanResult {
         self.mark_redundant(&message.dead_letter);
     }
 
-    fn count_state(&mut self, message: &Message) {
-        match message.state {
-            State::Sent | State::Duplicate => self.repeated += 1,
-            State::Dismissed => self.previously_dismissed += 1,
-            State::Unconfirmed(_) => self.unconfirmed += 1,
-            _ => self.returned += u64::from(message.returns() > 0),
-        }
-        if let Some(earlier) = EarlierReplay::of(message) {
-            insert(self.replayed_by.entry(earlier.replay.uid.clone()).or_default(), &message.dead_letter);
-            self.track_last_replay(earlier);
-        }
-    }
-
-    /// Selected messages that an earlier replay sent or dismissed.
-    pub fn selected_again(&self) -> u64 {
-        self.returned + self.repeated + self.unconfirmed + self.previously_dismissed
-    }
-
     /// Counts a matching dead letter whose state keeps it out of the selection.
     pub fn skip_handled(&mut self, state: State, action: Option<&Action>) {
         match state {
-            State::Dismissed => self.dismissed_before += 1,
-            State::Unconfirmed(_) => self.unconfirmed_before += 1,
-            _ => self.replayed_before += 1,
+            State::Dismissed => self.skipped.dismissed += 1,
+            State::Unconfirmed(_) => self.skipped.unconfirmed += 1,
+            _ => self.skipped.replayed += 1,
         }
         if let Some(action) = action {
-            self.track_last_replay(action.into());
+            self.earlier.track_last(action.into());
         }
-    }
-
-    pub fn already_handled(&self) -> u64 {
-        self.replayed_before + self.dismissed_before + self.unconfirmed_before
-    }
-
-    pub fn skip_in_doubt(&mut self, dead_letter: &DeadLetter) {
-        self.in_doubt += 1;
-        self.in_doubt_offsets.insert(dead_letter.partition, dead_letter.offset);
     }
 
     pub fn skip_phantom(&mut self, dead_letter: &DeadLetter) {
-        self.phantoms += 1;
+        self.skipped.phantoms += 1;
         self.mark_redundant(dead_letter);
-        self.phantom_offsets.insert(dead_letter.partition, dead_letter.offset);
-    }
-
-    /// Counts a dead letter that content filters cannot be applied to. `is_denied` means that ACLs are the reason.
-    pub fn skip_unsearchable(&mut self, source: &Coordinates, is_denied: bool) {
-        let count =
-            if is_denied { self.read_denied.entry(source.topic.clone()).or_default() } else { &mut self.unsearchable };
-        *count += 1;
+        self.skipped.phantom_offsets.insert(dead_letter.partition, dead_letter.offset);
     }
 
     pub fn mark_redundant(&mut self, dead_letter: &DeadLetter) {
         self.redundant.insert(dead_letter.partition, dead_letter.offset);
     }
 
-    pub fn skip_unreadable(&mut self, error: impl ToString) {
-        self.unreadable += 1;
-        self.first_unreadable.get_or_insert_with(|| error.to_string());
-    }
-
-    /// Returns the most frequent groups first.
-    pub fn breakdown(&self, max_rows: usize) -> Vec<(BreakdownGroup, u64)> {
-        let mut groups = Vec::new();
-        for (topic, counts) in &self.groups {
-            for (&(cause, hour), &count) in counts {
-                groups.push((BreakdownGroup { source_topic: topic.clone(), cause, hour }, count));
-            }
-        }
-        groups.sort_by(|(a, a_count), (b, b_count)| b_count.cmp(a_count).then_with(|| a.cmp(b)));
-        groups.truncate(max_rows);
-        groups
-    }
-
     fn count_details(&mut self, dead_letter: &DeadLetter, findings: &Findings) {
-        self.aborted += u64::from(findings.aborted);
-        self.implausible += u64::from(findings.implausible);
-        self.expires_soon += u64::from(findings.expires_soon);
-        self.at_delivery_limit += u64::from(dead_letter.cause == Cause::DeliveryLimit);
-        self.oldest_timestamp =
-            findings.original_timestamp.filter(|time| *time >= 0).into_iter().chain(self.oldest_timestamp).min();
+        self.records.aborted += u64::from(findings.aborted);
+        self.records.implausible += u64::from(findings.implausible);
+        self.records.expires_soon += u64::from(findings.expires_soon);
+        self.records.at_delivery_limit += u64::from(dead_letter.cause == Cause::DeliveryLimit);
+        self.records.oldest_timestamp = findings
+            .original_timestamp
+            .filter(|time| *time >= 0)
+            .into_iter()
+            .chain(self.records.oldest_timestamp)
+            .min();
         if let Some(key) = findings.hashed_key {
-            for (mismatches, hash) in self.hash_mismatches.iter_mut().zip(key.hashes) {
+            for (mismatches, hash) in self.keys.hash_mismatches.iter_mut().zip(key.hashes) {
                 *mismatches +=
                     u64::from((hash % key.partitions).cast_signed() != dead_letter.source.record().partition);
             }
-            self.added_partitions.observe(dead_letter.source.record(), key);
+            self.keys.added_partitions.observe(dead_letter.source.record(), key);
         }
         if let Some(record_time) = findings.newer_timestamp {
             let first = SuspectedReplacements {
@@ -340,46 +339,104 @@ impl ScanResult {
     fn count_payload(&mut self, message: &Message, findings: &Findings) {
         let dead_letter = &message.dead_letter;
         match (message.resolution.payload, message.resolution.replaced) {
-            (PayloadSource::Original, _) => self.original += 1,
+            (PayloadSource::Original, _) => self.payloads.original += 1,
             (PayloadSource::Embedded, replaced) => {
-                self.embedded_only += 1;
-                *self.embedded_by_topic.entry(dead_letter.source.record().topic.clone()).or_default() += 1;
+                self.payloads.embedded_only += 1;
+                *self.payloads.embedded_by_topic.entry(dead_letter.source.record().topic.clone()).or_default() += 1;
                 if replaced {
-                    insert(&mut self.replaced_with_embedded, dead_letter);
+                    insert(&mut self.positions.replaced_with_embedded, dead_letter);
                 }
             }
-            (PayloadSource::Unavailable, true) => insert(&mut self.replaced, dead_letter),
+            (PayloadSource::Unavailable, true) => insert(&mut self.positions.replaced, dead_letter),
             (PayloadSource::Unavailable, false) => {
-                insert(&mut self.unavailable, dead_letter);
+                insert(&mut self.payloads.unavailable, dead_letter);
                 if findings.compacted_away {
-                    insert(&mut self.compacted_away, dead_letter);
+                    insert(&mut self.payloads.compacted_away, dead_letter);
                 }
                 if dead_letter.cause == Cause::DeliveryLimit {
-                    insert(&mut self.possible_phantoms, dead_letter);
+                    insert(&mut self.payloads.possible_phantoms, dead_letter);
                 }
             }
         }
         for (applies, dead_letters) in [
-            (findings.context_too_large, &mut self.context_too_large),
-            (findings.too_large, &mut self.too_large),
-            (findings.keyless, &mut self.keyless),
-            (findings.not_committed, &mut self.not_committed),
-            (findings.inexact, &mut self.inexact),
-            (findings.misplaced, &mut self.misplaced),
+            (findings.context_too_large, &mut self.records.context_too_large),
+            (findings.too_large, &mut self.records.too_large),
+            (findings.keyless, &mut self.records.keyless),
+            (findings.not_committed, &mut self.records.not_committed),
+            (findings.inexact, &mut self.payloads.inexact),
+            (findings.misplaced, &mut self.positions.misplaced),
         ] {
             if applies {
                 insert(dead_letters, dead_letter);
             }
         }
     }
+}
 
-    fn track_last_replay(&mut self, earlier: EarlierReplay) {
-        if self.last_replay.as_ref().is_none_or(|last| earlier.at > last.at) {
-            self.last_replay = Some(earlier);
+impl Skipped {
+    pub fn already_handled(&self) -> u64 {
+        self.replayed + self.dismissed + self.unconfirmed
+    }
+
+    pub fn add_in_doubt(&mut self, dead_letter: &DeadLetter) {
+        self.in_doubt += 1;
+        self.in_doubt_offsets.insert(dead_letter.partition, dead_letter.offset);
+    }
+
+    /// Counts a dead letter that content filters cannot be applied to. `is_denied` means that ACLs are the reason.
+    pub fn add_unsearchable(&mut self, source: &Coordinates, is_denied: bool) {
+        let count =
+            if is_denied { self.read_denied.entry(source.topic.clone()).or_default() } else { &mut self.unsearchable };
+        *count += 1;
+    }
+
+    pub fn add_unreadable(&mut self, error: impl ToString) {
+        self.unreadable += 1;
+        self.first_unreadable.get_or_insert_with(|| error.to_string());
+    }
+}
+
+impl EarlierReplays {
+    /// Selected messages that an earlier replay sent or dismissed.
+    pub fn selected_again(&self) -> u64 {
+        self.returned + self.repeated + self.unconfirmed + self.dismissed
+    }
+
+    fn add(&mut self, message: &Message) {
+        match message.state {
+            State::Sent | State::Duplicate => self.repeated += 1,
+            State::Dismissed => self.dismissed += 1,
+            State::Unconfirmed(_) => self.unconfirmed += 1,
+            _ => self.returned += u64::from(message.returns() > 0),
+        }
+        if let Some(earlier) = EarlierReplay::of(message) {
+            insert(self.replayed_by.entry(earlier.replay.uid.clone()).or_default(), &message.dead_letter);
+            self.track_last(earlier);
         }
     }
 
-    fn count_group(&mut self, dead_letter: &DeadLetter) {
+    fn track_last(&mut self, earlier: EarlierReplay) {
+        if self.last.as_ref().is_none_or(|last| earlier.at > last.at) {
+            self.last = Some(earlier);
+        }
+    }
+}
+
+impl Breakdown {
+    /// Returns the most frequent groups first.
+    pub fn most_frequent(&self, max_rows: usize) -> Vec<(BreakdownGroup, u64)> {
+        let mut groups = Vec::new();
+        for (topic, counts) in &self.groups {
+            for (&(cause, hour), &count) in counts {
+                groups.push((BreakdownGroup { source_topic: topic.clone(), cause, hour }, count));
+            }
+        }
+        groups.sort_by(|(a, a_count), (b, b_count)| b_count.cmp(a_count).then_with(|| a.cmp(b)));
+        groups.truncate(max_rows);
+        groups
+    }
+
+    fn add(&mut self, dead_letter: &DeadLetter) {
         let hour = dead_letter.timestamp - dead_letter.timestamp.rem_euclid(HOUR);
         let topic = &dead_letter.source.record().topic;
         let key = (dead_letter.cause, hour);

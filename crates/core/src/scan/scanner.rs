@@ -116,9 +116,9 @@ impl<'a> Scanner<'a> {
         for priority in 1..=self.deferred.len() {
             self.scan_deferred(priority).await?;
         }
-        self.result.misses.similar_header = self.content.similar_header();
-        self.result.filters = self.content.report(&self.result.misses, Audience::Public);
-        self.result.unmatched_addresses = self.matcher.unmatched_addresses(&self.named);
+        self.result.matching.misses.similar_header = self.content.similar_header();
+        self.result.matching.filters = self.content.report(&self.result.matching.misses, Audience::Public);
+        self.result.matching.unmatched_addresses = self.matcher.unmatched_addresses(&self.named);
         // This comes last, so that the unselected records that it reads stay out of the filter report.
         self.find_shifts(&spans).await
     }
@@ -145,7 +145,7 @@ impl<'a> Scanner<'a> {
             }
             self.classify(candidates, Fetch::All).await?;
         }
-        self.result.suspected_shifts = self.shifts.suspects();
+        self.result.positions.suspected_shifts = self.shifts.suspects();
         Ok(())
     }
 

@@ -44,7 +44,7 @@ impl Controller {
         let quotes = referenced.as_ref().and_then(|referenced| referenced.name.clone());
         let preview = Preview { quotes, ..planned.preview };
         let running = self.runs.running_on(&queue.cluster_id, &queue.dead_letter_topic);
-        let all_in_doubt = preview.messages == 0 && observed.scan.in_doubt > 0;
+        let all_in_doubt = preview.messages == 0 && observed.scan.skipped.in_doubt > 0;
         if object.spec.action != ReplayAction::Preview
             && all_in_doubt
             && let Some(other) = running

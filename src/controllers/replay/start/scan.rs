@@ -55,7 +55,7 @@ impl PreviewScan<'_> {
         let recorded = expected.and_then(|preview| preview.left_out.as_ref()).and_then(left_out::restore);
         let skips = || recorded.clone().unwrap_or_default();
         let (mut observed, mut planned) = self.scan(skips()).await?;
-        if observed.scan.needs_recovery
+        if observed.scan.skipped.needs_recovery
             && let Some(ledger) = &observed.ledger
         {
             let queue = self.queue.bind(ledger.clone(), observed.dead_letter_topic.id);
@@ -81,7 +81,7 @@ impl PreviewScan<'_> {
         token: &str,
     ) -> Result<Option<(Observed, PreviewPlan)>, StartError> {
         let unsent = observed.history.unsent(&self.queue.group);
-        for skips in guess_skips(unsent, observed.scan.possible_phantoms.clone()) {
+        for skips in guess_skips(unsent, observed.scan.payloads.possible_phantoms.clone()) {
             let (observed, planned) = self.scan(skips).await?;
             if planned.preview.token == token {
                 return Ok(Some((observed, planned)));

@@ -14,7 +14,7 @@ pub fn criteria(spec: &DLQReplaySpec, earlier: Option<&str>, scan: &ScanResult) 
     let mut selection = spec.selection.clone().unwrap_or_default();
     selection.remainder_of = earlier.map(str::to_owned).or(selection.remainder_of);
     let mut filters = describe_filters(&selection, spec.dlq_ref.kind);
-    if scan.already_handled() > 0 {
+    if scan.skipped.already_handled() > 0 {
         filters = filters.replacen("every ", "every remaining ", 1);
     }
     clip(&filters, MAX_CHARS)

@@ -128,7 +128,7 @@ fn always_skipped(input: &RuleInput<'_>) -> PartitionSets {
     let (spec, scan) = (input.request.spec, &input.observed.scan);
     let mut skipped = PartitionSets::new();
     if spec.action != Action::Dismiss {
-        skipped.add(&scan.compacted_away);
+        skipped.add(&scan.payloads.compacted_away);
     }
     if let Some(edit) = &scan.edit
         && spec.edit.as_ref().is_some_and(|edit| edit.skip_unchanged)

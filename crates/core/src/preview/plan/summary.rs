@@ -38,10 +38,10 @@ pub fn scope(scan: &ScanResult, preview: &Preview, skipped: &PartitionSets, runn
     let mut parts = Vec::new();
     let total = counted(scan.messages, "message");
     parts.push(match (scan.messages, skipped.count()) {
-        (0, _) if problems.is_empty() && scan.unconfirmed_before + other_open == 0 => {
+        (0, _) if problems.is_empty() && scan.skipped.unconfirmed + other_open == 0 => {
             "no dead letter matches: nothing to do".into()
         }
-        (0, _) if problems.is_empty() && scan.unconfirmed_before == 0 => "no dead letter matches".into(),
+        (0, _) if problems.is_empty() && scan.skipped.unconfirmed == 0 => "no dead letter matches".into(),
         (0, _) => "no other dead letter matches".into(),
         (_, 0) => format!("{total}: {selection}"),
         (messages, skipped) => {
@@ -49,8 +49,8 @@ pub fn scope(scan: &ScanResult, preview: &Preview, skipped: &PartitionSets, runn
             format!("{} of {total}: {selection}; the other {skipped} {are} skipped", messages - skipped)
         }
     });
-    if scan.messages == 0 && (scan.already_handled() == 0 || other_open > 0) {
-        parts.extend(scan.misses.explain());
+    if scan.messages == 0 && (scan.skipped.already_handled() == 0 || other_open > 0) {
+        parts.extend(scan.matching.misses.explain());
     }
     if scan.messages > 0 {
         parts.extend(preview.edit.as_ref().map(super::edit::summary));
@@ -66,17 +66,20 @@ fn exclusions(scan: &ScanResult, running_replay: Option<&str>) -> Vec<String> {
         None => "dead letter<|s> that an operator process was sending when it stopped, with an unknown outcome: the next replay or dismissal resolves <it|them> first".into(),
     };
     let exclusions = [
-        (scan.replayed_before, "dead letter<|s> whose <message was|messages were> already replayed"),
+        (scan.skipped.replayed, "dead letter<|s> whose <message was|messages were> already replayed"),
         (
-            scan.unconfirmed_before,
+            scan.skipped.unconfirmed,
             "unconfirmed dead letter<|s> whose <message|messages> may or may not have been processed",
         ),
-        (scan.dismissed_before, "dead letter<|s> that <was|were> dismissed"),
-        (scan.in_doubt, in_doubt.as_str()),
-        (scan.unsearchable, "dead letter<|s> whose original <record is|records are> gone and cannot be searched"),
-        (scan.phantoms, "dead letter<|s> for <an offset that holds|offsets that hold> no record"),
-        (scan.from_other_groups, "dead letter<|s> of <another group|other groups>"),
-        (scan.unreadable, "record<|s> that <is not a dead letter|are not dead letters>"),
+        (scan.skipped.dismissed, "dead letter<|s> that <was|were> dismissed"),
+        (scan.skipped.in_doubt, in_doubt.as_str()),
+        (
+            scan.skipped.unsearchable,
+            "dead letter<|s> whose original <record is|records are> gone and cannot be searched",
+        ),
+        (scan.skipped.phantoms, "dead letter<|s> for <an offset that holds|offsets that hold> no record"),
+        (scan.skipped.from_other_groups, "dead letter<|s> of <another group|other groups>"),
+        (scan.skipped.unreadable, "record<|s> that <is not a dead letter|are not dead letters>"),
     ];
     exclusions
         .into_iter()
@@ -92,7 +95,7 @@ mod tests {
     #[test]
     fn in_doubt_messages_are_attributed_to_running_replay() {
         let mut scan = ScanResult::default();
-        scan.in_doubt = 7;
+        scan.skipped.in_doubt = 7;
         let time = "2026-01-01T00:00:00Z";
         let preview = serde_json::json!({"token": "", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 0, "entries": 0});
         let preview = serde_json::from_value(preview).expect("a preview");

@@ -34,7 +34,7 @@ fn unreadable_keys_block_even_without_matches() {
     for (others, unsendable, blocks) in rows {
         let mut observed = samples::observed(&[("orders", 0..others)]);
         observed.topics.insert("closed".into(), samples::deny_read(samples::topic_info("closed", 0..100, &[])));
-        observed.scan.read_denied.insert("closed".into(), 4);
+        observed.scan.skipped.read_denied.insert("closed".into(), 4);
         let planned = planned(&json!({"onUnsendable": unsendable}), &observed);
         let reported = problem(&planned, ProblemType::NotAuthorized).expect("a missing ACL");
         assert_eq!((reported.blocking, reported.messages), (blocks, 4), "{others} others, {unsendable}");
@@ -47,8 +47,8 @@ fn unreadable_keys_block_even_without_matches() {
 fn unsendable_messages_are_skipped_by_replay_but_not_dismissal() {
     let mut observed = samples::observed(&[("orders", 0..5)]);
     // The same messages are unsendable for two reasons, and must be counted once.
-    observed.scan.too_large = sets(0..3);
-    observed.scan.keyless = sets(0..3);
+    observed.scan.records.too_large = sets(0..3);
+    observed.scan.records.keyless = sets(0..3);
     let rows = [
         ("Replay", "Skip", sets(0..3), false),
         ("Dismiss", "Skip", PartitionSets::new(), false),
@@ -60,9 +60,9 @@ fn unsendable_messages_are_skipped_by_replay_but_not_dismissal() {
         let offer = "to replay the 2 that can be sent, set spec.onUnsendable: Skip";
         assert_eq!(planned.preview.summary.contains(offer), is_offered, "{}", planned.preview.summary);
     }
-    observed.scan.too_large = sets(0..5);
+    observed.scan.records.too_large = sets(0..5);
     assert!(!planned(&json!({}), &observed).preview.summary.contains("Skip"), "nothing would be left");
-    observed.scan.too_large = sets(0..3);
+    observed.scan.records.too_large = sets(0..3);
     observed.verification = [(1, Some(false))].into();
     let skipping = planned(&json!({"onUnsendable": "Skip"}), &observed);
     assert!(skipping.preview.problems.iter().any(|problem| problem.blocking), "skipping is not enough");
@@ -71,8 +71,8 @@ fn unsendable_messages_are_skipped_by_replay_but_not_dismissal() {
 #[test]
 fn wrong_positions_warn_and_suspect_ones_block() {
     let mut observed = samples::observed(&[("orders", 0..5)]);
-    observed.scan.misplaced = sets(0..2);
-    observed.scan.suspected_shifts.insert("orders".into(), sets(2..3));
+    observed.scan.positions.misplaced = sets(0..2);
+    observed.scan.positions.suspected_shifts.insert("orders".into(), sets(2..3));
     let problems = planned(&json!({}), &observed).preview.problems;
     for (name, expected) in [("PositionsDiffer", (false, 2)), ("PositionsSuspect", (true, 1))] {
         let found = problems.iter().find(|problem| problem.name() == name);

@@ -208,8 +208,8 @@ impl EditResult {
 impl ScanResult {
     /// Adds the result of an edit. The size of a changed message's original no longer matters.
     pub fn add_edit(&mut self, edit: EditResult) {
-        self.too_large.subtract(&edit.changed);
-        self.too_large.add(&edit.too_large);
+        self.records.too_large.subtract(&edit.changed);
+        self.records.too_large.add(&edit.too_large);
         self.edit = Some(edit);
     }
 }

@@ -159,11 +159,11 @@ impl<'a> IncrementalScanner<'a> {
 
     /// The number of messages so far that the content filters could not be applied to.
     pub fn unsearchable(&self) -> u64 {
-        self.scanner.result.unsearchable + self.scanner.result.read_denied.values().sum::<u64>()
+        self.scanner.result.skipped.unsearchable + self.scanner.result.skipped.read_denied.values().sum::<u64>()
     }
 
     pub fn filter_report(&self, audience: Audience) -> Option<FilterReport> {
-        self.scanner.content.report(&self.scanner.result.misses, audience)
+        self.scanner.content.report(&self.scanner.result.matching.misses, audience)
     }
 
     /// Evaluates the next candidate and returns it if it is selected.

@@ -24,11 +24,11 @@ impl Scanner<'_> {
         let dead_letter = match parsed {
             Ok(dead_letter) if dead_letter.group == self.classifier.scope.group => dead_letter,
             Ok(_) => {
-                self.result.from_other_groups += 1;
+                self.result.skipped.from_other_groups += 1;
                 return None;
             }
             Err(error) => {
-                self.result.skip_unreadable(error);
+                self.result.skipped.add_unreadable(error);
                 return None;
             }
         };
@@ -39,11 +39,11 @@ impl Scanner<'_> {
         let may_be_replayed = past.lineage.links_of_any_id(dead_letter.source.record()).next().is_some();
         let error_miss = || self.matcher.error_miss(&dead_letter, self.classifier.scope.format.error_texts(record));
         if let Some(filter) = self.matcher.miss(&dead_letter, may_be_replayed).or_else(error_miss) {
-            self.result.misses.add(filter, &dead_letter);
+            self.result.matching.misses.add(filter, &dead_letter);
             return None;
         }
         if !may_be_replayed && self.remainder.as_ref().is_some_and(|remainder| !remainder.has_left(&dead_letter)) {
-            self.result.misses.add(Filter::Remainder, &dead_letter);
+            self.result.matching.misses.add(Filter::Remainder, &dead_letter);
             return None;
         }
         if !self.matcher.includes_replayed()
@@ -78,12 +78,12 @@ impl Scanner<'_> {
         let is_in_remainder = self.remainder.as_ref().is_none_or(|remainder| remainder.contains(message, rules));
         let miss = if is_in_remainder { self.matcher.message_miss(message) } else { Some(Filter::Remainder) };
         if let Some(filter) = miss.or(record.and_then(|record| record.miss)) {
-            self.result.misses.add(filter, &message.dead_letter);
+            self.result.matching.misses.add(filter, &message.dead_letter);
             return false;
         }
         if !self.is_searchable(message, content) {
             let source = message.dead_letter.source.record();
-            self.result.skip_unsearchable(source, self.classifier.rules().may_hide(source));
+            self.result.skipped.add_unsearchable(source, self.classifier.rules().may_hide(source));
             return false;
         }
         if !self.matcher.matches_state(message.state) {
@@ -100,8 +100,8 @@ impl Scanner<'_> {
         let skipped = &self.classifier.scope.skipped;
         let is_in = |offsets| offsets.contains(dead_letter.partition, dead_letter.offset);
         if message.state == State::InDoubt || is_in(&skipped.in_doubt) {
-            self.result.needs_recovery |= message.state == State::InDoubt;
-            self.result.skip_in_doubt(dead_letter);
+            self.result.skipped.needs_recovery |= message.state == State::InDoubt;
+            self.result.skipped.add_in_doubt(dead_letter);
             self.held.insert(message);
             return true;
         }

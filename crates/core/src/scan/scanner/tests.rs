@@ -170,7 +170,7 @@ impl Fixture {
             let batch = self.read(&mut scanner, deferred.as_ref());
             scanner.add_batch(batch, priority).expect("few sources");
         }
-        scanner.result.unmatched_addresses = scanner.matcher.unmatched_addresses(&scanner.named);
+        scanner.result.matching.unmatched_addresses = scanner.matcher.unmatched_addresses(&scanner.named);
         scanner.result
     }
 
@@ -238,7 +238,7 @@ fn sendable_dead_letter_is_preferred_to_a_lost_one() {
     fixture.source_records.drain(..20);
     fixture.history.add(Entry::Start(Start { topics: [("orders".into(), TOPIC_ID)].into(), ..Start::default() }));
     let result = fixture.scan(&json!({}));
-    assert_eq!((selected(&result).as_str(), result.unavailable[&0].to_string().as_str()), ("1-2", "2"));
+    assert_eq!((selected(&result).as_str(), result.payloads.unavailable[&0].to_string().as_str()), ("1-2", "2"));
 }
 
 #[test]
@@ -320,7 +320,7 @@ fn replayed_record_is_never_taken_for_a_marker() {
     let dead_letters = vec![dead_letter(0, 7, REJECTED, None), dead_letter(1, 50, DELIVERY_LIMIT, None)];
     let fixture = Fixture { dead_letter_ends: [(0, 1)].into(), ..fixture(dead_letters) };
     let result = fixture.replay("first", "orders", "0", [0, 7, 50]).scan(&json!({}));
-    assert_eq!((selected(&result).as_str(), result.phantoms), ("1", 0));
+    assert_eq!((selected(&result).as_str(), result.skipped.phantoms), ("1", 0));
     assert_eq!(result.samples[0].state, State::Lost);
 }
 
@@ -353,7 +353,7 @@ fn source_addresses_without_a_dead_letter_are_reported() {
     for (selection, expected) in rows {
         let expected: Vec<_> =
             expected.into_iter().map(|(filter, at)| (filter, Coordinates::parse(at).expect("an address"))).collect();
-        assert_eq!(failures(&[7, 8]).scan(&selection).unmatched_addresses, expected, "{selection}");
+        assert_eq!(failures(&[7, 8]).scan(&selection).matching.unmatched_addresses, expected, "{selection}");
     }
 }
 
@@ -374,8 +374,12 @@ fn unsearchable_messages_are_counted_by_reason() {
             fixture.topic = samples::deny_read(fixture.topic);
         }
         let result = fixture.scan(selection);
-        let denied = result.read_denied.get("orders").copied().unwrap_or(0);
-        assert_eq!((selected(&result).as_str(), result.unsearchable, denied), expected, "{selection} {is_denied}");
+        let denied = result.skipped.read_denied.get("orders").copied().unwrap_or(0);
+        assert_eq!(
+            (selected(&result).as_str(), result.skipped.unsearchable, denied),
+            expected,
+            "{selection} {is_denied}"
+        );
     }
 }
 
@@ -418,7 +422,7 @@ fn phantoms_are_recognized_until_retention_passes_them() {
         let topic = samples::topic_info("orders", log, &[]);
         let dead_letters = vec![dead_letter(0, 7, DELIVERY_LIMIT, None), dead_letter(1, 8, REJECTED, None)];
         let result = Fixture { topic, ..fixture(dead_letters) }.scan(&json!({}));
-        assert_eq!((selected(&result).as_str(), result.phantoms, result.possible_phantoms), expected);
+        assert_eq!((selected(&result).as_str(), result.skipped.phantoms, result.payloads.possible_phantoms), expected);
     }
 }
 
@@ -426,7 +430,7 @@ fn phantoms_are_recognized_until_retention_passes_them() {
 fn recorded_phantom_stays_skipped_after_retention() {
     let dead_letters = || vec![dead_letter(0, 7, DELIVERY_LIMIT, None), dead_letter(1, 8, REJECTED, None)];
     let preview = fixture(dead_letters()).scan(&json!({}));
-    let skipped = PreviewSkips { phantoms: preview.phantom_offsets, ..PreviewSkips::default() };
+    let skipped = PreviewSkips { phantoms: preview.skipped.phantom_offsets, ..PreviewSkips::default() };
     let topic = samples::topic_info("orders", 50..100, &[]);
     let start = Fixture { topic, skipped, ..fixture(dead_letters()) }.scan(&json!({}));
     assert_eq!((selected(&start).as_str(), &start.selected), ("1", &preview.selected));
@@ -437,6 +441,6 @@ fn dead_letter_in_doubt_at_preview_holds_back_its_duplicates() {
     let in_doubt = by_partition::from_pairs([(0, 0)]);
     let skipped = PreviewSkips { in_doubt: in_doubt.clone(), ..PreviewSkips::default() };
     let result = Fixture { skipped, ..failures(&[7, 8, 7]) }.scan(&json!({}));
-    assert_eq!((selected(&result).as_str(), result.needs_recovery), ("1", false));
-    assert_eq!(result.in_doubt_offsets, in_doubt);
+    assert_eq!((selected(&result).as_str(), result.skipped.needs_recovery), ("1", false));
+    assert_eq!(result.skipped.in_doubt_offsets, in_doubt);
 }

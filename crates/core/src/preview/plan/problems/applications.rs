@@ -31,12 +31,16 @@ pub(super) fn not_committed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if !is_own_group(input) {
         return Vec::new();
     }
-    let found = MessageProblem::new(ProblemType::GroupNotInitialised, &input.observed.scan.not_committed, |count| {
-        format!(
-            "group {} has not committed past {count} message<|s>, so it may receive <it|them> again by itself, and a replay would duplicate <it|them>",
-            input.request.group
-        )
-    });
+    let found = MessageProblem::new(
+        ProblemType::GroupNotInitialised,
+        &input.observed.scan.records.not_committed,
+        |count| {
+            format!(
+                "group {} has not committed past {count} message<|s>, so it may receive <it|them> again by itself, and a replay would duplicate <it|them>",
+                input.request.group
+            )
+        },
+    );
     let wait = Remedy::manual("wait for its next commit, or restart it if it has stopped, then take a new preview");
     Vec::from_iter(found.map(|found| found.with_subtype("NotCommitted").with_remedy(wait).with_exclusion()))
 }
@@ -45,7 +49,7 @@ pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if input.request.spec.allow_inexact_copies {
         return Vec::new();
     }
-    let found = MessageProblem::new(ProblemType::PayloadUnavailable, &input.observed.scan.inexact, |count| {
+    let found = MessageProblem::new(ProblemType::PayloadUnavailable, &input.observed.scan.payloads.inexact, |count| {
         format!(
             "{count} dead <letter names a source position that no longer holds its|letters name source positions that no longer hold their> record, because of retention or a migration. Only the application's own <copy is|copies are> left, which can lack fields or differ from the original. Inspect <it|them> first"
         )
@@ -57,11 +61,11 @@ pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 /// The warning for copies that would be sent. Unlike a broker's, they have their headers.
 pub(super) fn copies_sent(input: &RuleInput<'_>) -> Vec<Problem> {
     let scan = &input.observed.scan;
-    let (subtype, count, message) = match scan.inexact.count() {
+    let (subtype, count, message) = match scan.payloads.inexact.count() {
         _ if input.observed.application.is_none() => return Vec::new(),
         0 => (
             "ExactCopy",
-            scan.embedded_only,
+            scan.payloads.embedded_only,
             "<message is|messages are> no longer in <its|their> source topic and would be sent from the dead letter's exact copy",
         ),
         inexact if input.request.spec.allow_inexact_copies => (

@@ -126,7 +126,7 @@ fn sent_differently(input: &RuleInput<'_>, replay: &StartedReplay) -> PartitionS
     let mut sent = intersection(&scan.selected, &replay.sent_or_uncertain_to(target));
     if start.edit.is_some() && start.destination.topic.as_deref() == target {
         // Other dead letters of those messages hold the original too, unless they are newer than the replay.
-        for (partition, offsets) in scan.replayed_by.get(&start.uid).into_iter().flatten() {
+        for (partition, offsets) in scan.earlier.replayed_by.get(&start.uid).into_iter().flatten() {
             let end = start.dead_letter_ends.get(partition).copied().unwrap_or(0);
             sent.partition_mut(*partition).union_with(&offsets.within(0, end));
         }

@@ -143,7 +143,7 @@ pub(super) fn age_when_sent(input: &RuleInput<'_>) -> SignedDuration {
     if !input.request.spec.target.as_ref().is_some_and(Target::keeps_time) {
         return SignedDuration::ZERO;
     }
-    let oldest = input.observed.scan.oldest_timestamp;
+    let oldest = input.observed.scan.records.oldest_timestamp;
     SignedDuration::from_millis(oldest.map_or(0, |time| (input.request.now.as_millisecond() - time).max(0)))
 }
 

@@ -53,7 +53,7 @@ pub(super) fn not_authorized(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 /// none is selected and there are no dead letters to skip.
 pub(super) fn filtered_content_unreadable(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let mut problems = Vec::new();
-    for (topic, count) in &input.observed.scan.read_denied {
+    for (topic, count) in &input.observed.scan.skipped.read_denied {
         let cause = format!(
             "not authorized to read the original record<|s> of {count} dead letter<|s>, which the selection needs in order to match keys, headers or payloads"
         );
@@ -94,7 +94,8 @@ fn is_read_denied(input: &RuleInput<'_>, topic: &str) -> bool {
 
 pub(super) fn payload_unavailable(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let unreadable = dead_letters_from(input, |source| is_read_denied(input, &source.topic));
-    let gone = without(&input.observed.scan.unavailable, [&unreadable, &input.observed.scan.compacted_away]);
+    let gone =
+        without(&input.observed.scan.payloads.unavailable, [&unreadable, &input.observed.scan.payloads.compacted_away]);
     let found = MessageProblem::new(ProblemType::PayloadUnavailable, &gone, |count| {
         format!(
             "{count} <message is|messages are> no longer in <its|their> source topic, and <its dead letter has|their dead letters have> no embedded payload"
@@ -108,7 +109,7 @@ pub(super) fn payload_unavailable(input: &RuleInput<'_>) -> Vec<MessageProblem> 
 }
 
 pub(super) fn too_large(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let found = MessageProblem::new(ProblemType::TooLarge, &input.observed.scan.too_large, |count| {
+    let found = MessageProblem::new(ProblemType::TooLarge, &input.observed.scan.records.too_large, |count| {
         format!(
             "{count} <message exceeds|messages exceed> max.message.bytes of <its|their> target once the replay headers are added, even when compressed"
         )
@@ -117,7 +118,7 @@ pub(super) fn too_large(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 }
 
 pub(super) fn oversized_error_headers(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let found = MessageProblem::new(ProblemType::TooLarge, &input.observed.scan.context_too_large, |count| {
+    let found = MessageProblem::new(ProblemType::TooLarge, &input.observed.scan.records.context_too_large, |count| {
         format!(
             "{count} <dead letter has|dead letters have> more than {MAX_CONTEXT_BYTES} bytes of __dlq.errors.* headers and may be forged"
         )
@@ -127,7 +128,7 @@ pub(super) fn oversized_error_headers(input: &RuleInput<'_>) -> Vec<MessageProbl
 }
 
 pub(super) fn key_required(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let found = MessageProblem::new(ProblemType::KeyRequired, &input.observed.scan.keyless, |count| {
+    let found = MessageProblem::new(ProblemType::KeyRequired, &input.observed.scan.records.keyless, |count| {
         format!("{count} <message has|messages have> no key, but <its|their> target is compacted and requires one")
     });
     Vec::from_iter(found.map(|found| found.with_remedy(another_target()).with_exclusion()))
@@ -135,13 +136,17 @@ pub(super) fn key_required(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 
 pub(super) fn source_recreated(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let scan = &input.observed.scan;
-    let certain = without(&scan.replaced, scan.suspected_replacements.values().map(|suspects| &suspects.dead_letters));
+    let certain = without(
+        &scan.positions.replaced,
+        scan.positions.suspected_replacements.values().map(|suspects| &suspects.dead_letters),
+    );
     let certain = MessageProblem::new(ProblemType::SourceRecreated, &certain, |count| {
         format!(
             "{count} dead <letter points|letters point> to a source offset that now holds a different record or none: the topic was recreated or migrated, and <it has|they have> no embedded payload"
         )
     });
-    let suspected = scan.suspected_replacements.iter().filter_map(|(topic, suspects)| maybe_recreated(topic, suspects));
+    let suspected =
+        scan.positions.suspected_replacements.iter().filter_map(|(topic, suspects)| maybe_recreated(topic, suspects));
     certain.map(MessageProblem::with_exclusion).into_iter().chain(suspected).collect()
 }
 

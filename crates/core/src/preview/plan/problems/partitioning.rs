@@ -75,8 +75,8 @@ impl<'a> Placement<'a> {
         let spec = input.request.spec;
         let scan = &input.observed.scan;
         let partitions = |topic: &str| Some(input.observed.topics.get(topic)?.found()?.partitions.len());
-        let earlier_layouts = scan.added_partitions.earlier_layouts();
-        let mut hash_mismatches = scan.hash_mismatches;
+        let earlier_layouts = scan.keys.added_partitions.earlier_layouts();
+        let mut hash_mismatches = scan.keys.hash_mismatches;
         // These keys did match the hash when they were written.
         for layout in earlier_layouts.values() {
             hash_mismatches[layout.hash as usize] -= layout.moved;
@@ -89,7 +89,7 @@ impl<'a> Placement<'a> {
             let earlier_count = earlier_count.filter(|count| (source.partition as usize) < *count);
             let flow = Flow {
                 messages: dead_letters.count(),
-                has_keys: scan.keys.may_have_any(source),
+                has_keys: scan.keys.messages.may_have_any(source),
                 source_partition: source.partition as usize,
                 source_partitions: earlier_count.or(partitions(&source.topic)),
                 target,

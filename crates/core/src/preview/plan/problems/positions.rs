@@ -6,7 +6,7 @@ use crate::api::{Problem, ProblemType, Remedy, SpecField};
 
 /// Only a warning, because the rules for copies and for messages without one decide whether the replay is blocked.
 pub(super) fn positions_differ(input: &RuleInput<'_>) -> Vec<Problem> {
-    if_any(input.observed.scan.misplaced.count(), |count| {
+    if_any(input.observed.scan.positions.misplaced.count(), |count| {
         let message = format!(
             "the source <position|positions> in {count} dead <letter does|letters do> not match the <record|records> there, as after a migration that shifted the offsets. <That record is|Those records are> never sent, so only a dead letter's own copy can be"
         );
@@ -16,7 +16,7 @@ pub(super) fn positions_differ(input: &RuleInput<'_>) -> Vec<Problem> {
 
 pub(super) fn positions_suspect(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let mut problems = Vec::new();
-    for (topic, dead_letters) in &input.observed.scan.suspected_shifts {
+    for (topic, dead_letters) in &input.observed.scan.positions.suspected_shifts {
         let found = MessageProblem::new(ProblemType::SourceRecreated, dead_letters, |count| {
             format!(
                 "{count} dead <letter|letters> may name <a healthy record|healthy records> of {topic}: <its position|their positions> cannot be proven, and others from the same partition and period are wrong, as after a migration"

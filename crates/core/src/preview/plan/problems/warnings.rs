@@ -15,15 +15,18 @@ use crate::scan::topics::{TIMESTAMP_TYPE, TopicInfo};
 
 pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
     let scan = &input.observed.scan;
-    if_any(scan.selected_again(), |count| {
+    if_any(scan.earlier.selected_again(), |count| {
         let categories = [
             (
-                scan.repeated,
+                scan.earlier.repeated,
                 "already replayed: consumers would receive <it|them> A SECOND TIME. If a message returned, select its newer dead letter instead, which is still open",
             ),
-            (scan.unconfirmed, "sent without confirmation: a consumer that did process <it|them> gets a duplicate"),
-            (scan.previously_dismissed, "already dismissed"),
-            (scan.returned, "already replayed and dead-lettered again; check that the cause is fixed"),
+            (
+                scan.earlier.unconfirmed,
+                "sent without confirmation: a consumer that did process <it|them> gets a duplicate",
+            ),
+            (scan.earlier.dismissed, "already dismissed"),
+            (scan.earlier.returned, "already replayed and dead-lettered again; check that the cause is fixed"),
         ];
         let parts = categories.iter().filter(|(count, _)| *count > 0).map(|(count, description)| {
             pluralize(*count, &format!("{count} <message was|messages were> {description}"))
@@ -71,7 +74,7 @@ pub(super) fn source_address_unmatched(input: &RuleInput<'_>) -> Vec<Problem> {
         let verb = if *filter == Filter::ExcludeSourceOffsets { "excluding" } else { "selecting" };
         format!("no dead letter is for {address}, so {verb} it has no effect; check the topic, partition and offset")
     };
-    let unmatched = input.observed.scan.unmatched_addresses.iter();
+    let unmatched = input.observed.scan.matching.unmatched_addresses.iter();
     unmatched.map(|unmatched| problem(ProblemType::ExclusionUnused, 0, describe(unmatched))).collect()
 }
 
@@ -80,8 +83,8 @@ pub(super) fn headers_lost(input: &RuleInput<'_>) -> Vec<Problem> {
     if input.observed.application.is_some() {
         return Vec::new();
     }
-    if_any(scan.embedded_only, |embedded| {
-        let replaced = match scan.replaced_with_embedded.count() {
+    if_any(scan.payloads.embedded_only, |embedded| {
+        let replaced = match scan.positions.replaced_with_embedded.count() {
             0 => String::new(),
             replaced => format!("; for {replaced} of them, the topic was recreated"),
         };
@@ -95,7 +98,7 @@ pub(super) fn headers_lost(input: &RuleInput<'_>) -> Vec<Problem> {
 fn unreadable_without_headers(input: &RuleInput<'_>) -> String {
     let observed = input.observed;
     let sentence = |(topic, required): (&String, &RequiredHeaders)| {
-        let count = observed.scan.embedded_by_topic.get(topic).copied().unwrap_or_default();
+        let count = observed.scan.payloads.embedded_by_topic.get(topic).copied().unwrap_or_default();
         let content = match required {
             RequiredHeaders::SchemaId => "schema ID",
             RequiredHeaders::CloudEvents => "CloudEvents attributes",
@@ -109,7 +112,7 @@ fn unreadable_without_headers(input: &RuleInput<'_>) -> String {
 }
 
 pub(super) fn payload_expires_soon(input: &RuleInput<'_>) -> Vec<Problem> {
-    if_any(input.observed.scan.expires_soon, |count| {
+    if_any(input.observed.scan.records.expires_soon, |count| {
         let message = format!(
             "{count} <message is|messages are> in the last tenth of <its|their> source topic's retention; replay <it|them> soon, or increase the topic's retention.ms"
         );
@@ -135,7 +138,7 @@ pub(super) fn step_timeout_short(input: &RuleInput<'_>) -> Vec<Problem> {
         .and_then(|group| input.observed.groups.get(group))
         .is_some_and(|group| group.commits_offsets());
     let is_shortened = input.request.spec.canary.step_timeout_seconds < Canary::default().step_timeout_seconds;
-    let hit_delivery_limit = input.observed.scan.at_delivery_limit > 0;
+    let hit_delivery_limit = input.observed.scan.records.at_delivery_limit > 0;
     let is_too_short = is_shortened && step_timeout < redelivery_time;
     if !is_too_short || !hit_delivery_limit || commits_offsets || input.settling_group.is_none() {
         return Vec::new();
@@ -169,7 +172,7 @@ pub(super) fn original_timestamps(input: &RuleInput<'_>) -> Vec<Problem> {
             problems.push(problem);
         }
     }
-    problems.extend(if_any(input.observed.scan.embedded_only, |count| {
+    problems.extend(if_any(input.observed.scan.payloads.embedded_only, |count| {
         let message = format!(
             "{count} <message gets|messages get> the current time, because an embedded payload lacks the original timestamp"
         );
@@ -203,7 +206,7 @@ fn old_records_problem(topic: &str, info: &TopicInfo, age_millis: i64) -> Option
 }
 
 pub(super) fn superseded(input: &RuleInput<'_>) -> Vec<Problem> {
-    if_any(input.observed.scan.compacted_away.count(), |count| {
+    if_any(input.observed.scan.payloads.compacted_away.count(), |count| {
         let message = format!(
             "{count} <message is|messages are> superseded: compaction removed <it|them> because <a newer record has the same key|newer records have the same keys>. <It is|They are> skipped, and stay<s|> open until you dismiss <it|them>"
         );
@@ -212,7 +215,7 @@ pub(super) fn superseded(input: &RuleInput<'_>) -> Vec<Problem> {
 }
 
 pub(super) fn timestamps_implausible(input: &RuleInput<'_>) -> Vec<Problem> {
-    if_any(input.observed.scan.implausible, |count| {
+    if_any(input.observed.scan.records.implausible, |count| {
         let message = format!(
             "{count} <message or its dead letter has|messages or their dead letters have> implausible timestamps (in the future, or decades ago), so a recreated source topic could go undetected; ignore this if the topic was not recreated"
         );
@@ -249,7 +252,7 @@ pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<Problem> {
 }
 
 pub(super) fn aborted_original(input: &RuleInput<'_>) -> Vec<Problem> {
-    if_any(input.observed.scan.aborted, |count| {
+    if_any(input.observed.scan.records.aborted, |count| {
         let message = format!(
             "{count} <message is from an aborted transaction|messages are from aborted transactions>, so consumers with read_committed were never meant to see <it|them>; exclude <it|them> unless you are sure"
         );
