@@ -6,7 +6,7 @@ use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::OffsetSet;
 use redrive::kafka::sender::Sender;
 use redrive::kafka::{TopicId, TopicPartition};
-use redrive::ledger::{End, Entry, Ledger, Move, Outcome, Start};
+use redrive::ledger::{End, Ledger, LedgerEntry, Move, Outcome, Start};
 use serde_json::json;
 use std::time::Instant;
 
@@ -16,7 +16,7 @@ const ENTRIES_PER_REPLAY: u32 = 1000;
 const BATCH_SIZE: i64 = 50;
 
 /// Returns the ledger entries of a finished replay, at offsets far beyond the real dead letters.
-fn earlier_replay(index: usize, source_id: TopicId) -> Vec<Entry> {
+fn earlier_replay(index: usize, source_id: TopicId) -> Vec<LedgerEntry> {
     let uid = uuid::Uuid::new_v4().to_string();
     // Every entry is a batch outcome, except for the start and the end.
     let batches = ENTRIES_PER_REPLAY - 2;
@@ -38,12 +38,12 @@ fn earlier_replay(index: usize, source_id: TopicId) -> Vec<Entry> {
             target_offsets: sent,
             attempt: 1,
         };
-        Entry::Outcome(Outcome { uid: uid.clone(), batch, moves: vec![moved], ..Outcome::default() })
+        LedgerEntry::Outcome(Outcome { uid: uid.clone(), batch, moves: vec![moved], ..Outcome::default() })
     };
     let start =
         Start { uid: uid.clone(), group: NAME.into(), selected: [(0, offsets(0, batches))].into(), ..Start::default() };
     let end = End { uid: uid.clone(), reason: "AllSettled".into(), ..End::default() };
-    [Entry::Start(start)].into_iter().chain((0..batches).map(outcome)).chain([Entry::End(end)]).collect()
+    [LedgerEntry::Start(start)].into_iter().chain((0..batches).map(outcome)).chain([LedgerEntry::End(end)]).collect()
 }
 
 async fn fill_ledger(scenario: &Scenario, entries: usize) {

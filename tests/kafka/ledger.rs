@@ -8,7 +8,9 @@ use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive::kafka::sender::{OutgoingRecord, SendError, Sender};
 use redrive::kafka::settings::Settings;
 use redrive::kafka::{TopicId, TopicPartition};
-use redrive::ledger::{Claim, Entry, History, HistoryCache, Ledger, LedgerError, LedgerSpec, Move, Outcome, Start};
+use redrive::ledger::{
+    Claim, History, HistoryCache, Ledger, LedgerEntry, LedgerError, LedgerSpec, Move, Outcome, Start,
+};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -47,17 +49,17 @@ impl Fixture {
     }
 }
 
-async fn write(sender: Sender, ledger: &Ledger, dlq: TopicId, entries: &[Entry]) -> Sender {
+async fn write(sender: Sender, ledger: &Ledger, dlq: TopicId, entries: &[LedgerEntry]) -> Sender {
     let records: Vec<OutgoingRecord> = entries.iter().map(|entry| entry.outgoing(ledger, dlq)).collect();
     sender.transact(records, |_| Vec::new()).await.unwrap().0
 }
 
-fn claim(term: u64) -> Entry {
-    Entry::Claim(Claim { operator: "pod".into(), installation: "here".into(), term, at: 5 })
+fn claim(term: u64) -> LedgerEntry {
+    LedgerEntry::Claim(Claim { operator: "pod".into(), installation: "here".into(), term, at: 5 })
 }
 
-fn start(uid: &str) -> Entry {
-    Entry::Start(Start {
+fn start(uid: &str) -> LedgerEntry {
+    LedgerEntry::Start(Start {
         uid: uid.into(),
         namespace: "shop".into(),
         name: "again".into(),
@@ -76,7 +78,7 @@ fn start(uid: &str) -> Entry {
     })
 }
 
-fn outcome(uid: &str, step: u32) -> Entry {
+fn outcome(uid: &str, step: u32) -> LedgerEntry {
     let base = i64::from(step) * 100;
     let moved = Move {
         dlq_order: Vec::new(),
@@ -91,7 +93,7 @@ fn outcome(uid: &str, step: u32) -> Entry {
         target_offsets: OffsetSet::from_iter(1_000_000 + base..1_000_000 + base + 100),
         attempt: 1,
     };
-    Entry::Outcome(Outcome { uid: uid.into(), step, moves: vec![moved], at: 5, ..Outcome::default() })
+    LedgerEntry::Outcome(Outcome { uid: uid.into(), step, moves: vec![moved], at: 5, ..Outcome::default() })
 }
 
 #[tokio::test]
@@ -145,7 +147,7 @@ async fn history_holds_only_its_own_queues_entries() {
     assert_eq!(history.claim.as_ref().map(|claim| claim.term), Some(2));
     assert_eq!(history.replays().map(|replay| replay.start().uid.clone()).collect::<Vec<_>>(), ["a"]);
     let replay = history.replay("a").expect("a replay");
-    assert_eq!(replay.start.as_ref().map(|start| Entry::Start(start.clone())), Some(start("a")));
+    assert_eq!(replay.start.as_ref().map(|start| LedgerEntry::Start(start.clone())), Some(start("a")));
     assert_eq!(replay.sent()[&0].to_ranges(), "100-299");
 }
 
@@ -180,14 +182,14 @@ async fn entry_of_several_mebibytes_round_trips() {
     let ledger = fixture.ensure().await;
     let dlq = TopicId::from_u128(1);
     let scattered = OffsetSet::from_iter((0..40_000_000i64).filter(|offset| offset.wrapping_mul(0x9e37_79b9) % 7 < 3));
-    let Entry::Start(mut entry) = start("large") else { unreachable!() };
+    let LedgerEntry::Start(mut entry) = start("large") else { unreachable!() };
     entry.selected = PartitionSets::from([(0, scattered)]);
-    let entry = Entry::Start(entry);
+    let entry = LedgerEntry::Start(entry);
     let size = entry.outgoing(&ledger, dlq).value.unwrap().len();
     assert!(size > 5 << 20, "{size} bytes");
     write(fixture.sender(dlq).await, &ledger, dlq, std::slice::from_ref(&entry)).await;
     let history = fixture.read(&ledger, dlq).await.unwrap();
-    assert_eq!(history.replay("large").expect("a replay").start.clone().map(Entry::Start), Some(entry));
+    assert_eq!(history.replay("large").expect("a replay").start.clone().map(LedgerEntry::Start), Some(entry));
 }
 
 #[tokio::test]
@@ -195,7 +197,7 @@ async fn ten_thousand_entries_are_read() {
     let fixture = fixture(2).await;
     let ledger = fixture.ensure().await;
     let dlq = TopicId::from_u128(2);
-    let entries: Vec<Entry> = (0..10_000).map(|step| outcome("a", step)).collect();
+    let entries: Vec<LedgerEntry> = (0..10_000).map(|step| outcome("a", step)).collect();
     let mut sender = fixture.sender(dlq).await;
     sender = write(sender, &ledger, dlq, &[start("a")]).await;
     for batch in entries.chunks(100) {

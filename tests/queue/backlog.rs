@@ -10,7 +10,7 @@ use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive::kafka::sender::Sender;
 use redrive::kafka::{TopicId, TopicPartition};
-use redrive::ledger::{Dismissed, Entry, Ledger, LedgerSpec, LedgerSummary, Move, Outcome};
+use redrive::ledger::{Dismissed, Ledger, LedgerEntry, LedgerSpec, LedgerSummary, Move, Outcome};
 use serde_json::json;
 use std::time::Instant;
 
@@ -243,7 +243,7 @@ async fn timestamp_lookup_timeout_only_drops_backlog_times() {
     assert_eq!(scenario.events("KafkaUnreachable").await, [""; 0]);
 }
 
-fn sent(step: u32, offsets: std::ops::Range<i64>) -> Entry {
+fn sent(step: u32, offsets: std::ops::Range<i64>) -> LedgerEntry {
     let partition = TopicPartition::new("orders", 0);
     let set = || OffsetSet::from_iter(offsets.clone());
     let moved = Move {
@@ -259,7 +259,7 @@ fn sent(step: u32, offsets: std::ops::Range<i64>) -> Entry {
         target_offsets: set(),
         attempt: 1,
     };
-    Entry::Outcome(Outcome { uid: "a".into(), step, moves: vec![moved], ..Outcome::default() })
+    LedgerEntry::Outcome(Outcome { uid: "a".into(), step, moves: vec![moved], ..Outcome::default() })
 }
 
 #[tokio::test]
@@ -270,7 +270,7 @@ async fn ledger_index_reads_incrementally() {
     let ledger = Ledger::ensure(&admin, &spec).await.expect("a ledger");
     let first_dlq = TopicId::from_u128(2);
     let second_dlq = TopicId::from_u128(3);
-    let write = async |dlq: TopicId, entries: &[Entry]| {
+    let write = async |dlq: TopicId, entries: &[LedgerEntry]| {
         let sender = Sender::take_over(&settings, &format!("read-on.{dlq}")).await.expect("a sender");
         let records = entries.iter().map(|entry| entry.outgoing(&ledger, dlq)).collect();
         sender.transact(records, |_| Vec::new()).await.expect("they are written");
@@ -290,8 +290,11 @@ async fn ledger_index_reads_incrementally() {
     write(first_dlq, &[sent(1, 0..10), sent(2, 20..25)]).await;
     read_more(2).await;
     let gone = PartitionSets::from([(0, OffsetSet::from_iter(7..9))]);
-    write(second_dlq, &[Entry::Dismissed(Dismissed { uid: "b".into(), number: 0, dismissals: vec![], gone, at: 1 })])
-        .await;
+    write(
+        second_dlq,
+        &[LedgerEntry::Dismissed(Dismissed { uid: "b".into(), number: 0, dismissals: vec![], gone, at: 1 })],
+    )
+    .await;
     write(first_dlq, &[sent(3, 25..30)]).await;
     read_more(2).await;
     assert!(done.revision(first_dlq) > 3, "three entries and a transaction marker precede it");

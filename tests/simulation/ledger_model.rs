@@ -4,7 +4,7 @@
 use proptest::prelude::*;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive::kafka::{TopicId, TopicPartition};
-use redrive::ledger::{End, Entry, History, Intent, Move, Outcome, Release, Start, Uncertain};
+use redrive::ledger::{End, History, Intent, LedgerEntry, Move, Outcome, Release, Start, Uncertain};
 use redrive_core::engine::accounting::{Account, next_batch_number};
 use redrive_core::engine::canary::{Action, Canary, Observation, Policy, Request};
 use redrive_core::engine::settle::offsets::Settlement;
@@ -89,7 +89,7 @@ struct World {
     policy: Policy,
     selected: i64,
     target: Vec<TargetRecord>,
-    ledger: Vec<Entry>,
+    ledger: Vec<LedgerEntry>,
     owner: Owner,
     stalled: Option<Owner>,
     resumes: bool,
@@ -133,7 +133,7 @@ impl World {
         let canary = Canary::new(policy, account.remaining().count(), true);
         let owner = Owner { account, index: SentIndex::default(), canary, intended: Vec::new(), batches: 0 };
         let target = Vec::new();
-        let ledger = vec![Entry::Start(start)];
+        let ledger = vec![LedgerEntry::Start(start)];
         Self { policy, selected, target, ledger, owner, stalled: None, resumes, finished: false, returned: 0 }
     }
 
@@ -156,7 +156,14 @@ impl World {
             let step = replay.intent.as_ref().map_or(0, |intent| intent.step);
             let number = replay.uncertain.len() as u32;
             let unlocated = PartitionSets::new();
-            self.ledger.push(Entry::Uncertain(Uncertain { uid: UID.into(), step, number, moves, unlocated, at: 0 }));
+            self.ledger.push(LedgerEntry::Uncertain(Uncertain {
+                uid: UID.into(),
+                step,
+                number,
+                moves,
+                unlocated,
+                at: 0,
+            }));
         }
     }
 
@@ -195,7 +202,7 @@ impl World {
 
     fn end(&mut self) {
         let end = End { uid: UID.into(), ..End::default() };
-        self.ledger.push(Entry::End(end));
+        self.ledger.push(LedgerEntry::End(end));
         self.finished = true;
     }
 
@@ -210,7 +217,7 @@ impl World {
             return self.rejoin();
         }
         if tick.hands_over {
-            self.ledger.push(Entry::Release(Release { uid: UID.into(), at: 0 }));
+            self.ledger.push(LedgerEntry::Release(Release { uid: UID.into(), at: 0 }));
             drop(self.replace_owner());
             return;
         }
@@ -253,7 +260,7 @@ impl World {
     fn intend(&mut self) {
         let rest = self.owner.canary.step().map_or(0, |step| step.size - step.sent - step.left_out);
         let (pending, intent) = self.next_intent(0, rest);
-        self.ledger.push(Entry::Intent(intent));
+        self.ledger.push(LedgerEntry::Intent(intent));
         self.owner.intended = pending;
     }
 
@@ -282,7 +289,7 @@ impl World {
         let placements: Vec<_> =
             sendable.iter().enumerate().map(|(i, dlq_offset)| (*dlq_offset, (first + i) as i64)).collect();
         if committed {
-            self.ledger.push(Entry::Outcome(Outcome {
+            self.ledger.push(LedgerEntry::Outcome(Outcome {
                 uid: UID.into(),
                 step: self.owner.canary.step().map_or(0, |step| step.number),
                 batch: self.owner.batches,
@@ -290,7 +297,7 @@ impl World {
                 skipped: sets(skipped.clone()),
                 at: 0,
             }));
-            self.ledger.extend(pipelined.iter().map(|(_, intent)| Entry::Intent(intent.clone())));
+            self.ledger.extend(pipelined.iter().map(|(_, intent)| LedgerEntry::Intent(intent.clone())));
         }
         match tick.scenario {
             Scenario::Commits => self.note_sent(&placements, &skipped, size, pipelined.map(|(pending, _)| pending)),

@@ -40,7 +40,7 @@ use self::state::{Ending, Phase};
 use self::steps::ActiveSteps;
 use crate::api::StepVerdict;
 use crate::api::outcome::Reason;
-use crate::ledger::{End, Entry, Release};
+use crate::ledger::{End, LedgerEntry, Release};
 use crate::time::now;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -204,7 +204,7 @@ impl Run {
     }
 
     /// Commits ledger entries. After an error the producer is gone, so ownership has to be acquired again.
-    async fn record(&mut self, entries: Vec<Entry>) -> Result<(), RunError> {
+    async fn record(&mut self, entries: Vec<LedgerEntry>) -> Result<(), RunError> {
         let _operation = self.progress.begin_operation("writing to the ledger");
         let Some(owner) = self.owner.take() else { return Err(OwnershipError::LeaseLost.into()) };
         self.owner = Some(owner.record(entries).await?);
@@ -212,7 +212,7 @@ impl Run {
     }
 
     /// Commits `entries` together with any change to the unconfirmed messages. Does nothing if there is neither.
-    async fn record_with_unconfirmed(&mut self, mut entries: Vec<Entry>) -> Result<(), RunError> {
+    async fn record_with_unconfirmed(&mut self, mut entries: Vec<LedgerEntry>) -> Result<(), RunError> {
         let revised = self.account.revised_unconfirmed(&self.find_unconfirmed());
         if let Some(revised) = &revised {
             entries.insert(0, revised.to_entry(&self.job.start.uid));
@@ -258,7 +258,7 @@ impl Run {
                 returned: self.account.returned_offsets().clone(),
                 at: now(),
             };
-            self.record_with_unconfirmed(vec![Entry::End(end)]).await?;
+            self.record_with_unconfirmed(vec![LedgerEntry::End(end)]).await?;
             self.job.ownerships.forget_replay(self.job.queue.dead_letter_topic_id, &self.job.start.uid);
         }
         self.log_result(reason);
@@ -314,7 +314,7 @@ impl Run {
 
     async fn hand_over(&mut self) -> Result<(), RunError> {
         let release = Release { uid: self.job.start.uid.clone(), at: now() };
-        self.record(vec![Entry::Release(release)]).await?;
+        self.record(vec![LedgerEntry::Release(release)]).await?;
         tracing::info!(sent = self.account.sent.count(), "the replay was handed over");
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Encodes and decodes ledger records, as described in `docs/design/ledger.md`. A change that an older operator would misread needs
 //! a new [`VERSION`].
 
-use super::entry::Entry;
+use super::entry::LedgerEntry;
 use super::moves::Move;
 use redrive_kafka::TopicId;
 use serde::de::DeserializeOwned;
@@ -48,32 +48,32 @@ struct Body<T> {
 }
 
 /// Returns the record value for an entry.
-pub fn encode(entry: &Entry) -> Vec<u8> {
+pub fn encode(entry: &LedgerEntry) -> Vec<u8> {
     let header = (version_of(entry), entry.kind());
     match entry {
-        Entry::Claim(claim) => envelope(header, claim),
-        Entry::Start(start) => envelope(header, start),
-        Entry::Intent(intent) => envelope(header, intent),
-        Entry::Outcome(outcome) => envelope(header, outcome),
-        Entry::Uncertain(uncertain) => envelope(header, uncertain),
-        Entry::Unconfirmed(unconfirmed) => envelope(header, unconfirmed),
-        Entry::Dismissed(dismissed) => envelope(header, dismissed),
-        Entry::Release(release) => envelope(header, release),
-        Entry::End(end) => envelope(header, end),
-        Entry::Owned(owned) => envelope(header, owned),
+        LedgerEntry::Claim(claim) => envelope(header, claim),
+        LedgerEntry::Start(start) => envelope(header, start),
+        LedgerEntry::Intent(intent) => envelope(header, intent),
+        LedgerEntry::Outcome(outcome) => envelope(header, outcome),
+        LedgerEntry::Uncertain(uncertain) => envelope(header, uncertain),
+        LedgerEntry::Unconfirmed(unconfirmed) => envelope(header, unconfirmed),
+        LedgerEntry::Dismissed(dismissed) => envelope(header, dismissed),
+        LedgerEntry::Release(release) => envelope(header, release),
+        LedgerEntry::End(end) => envelope(header, end),
+        LedgerEntry::Owned(owned) => envelope(header, owned),
     }
 }
 
 /// A reader of format 1 would pair reordered dead letters with the wrong records, count a tolerated return as settled, and
 /// resume an edited replay without its edit.
-fn version_of(entry: &Entry) -> u32 {
+fn version_of(entry: &LedgerEntry) -> u32 {
     let is_reordered = |moves: &[Move]| moves.iter().any(|sent| !sent.dlq_order.is_empty());
     let needs_format_2 = match entry {
-        Entry::Outcome(outcome) => is_reordered(&outcome.moves),
-        Entry::Uncertain(uncertain) => is_reordered(&uncertain.moves),
-        Entry::Intent(intent) => intent.settled.as_ref().is_some_and(|settled| !settled.returned.is_empty()),
-        Entry::Start(start) => start.edit.is_some(),
-        Entry::Unconfirmed(_) => true,
+        LedgerEntry::Outcome(outcome) => is_reordered(&outcome.moves),
+        LedgerEntry::Uncertain(uncertain) => is_reordered(&uncertain.moves),
+        LedgerEntry::Intent(intent) => intent.settled.as_ref().is_some_and(|settled| !settled.returned.is_empty()),
+        LedgerEntry::Start(start) => start.edit.is_some(),
+        LedgerEntry::Unconfirmed(_) => true,
         _ => false,
     };
     if needs_format_2 { 2 } else { 1 }
@@ -94,7 +94,7 @@ pub fn start_of(uid: &str, key: &[u8]) -> Option<TopicId> {
 }
 
 /// Returns `None` if the record is about another dead-letter topic.
-pub fn decode(dlq: TopicId, key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<Entry>, DecodeError> {
+pub fn decode(dlq: TopicId, key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<LedgerEntry>, DecodeError> {
     let (topic, key_text) = read_key(key)?;
     if topic != dlq {
         return Ok(None);
@@ -107,7 +107,7 @@ pub fn decode_kinds(
     kinds: &[&str],
     key: Option<&[u8]>,
     value: Option<&[u8]>,
-) -> Result<Option<(TopicId, Entry)>, DecodeError> {
+) -> Result<Option<(TopicId, LedgerEntry)>, DecodeError> {
     let (topic, key_text) = read_key(key)?;
     match key_text.split('/').nth(1) {
         Some(kind) if kinds.contains(&kind) => Ok(Some((topic, decode_entry(topic, key_text, value)?))),
@@ -123,7 +123,7 @@ fn read_key(key: Option<&[u8]>) -> Result<(TopicId, &str), DecodeError> {
     Ok((topic, key_text))
 }
 
-fn decode_entry(dlq: TopicId, key_text: &str, value: Option<&[u8]>) -> Result<Entry, DecodeError> {
+fn decode_entry(dlq: TopicId, key_text: &str, value: Option<&[u8]>) -> Result<LedgerEntry, DecodeError> {
     let entry = decode_value(value.ok_or(DecodeError::MissingValue)?)?;
     let expected = entry.key(dlq);
     if key_text == expected {
@@ -143,7 +143,7 @@ fn peek_kind(value: &[u8]) -> Option<&str> {
     str::from_utf8(kind).ok()
 }
 
-fn decode_value(value: &[u8]) -> Result<Entry, DecodeError> {
+fn decode_value(value: &[u8]) -> Result<LedgerEntry, DecodeError> {
     if let Some(kind) = peek_kind(value) {
         return decode_kind(kind, value);
     }
@@ -154,18 +154,18 @@ fn decode_value(value: &[u8]) -> Result<Entry, DecodeError> {
     decode_kind(&header.kind, value)
 }
 
-fn decode_kind(kind: &str, value: &[u8]) -> Result<Entry, DecodeError> {
+fn decode_kind(kind: &str, value: &[u8]) -> Result<LedgerEntry, DecodeError> {
     Ok(match kind {
-        "claim" => Entry::Claim(body(value)?),
-        "start" => Entry::Start(body(value)?),
-        "intent" => Entry::Intent(body(value)?),
-        "outcome" => Entry::Outcome(body(value)?),
-        "uncertain" => Entry::Uncertain(body(value)?),
-        "unconfirmed" => Entry::Unconfirmed(body(value)?),
-        "dismissed" => Entry::Dismissed(body(value)?),
-        "release" => Entry::Release(body(value)?),
-        "end" => Entry::End(body(value)?),
-        "owned" => Entry::Owned(body(value)?),
+        "claim" => LedgerEntry::Claim(body(value)?),
+        "start" => LedgerEntry::Start(body(value)?),
+        "intent" => LedgerEntry::Intent(body(value)?),
+        "outcome" => LedgerEntry::Outcome(body(value)?),
+        "uncertain" => LedgerEntry::Uncertain(body(value)?),
+        "unconfirmed" => LedgerEntry::Unconfirmed(body(value)?),
+        "dismissed" => LedgerEntry::Dismissed(body(value)?),
+        "release" => LedgerEntry::Release(body(value)?),
+        "end" => LedgerEntry::End(body(value)?),
+        "owned" => LedgerEntry::Owned(body(value)?),
         _ => return Err(DecodeError::UnknownKind(kind.into())),
     })
 }

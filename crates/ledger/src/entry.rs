@@ -7,9 +7,9 @@ use redrive_kafka::{TopicId, TopicPartition};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// One entry about one dead-letter topic. Later entries with the same [key](Entry::key) replace earlier ones.
+/// One entry about one dead-letter topic. Later entries with the same [key](LedgerEntry::key) replace earlier ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Entry {
+pub enum LedgerEntry {
     Claim(Claim),
     Start(Start),
     Intent(Intent),
@@ -319,7 +319,7 @@ pub struct Owned {
     pub at: i64,
 }
 
-impl Entry {
+impl LedgerEntry {
     /// Returns the record key: `<dead-letter topic ID>/<kind>`, followed by whatever distinguishes entries of that kind.
     pub fn key(&self, dlq: TopicId) -> String {
         let kind = self.kind();

@@ -4,7 +4,7 @@ mod finished;
 
 pub(super) use self::finished::FinishedReplays;
 use super::archive::{BlockId, Checkpoint};
-use super::entry::{Claim, Entry};
+use super::entry::{Claim, LedgerEntry};
 use super::replay_history::{ReplayHistory, StartedReplay, merged};
 use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::PartitionSets;
@@ -27,7 +27,7 @@ pub struct History {
 
 impl History {
     /// Entries must be added in ledger order.
-    pub fn add(&mut self, entry: Entry) {
+    pub fn add(&mut self, entry: LedgerEntry) {
         self.entries += 1;
         if let Some(uid) = entry.uid().map(str::to_owned) {
             let mut replay = self.take(&uid).unwrap_or_default();
@@ -35,7 +35,7 @@ impl History {
             if !self.archive(&replay) {
                 self.recent.insert(uid, replay);
             }
-        } else if let Entry::Claim(claim) = entry {
+        } else if let LedgerEntry::Claim(claim) = entry {
             self.claim_position = self.entries;
             self.claim = Some(winning_claim(self.claim.take(), claim));
         }

@@ -46,8 +46,8 @@ pub use archive::Checkpoint;
 pub use cache::HistoryCache;
 pub use codec::{DecodeError, VERSION};
 pub use entry::{
-    Claim, Destination, Dismissal, Dismissed, Edit, End, Entry, Intent, IntentTarget, Invalidation, Outcome, Owned,
-    Release, Settled, Start, Uncertain, Unconfirmed, WatchStart,
+    Claim, Destination, Dismissal, Dismissed, Edit, End, Intent, IntentTarget, Invalidation, LedgerEntry, Outcome,
+    Owned, Release, Settled, Start, Uncertain, Unconfirmed, WatchStart,
 };
 pub use error::LedgerError;
 pub use history::History;
@@ -64,7 +64,7 @@ use redrive_kafka::admin::Append;
 use redrive_kafka::sender::OutgoingRecord;
 use redrive_kafka::{TopicId, TopicPartition};
 
-impl Entry {
+impl LedgerEntry {
     /// Returns the record to send in the same transaction as the messages that the entry describes.
     pub fn outgoing(&self, ledger: &Ledger, dlq: TopicId) -> OutgoingRecord {
         OutgoingRecord::new(

@@ -6,7 +6,7 @@ mod writes;
 
 use self::writes::{ReplayWrites, Write, WriteTable};
 use super::archive::{Archive, BlockCache, BlockId, BlockMap};
-use super::entry::Entry;
+use super::entry::LedgerEntry;
 use super::moves::Move;
 use super::position::{PartitionMap, Position, PositionSet};
 use super::replay_ref::ReplayRef;
@@ -74,17 +74,17 @@ impl Lineage {
     /// The kinds of entry that [`Self::add`] uses.
     pub(super) const KINDS: [&str; 4] = ["start", "outcome", "uncertain", "end"];
 
-    pub fn add(&mut self, dlq: TopicId, entry: &Entry) {
+    pub fn add(&mut self, dlq: TopicId, entry: &LedgerEntry) {
         self.blocks = BlockCache::default();
         let state = Arc::make_mut(&mut self.state);
         match entry {
-            Entry::Start(start) if !start.dismisses => {
+            LedgerEntry::Start(start) if !start.dismisses => {
                 state.restore(&start.uid);
                 state.recent.add_replay(ReplayRef::new(dlq, start));
             }
-            Entry::Outcome(outcome) => state.add_moves(&outcome.uid, &outcome.moves, true),
-            Entry::Uncertain(uncertain) => state.add_moves(&uncertain.uid, &uncertain.moves, false),
-            Entry::End(end) => state.archive(&end.uid),
+            LedgerEntry::Outcome(outcome) => state.add_moves(&outcome.uid, &outcome.moves, true),
+            LedgerEntry::Uncertain(uncertain) => state.add_moves(&uncertain.uid, &uncertain.moves, false),
+            LedgerEntry::End(end) => state.archive(&end.uid),
             _ => {}
         }
     }

@@ -1,6 +1,6 @@
 //! Folds the entries of one replay.
 
-use super::entry::{Dismissed, End, Entry, Intent, Outcome, Start, Uncertain, Unconfirmed};
+use super::entry::{Dismissed, End, Intent, LedgerEntry, Outcome, Start, Uncertain, Unconfirmed};
 use super::moves::Move;
 use super::position::Partition;
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
@@ -59,17 +59,17 @@ impl ReplayHistory {
         self.start.as_ref().is_some_and(|start| start.group == group)
     }
 
-    pub(super) fn add(&mut self, entry: Entry, position: usize) {
+    pub(super) fn add(&mut self, entry: LedgerEntry, position: usize) {
         match entry {
-            Entry::Claim(_) | Entry::Owned(_) => {}
-            Entry::Start(start) => self.add_start(start, position),
-            Entry::Intent(intent) => self.add_intent(intent, position),
-            Entry::Outcome(outcome) => self.add_outcome(outcome, position),
-            Entry::Uncertain(uncertain) => self.add_uncertain(uncertain),
-            Entry::Unconfirmed(unconfirmed) => self.unconfirmed = Some(unconfirmed),
-            Entry::Dismissed(dismissed) => self.add_dismissed(dismissed, position),
-            Entry::Release(_) => self.released = true,
-            Entry::End(end) => self.add_end(end),
+            LedgerEntry::Claim(_) | LedgerEntry::Owned(_) => {}
+            LedgerEntry::Start(start) => self.add_start(start, position),
+            LedgerEntry::Intent(intent) => self.add_intent(intent, position),
+            LedgerEntry::Outcome(outcome) => self.add_outcome(outcome, position),
+            LedgerEntry::Uncertain(uncertain) => self.add_uncertain(uncertain),
+            LedgerEntry::Unconfirmed(unconfirmed) => self.unconfirmed = Some(unconfirmed),
+            LedgerEntry::Dismissed(dismissed) => self.add_dismissed(dismissed, position),
+            LedgerEntry::Release(_) => self.released = true,
+            LedgerEntry::End(end) => self.add_end(end),
         }
     }
 

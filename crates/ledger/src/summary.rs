@@ -1,7 +1,7 @@
 //! A summary of the whole ledger: which topics have new entries, and which Redrive manages. It is updated incrementally.
 
 use super::codec;
-use super::entry::{Entry, Owned};
+use super::entry::{LedgerEntry, Owned};
 use super::error::LedgerError;
 use super::topic::Ledger;
 use redrive_kafka::admin::Admin;
@@ -65,7 +65,7 @@ impl LedgerSummary {
                 let position = || Coordinates::new(&ledger.topic, record.partition, record.offset);
                 let entry = codec::decode_kinds(&KINDS, record.key.as_deref(), record.value.as_deref());
                 match entry.map_err(|source| LedgerError::DecodeFailed { at: position(), source })? {
-                    Some((dlq, Entry::Owned(owned))) => self.set_owned(dlq, owned),
+                    Some((dlq, LedgerEntry::Owned(owned))) => self.set_owned(dlq, owned),
                     Some((dlq, _)) => {
                         self.revisions.insert(dlq, record.offset + 1);
                     }

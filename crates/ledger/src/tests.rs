@@ -75,7 +75,7 @@ fn outcome(uid: &str, step: u32, batch: u32, moves: Vec<Move>) -> Outcome {
     Outcome { uid: uid.into(), step, batch, moves, at: i64::from(100 * step + batch), ..Outcome::default() }
 }
 
-fn dismissed(uid: &str, number: u32, dlq_offsets: &str, sources: &str) -> Entry {
+fn dismissed(uid: &str, number: u32, dlq_offsets: &str, sources: &str) -> LedgerEntry {
     let dismissal = Dismissal {
         dlq_partition: 0,
         dlq_offsets: offsets(dlq_offsets),
@@ -84,7 +84,7 @@ fn dismissed(uid: &str, number: u32, dlq_offsets: &str, sources: &str) -> Entry 
         source_id: TopicId::from_u128(1),
         source_offsets: offsets(sources),
     };
-    Entry::Dismissed(Dismissed {
+    LedgerEntry::Dismissed(Dismissed {
         uid: uid.into(),
         number,
         dismissals: vec![dismissal],
@@ -93,18 +93,18 @@ fn dismissed(uid: &str, number: u32, dlq_offsets: &str, sources: &str) -> Entry 
     })
 }
 
-fn history(entries: Vec<Entry>) -> History {
+fn history(entries: Vec<LedgerEntry>) -> History {
     let mut history = History::default();
     entries.into_iter().for_each(|entry| history.add(entry));
     history
 }
 
-fn claim(operator: &str, term: u64) -> Entry {
-    Entry::Claim(Claim { operator: operator.into(), installation: "i".into(), term, at: 0 })
+fn claim(operator: &str, term: u64) -> LedgerEntry {
+    LedgerEntry::Claim(Claim { operator: operator.into(), installation: "i".into(), term, at: 0 })
 }
 
-fn owned() -> Entry {
-    Entry::Owned(Owned { topic: "dlq.orders".into(), adopted: false, at: 0 })
+fn owned() -> LedgerEntry {
+    LedgerEntry::Owned(Owned { topic: "dlq.orders".into(), adopted: false, at: 0 })
 }
 
 #[test]
@@ -120,16 +120,16 @@ fn ownership_entry_is_not_a_send() {
 
 #[test]
 fn keys_identify_topic_kind_and_entry() {
-    let key = |entry: Entry| entry.key(DLQ).replace(&DLQ.to_string(), "ID");
+    let key = |entry: LedgerEntry| entry.key(DLQ).replace(&DLQ.to_string(), "ID");
     assert_eq!(key(claim("a", 1)), "ID/claim");
-    assert_eq!(key(Entry::Start(start("u", "g"))), "ID/start/u");
-    assert_eq!(key(Entry::Intent(intent("u", 3, "1"))), "ID/intent/u");
-    assert_eq!(key(Entry::Outcome(outcome("u", 3, 8, vec![]))), "ID/outcome/u/3/8");
+    assert_eq!(key(LedgerEntry::Start(start("u", "g"))), "ID/start/u");
+    assert_eq!(key(LedgerEntry::Intent(intent("u", 3, "1"))), "ID/intent/u");
+    assert_eq!(key(LedgerEntry::Outcome(outcome("u", 3, 8, vec![]))), "ID/outcome/u/3/8");
     let uncertain = Uncertain { uid: "u".into(), step: 3, number: 1, moves: vec![], unlocated: sets(0, "1"), at: 0 };
-    assert_eq!(key(Entry::Uncertain(uncertain)), "ID/uncertain/u/3/1");
+    assert_eq!(key(LedgerEntry::Uncertain(uncertain)), "ID/uncertain/u/3/1");
     assert_eq!(key(dismissed("u", 4, "1", "1")), "ID/dismissed/u/4");
     assert_eq!(key(owned()), "ID/owned");
-    assert_eq!(key(Entry::Release(Release { uid: "u".into(), at: 0 })), "ID/release/u");
+    assert_eq!(key(LedgerEntry::Release(Release { uid: "u".into(), at: 0 })), "ID/release/u");
 }
 
 #[test]
@@ -142,14 +142,14 @@ fn value_matches_the_documented_format() {
 #[test]
 fn default_fields_are_omitted() {
     let (plain, intent) = (start("u", "g"), intent("u", 1, "1"));
-    for entry in [Entry::Start(plain.clone()), Entry::Intent(intent)] {
+    for entry in [LedgerEntry::Start(plain.clone()), LedgerEntry::Intent(intent)] {
         let text = String::from_utf8(codec::encode(&entry)).unwrap();
         assert!(!text.contains("destination") && !text.contains("settled\""), "{text}");
         let decoded = codec::decode(DLQ, Some(entry.key(DLQ).as_bytes()), Some(text.as_bytes())).unwrap();
         assert_eq!(decoded, Some(entry));
     }
     let destination = Destination { topic: Some("scratch".into()), error_headers: true, ..Destination::default() };
-    let text = String::from_utf8(codec::encode(&Entry::Start(Start { destination, ..plain }))).unwrap();
+    let text = String::from_utf8(codec::encode(&LedgerEntry::Start(Start { destination, ..plain }))).unwrap();
     assert!(text.contains(r#""destination":{"topic":"scratch","error_headers":true}"#), "{text}");
 }
 
@@ -185,7 +185,7 @@ fn highest_term_wins_then_latest_claim() {
 #[test]
 fn terms_of_different_installations_are_not_compared() {
     let foreign = Claim { operator: "c".into(), installation: "elsewhere".into(), term: 1, at: 0 };
-    let history = history(vec![claim("a", 9), Entry::Claim(foreign.clone())]);
+    let history = history(vec![claim("a", 9), LedgerEntry::Claim(foreign.clone())]);
     assert_eq!(history.claim, Some(foreign));
 }
 
@@ -193,27 +193,27 @@ fn terms_of_different_installations_are_not_compared() {
 fn step_can_be_interrupted_twice() {
     let uncertain = |number, offsets: &str| {
         let unlocated = sets(0, offsets);
-        Entry::Uncertain(Uncertain { uid: "u".into(), step: 1, number, moves: vec![], unlocated, at: 0 })
+        LedgerEntry::Uncertain(Uncertain { uid: "u".into(), step: 1, number, moves: vec![], unlocated, at: 0 })
     };
     let history =
-        history(vec![Entry::Start(start("u", "g")), uncertain(1, "5"), uncertain(0, "2-3"), uncertain(1, "6")]);
+        history(vec![LedgerEntry::Start(start("u", "g")), uncertain(1, "5"), uncertain(0, "2-3"), uncertain(1, "6")]);
     assert_eq!(history.replay("u").unwrap().uncertain_offsets(), sets(0, "2-3,6"));
 }
 
 #[test]
 fn intent_is_unresolved_until_sent_or_uncertain() {
     let mut entries = vec![
-        Entry::Start(start("u", "g")),
-        Entry::Intent(intent("u", 1, "0-9")),
-        Entry::Outcome(outcome("u", 1, 0, vec![sent("0-9", "0-9", "100-109", 1)])),
-        Entry::Intent(intent("u", 2, "10-29")),
+        LedgerEntry::Start(start("u", "g")),
+        LedgerEntry::Intent(intent("u", 1, "0-9")),
+        LedgerEntry::Outcome(outcome("u", 1, 0, vec![sent("0-9", "0-9", "100-109", 1)])),
+        LedgerEntry::Intent(intent("u", 2, "10-29")),
     ];
     assert_eq!(history(entries.clone()).replay("u").unwrap().unresolved(), sets(0, "10-29"));
-    entries.push(Entry::Outcome(outcome("u", 2, 0, vec![sent("10-14", "10-14", "111-115", 1)])));
+    entries.push(LedgerEntry::Outcome(outcome("u", 2, 0, vec![sent("10-14", "10-14", "111-115", 1)])));
     assert_eq!(history(entries.clone()).replay("u").unwrap().unresolved(), sets(0, "15-29"));
     let moves = vec![sent("15-16", "15-16", "117-118", 1)];
     let unlocated = sets(0, "20");
-    entries.push(Entry::Uncertain(Uncertain { uid: "u".into(), step: 2, number: 0, moves, unlocated, at: 5 }));
+    entries.push(LedgerEntry::Uncertain(Uncertain { uid: "u".into(), step: 2, number: 0, moves, unlocated, at: 5 }));
     let replay = history(entries).replay("u").unwrap();
     assert_eq!(replay.unresolved(), sets(0, "17-19,21-29"));
     assert_eq!(replay.sent(), sets(0, "0-14"));
@@ -226,7 +226,7 @@ fn unlocated_records_count_for_every_possible_target() {
     let to = |topic: Option<&str>, is_elsewhere| {
         let destination = Destination { topic: topic.map(str::to_owned), is_elsewhere, ..Destination::default() };
         let start = Start { destination, ..start("u", "g") };
-        let history = history(vec![Entry::Start(start), Entry::Uncertain(uncertain.clone())]);
+        let history = history(vec![LedgerEntry::Start(start), LedgerEntry::Uncertain(uncertain.clone())]);
         [None, Some("scratch"), Some("other")].map(|topic| {
             let index = ReplayIndex::new(&history, DLQ, "g", topic);
             let is_handled = !history.replay("u").unwrap().sent_or_uncertain_to(topic).is_empty();
@@ -243,9 +243,9 @@ fn unlocated_records_count_for_every_possible_target() {
 fn skipped_dead_letters_are_resolved_but_not_sent() {
     let with_skips = Outcome { skipped: sets(0, "3-4"), ..outcome("u", 1, 0, vec![sent("0-2", "0-2", "100-102", 1)]) };
     let entries = vec![
-        Entry::Start(Start { skipped: sets(0, "50"), ..start("u", "g") }),
-        Entry::Intent(intent("u", 1, "0-9")),
-        Entry::Outcome(with_skips),
+        LedgerEntry::Start(Start { skipped: sets(0, "50"), ..start("u", "g") }),
+        LedgerEntry::Intent(intent("u", 1, "0-9")),
+        LedgerEntry::Outcome(with_skips),
     ];
     let replay = history(entries).replay("u").unwrap();
     assert_eq!((replay.sent(), replay.skipped()), (sets(0, "0-2"), sets(0, "3-4,50")));
@@ -256,9 +256,9 @@ fn skipped_dead_letters_are_resolved_but_not_sent() {
 fn dismissals_are_indexed_by_source() {
     let gone = Dismissed { uid: "u".into(), number: 2, dismissals: vec![], gone: sets(1, "7"), at: 5 };
     let entries = vec![
-        Entry::Start(start("u", "g")),
+        LedgerEntry::Start(start("u", "g")),
         dismissed("u", 0, "0-1", "10,12"),
-        Entry::Dismissed(gone),
+        LedgerEntry::Dismissed(gone),
         dismissed("u", 0, "0-1", "10,12"),
     ];
     let history = history(entries);
@@ -272,7 +272,7 @@ fn dismissals_are_indexed_by_source() {
 
 #[test]
 fn start_is_found_by_key_on_any_topic() {
-    let key = Entry::Start(start("u", "g")).key(DLQ);
+    let key = LedgerEntry::Start(start("u", "g")).key(DLQ);
     assert_eq!(codec::start_of("u", key.as_bytes()), Some(DLQ));
     let others = [key.replace("/start/", "/end/"), key.replace("/u", "/uu"), "start/u".into(), String::new()];
     assert!(others.iter().all(|key| codec::start_of("u", key.as_bytes()).is_none()));
@@ -280,20 +280,21 @@ fn start_is_found_by_key_on_any_topic() {
 
 #[test]
 fn older_entries_decode() {
-    let (key, text) = (Entry::Start(start("u", "g")).key(DLQ), codec::encode(&Entry::Start(start("u", "g"))));
+    let (key, text) =
+        (LedgerEntry::Start(start("u", "g")).key(DLQ), codec::encode(&LedgerEntry::Start(start("u", "g"))));
     let text = String::from_utf8(text).unwrap();
     assert!(!["dismisses", "skipped", "tails", "dead_letter_topic"].iter().any(|field| text.contains(field)), "{text}");
     let decoded = codec::decode(DLQ, Some(key.as_bytes()), Some(text.as_bytes())).unwrap();
-    assert_eq!(decoded, Some(Entry::Start(start("u", "g"))));
+    assert_eq!(decoded, Some(LedgerEntry::Start(start("u", "g"))));
 }
 
 #[test]
 fn release_lasts_until_the_next_send() {
-    let released = |entries: Vec<Entry>| history(entries).replay("u").unwrap().released;
-    let release = Entry::Release(Release { uid: "u".into(), at: 9 });
-    let entries = vec![Entry::Start(start("u", "g")), release];
+    let released = |entries: Vec<LedgerEntry>| history(entries).replay("u").unwrap().released;
+    let release = LedgerEntry::Release(Release { uid: "u".into(), at: 9 });
+    let entries = vec![LedgerEntry::Start(start("u", "g")), release];
     assert!(released(entries.clone()));
-    assert!(!released([entries, vec![Entry::Intent(intent("u", 1, "0"))]].concat()));
+    assert!(!released([entries, vec![LedgerEntry::Intent(intent("u", 1, "0"))]].concat()));
 }
 
 #[test]
@@ -301,14 +302,14 @@ fn finished_replay_merges_its_outcomes() {
     let end = End { uid: "u".into(), reason: "AllSettled".into(), at: 9, ..End::default() };
     let other_partition = Move { dlq_partition: 1, ..sent("5", "50", "104", 1) };
     let mut entries = vec![
-        Entry::Start(start("u", "g")),
-        Entry::Outcome(outcome("u", 1, 0, vec![sent("1,3", "60-61", "100,102", 1)])),
-        Entry::Outcome(outcome("u", 2, 1, vec![sent("4", "58", "107", 1), other_partition.clone()])),
+        LedgerEntry::Start(start("u", "g")),
+        LedgerEntry::Outcome(outcome("u", 1, 0, vec![sent("1,3", "60-61", "100,102", 1)])),
+        LedgerEntry::Outcome(outcome("u", 2, 1, vec![sent("4", "58", "107", 1), other_partition.clone()])),
         // It would not pair up by rank.
-        Entry::Outcome(outcome("u", 2, 2, vec![sent("2", "59", "108", 1)])),
+        LedgerEntry::Outcome(outcome("u", 2, 2, vec![sent("2", "59", "108", 1)])),
     ];
     let running = history(entries.clone());
-    entries.push(Entry::End(end));
+    entries.push(LedgerEntry::End(end));
     let finished = history(entries);
     let outcomes = finished.replay("u").unwrap().outcomes.clone();
     let [merged] = outcomes.as_slice() else { panic!("{outcomes:?}") };
@@ -322,13 +323,13 @@ fn index_reports_the_latest_action() {
     let unconfirmed = Unconfirmed { uid: "z".into(), expired: sets(0, "2"), skipped: sets(0, "0,3"), at: 9 };
     let moves = vec![ordered(&[1, 4], "12,14", "201-202")];
     let history = history(vec![
-        Entry::Start(start("z", "g")),
-        Entry::Outcome(outcome("z", 1, 0, vec![ordered(&[2, 0, 1, 3], "10-13", "100-103")])),
-        Entry::Start(start("a", "g")),
-        Entry::Outcome(outcome("a", 1, 0, vec![ordered(&[3], "13", "200")])),
-        Entry::Uncertain(Uncertain { uid: "a".into(), step: 1, number: 0, moves, unlocated: sets(0, ""), at: 3 }),
+        LedgerEntry::Start(start("z", "g")),
+        LedgerEntry::Outcome(outcome("z", 1, 0, vec![ordered(&[2, 0, 1, 3], "10-13", "100-103")])),
+        LedgerEntry::Start(start("a", "g")),
+        LedgerEntry::Outcome(outcome("a", 1, 0, vec![ordered(&[3], "13", "200")])),
+        LedgerEntry::Uncertain(Uncertain { uid: "a".into(), step: 1, number: 0, moves, unlocated: sets(0, ""), at: 3 }),
         // The first replay's watch reports after the second replay has sent one of the messages again.
-        Entry::Unconfirmed(unconfirmed),
+        LedgerEntry::Unconfirmed(unconfirmed),
     ]);
     let index = ReplayIndex::new(&history, DLQ, "g", None);
     let kinds = [10, 11, 12, 13, 14].map(|offset| index.of_record(at(offset)).map(|action| action.kind));
@@ -342,8 +343,8 @@ fn lineage_pairs_records_with_origins_and_dead_letters() {
     let mut lineage = Lineage::default();
     let moves = vec![ordered(&[2, 0, 1], "10-11,15", "100,102-103"), sent("7-8", "20-21", "104-105", 1)];
     // Compaction can leave a rewritten start after the outcomes.
-    lineage.add(DLQ, &Entry::Outcome(outcome("u", 1, 0, moves)));
-    lineage.add(DLQ, &Entry::Start(start("u", "g")));
+    lineage.add(DLQ, &LedgerEntry::Outcome(outcome("u", 1, 0, moves)));
+    lineage.add(DLQ, &LedgerEntry::Start(start("u", "g")));
     let trace = |offset| {
         let link = lineage.link(at(offset))?;
         Some((link.origin().map(|origin| origin.offset), link.dead_letter()?.1))
@@ -355,12 +356,12 @@ fn lineage_pairs_records_with_origins_and_dead_letters() {
 #[test]
 fn format_2_is_written_only_where_format_1_would_mislead() {
     let version = |entry| serde_json::from_slice::<serde_json::Value>(&codec::encode(&entry)).unwrap()["v"].as_u64();
-    let sent = |dlq_offsets| Entry::Outcome(outcome("u", 1, 0, vec![ordered(dlq_offsets, "10-11", "100-101")]));
+    let sent = |dlq_offsets| LedgerEntry::Outcome(outcome("u", 1, 0, vec![ordered(dlq_offsets, "10-11", "100-101")]));
     let checkpoint = |returned| {
-        Entry::Intent(Intent { settled: Some(Settled { returned, ..Settled::default() }), ..intent("u", 1, "1") })
+        LedgerEntry::Intent(Intent { settled: Some(Settled { returned, ..Settled::default() }), ..intent("u", 1, "1") })
     };
     assert_eq!([sent(&[0, 1]), checkpoint(PartitionSets::new())].map(version), [Some(1); 2]);
-    let newer = [sent(&[1, 0]), checkpoint(sets(0, "1")), Entry::Unconfirmed(Unconfirmed::default())];
+    let newer = [sent(&[1, 0]), checkpoint(sets(0, "1")), LedgerEntry::Unconfirmed(Unconfirmed::default())];
     assert_eq!(newer.map(version), [Some(2); 3]);
 }
 
@@ -397,10 +398,10 @@ fn any_move() -> impl Strategy<Value = Move> {
     )
 }
 
-fn any_entry() -> impl Strategy<Value = Entry> {
+fn any_entry() -> impl Strategy<Value = LedgerEntry> {
     let text = || ".{0,12}";
     let claim = (text(), text(), any::<u64>(), any::<i64>())
-        .prop_map(|(operator, installation, term, at)| Entry::Claim(Claim { operator, installation, term, at }));
+        .prop_map(|(operator, installation, term, at)| LedgerEntry::Claim(Claim { operator, installation, term, at }));
     let start =
         (text(), text(), option::of(text()), any_sets(), any::<i64>()).prop_map(|(uid, name, reason, selected, at)| {
             let ends = BTreeMap::from([(3, at)]);
@@ -414,7 +415,7 @@ fn any_entry() -> impl Strategy<Value = Entry> {
                 ..Destination::default()
             };
             let start = Start { skipped, dead_letter_topic, dismisses, destination, watch_starts, ..start(&uid, "g") };
-            Entry::Start(Start { name, requested_by: reason.clone(), reason, selected, at, ..start })
+            LedgerEntry::Start(Start { name, requested_by: reason.clone(), reason, selected, at, ..start })
         });
     let target = (text(), any::<u128>(), 0..9i32, any::<i64>()).prop_map(|(topic, id, partition, end_offset)| {
         IntentTarget { topic, id: TopicId::from_u128(id), partition, end_offset }
@@ -426,10 +427,10 @@ fn any_entry() -> impl Strategy<Value = Entry> {
             watch_starts: vec![WatchStart::default()],
         });
         let invalidation = (step % 3 == 0).then(|| Invalidation { step, cause: "something changed".into() });
-        Entry::Intent(Intent { uid, step, size: 9, dlq_offsets, targets, settled, invalidation, at: 3 })
+        LedgerEntry::Intent(Intent { uid, step, size: 9, dlq_offsets, targets, settled, invalidation, at: 3 })
     });
     let outcome = (text(), any::<u32>(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(
-        |(uid, step, batch, moves, skipped)| Entry::Outcome(Outcome { uid, step, batch, moves, skipped, at: 3 }),
+        |(uid, step, batch, moves, skipped)| LedgerEntry::Outcome(Outcome { uid, step, batch, moves, skipped, at: 3 }),
     );
     let dismissed = (text(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(|(uid, number, moves, gone)| {
         let dismissal = |sent_move: Move| Dismissal {
@@ -440,18 +441,26 @@ fn any_entry() -> impl Strategy<Value = Entry> {
             source_offsets: sent_move.source_offsets,
             origins: sent_move.origins,
         };
-        Entry::Dismissed(Dismissed { uid, number, dismissals: moves.into_iter().map(dismissal).collect(), gone, at: 3 })
+        LedgerEntry::Dismissed(Dismissed {
+            uid,
+            number,
+            dismissals: moves.into_iter().map(dismissal).collect(),
+            gone,
+            at: 3,
+        })
     });
     let uncertain =
         (text(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(|(uid, step, moves, unlocated)| {
-            Entry::Uncertain(Uncertain { uid, step, number: 2, moves, unlocated, at: 3 })
+            LedgerEntry::Uncertain(Uncertain { uid, step, number: 2, moves, unlocated, at: 3 })
         });
-    let release = (text(), any::<i64>()).prop_map(|(uid, at)| Entry::Release(Release { uid, at }));
+    let release = (text(), any::<i64>()).prop_map(|(uid, at)| LedgerEntry::Release(Release { uid, at }));
     let end = (text(), text(), text(), btree_map(text(), any::<u64>(), 0..3), any::<i64>()).prop_map(
-        |(uid, reason, message, counts, at)| Entry::End(End { uid, reason, message, counts, at, ..End::default() }),
+        |(uid, reason, message, counts, at)| {
+            LedgerEntry::End(End { uid, reason, message, counts, at, ..End::default() })
+        },
     );
     let unconfirmed = (text(), any_sets(), any_sets())
-        .prop_map(|(uid, expired, skipped)| Entry::Unconfirmed(Unconfirmed { uid, expired, skipped, at: 3 }));
+        .prop_map(|(uid, expired, skipped)| LedgerEntry::Unconfirmed(Unconfirmed { uid, expired, skipped, at: 3 }));
     prop_oneof![claim, start, intent, outcome, uncertain, unconfirmed, dismissed, release, end]
 }
 
@@ -485,12 +494,12 @@ proptest! {
     #[test]
     fn sent_and_unresolved_add_up_to_the_intent(batch_sizes in vec(1..9i64, 1..8), committed in 0..8usize) {
         let total: i64 = batch_sizes.iter().sum();
-        let mut entries = vec![Entry::Start(start("u", "g")), Entry::Intent(intent("u", 1, &format!("0-{}", total - 1)))];
+        let mut entries = vec![LedgerEntry::Start(start("u", "g")), LedgerEntry::Intent(intent("u", 1, &format!("0-{}", total - 1)))];
         let (mut offset, mut target) = (0, 1000);
         for (batch, size) in batch_sizes.iter().enumerate().take(committed) {
             let range = format!("{offset}-{}", offset + size - 1);
             let moves = vec![sent(&range, &range, &format!("{target}-{}", target + size - 1), 1)];
-            entries.push(Entry::Outcome(outcome("u", 1, batch as u32, moves)));
+            entries.push(LedgerEntry::Outcome(outcome("u", 1, batch as u32, moves)));
             // A transaction marker follows each batch.
             (offset, target) = (offset + size, target + size + 1);
         }
@@ -505,11 +514,11 @@ proptest! {
 #[test]
 fn new_entry_copies_only_its_own_replay() {
     let mut history = History::default();
-    history.add(Entry::Start(start("old", "billing")));
-    history.add(Entry::Start(start("new", "billing")));
+    history.add(LedgerEntry::Start(start("old", "billing")));
+    history.add(LedgerEntry::Start(start("new", "billing")));
     let held = history.clone();
 
-    history.add(Entry::Outcome(outcome("new", 1, 0, vec![sent("0-9", "0-9", "100-109", 1)])));
+    history.add(LedgerEntry::Outcome(outcome("new", 1, 0, vec![sent("0-9", "0-9", "100-109", 1)])));
     assert!(std::sync::Arc::ptr_eq(&history.replay("old").unwrap(), &held.replay("old").unwrap()));
     assert_eq!(
         (history.replay("new").unwrap().sent(), held.replay("new").unwrap().sent()),

@@ -18,7 +18,7 @@ use crate::kafka::{parse_topic_id, topic_id_text};
 use crate::ledger::{Completeness, Ledger, LedgerError, Start};
 use kube::ResourceExt;
 use redrive_core::engine::Job;
-use redrive_core::preview::observe::Observed;
+use redrive_core::preview::observe::PreviewObservation;
 use redrive_core::preview::plan::{self, PreviewPlan};
 use redrive_core::preview::token;
 use redrive_core::queue::Queue;
@@ -153,7 +153,7 @@ fn start_entry(queue: &Queue, object: &DLQReplay, spec: &DLQReplaySpec, referenc
 fn reason_not_to_start(
     spec: &DLQReplaySpec,
     referenced: &ReferencedPreview,
-    observed: &Observed,
+    observed: &PreviewObservation,
     planned: &PreviewPlan,
 ) -> Option<(Reason, String)> {
     if planned.preview.token != referenced.preview.token {
@@ -259,7 +259,7 @@ fn explain_loss(object: &DLQReplay, ledger: &Ledger, loss: &str) -> String {
 }
 
 /// Explains, as far as that can be determined, why a scan no longer matches its preview.
-pub fn explain_change(before: &Preview, after: &Preview, observed: &Observed) -> String {
+pub fn explain_change(before: &Preview, after: &Preview, observed: &PreviewObservation) -> String {
     let taken_at = before.taken_at.0.as_millisecond();
     // `takenAt` is truncated to seconds, so a replay within that second may have come before the preview.
     let later_replay = observed.scan.earlier.last.as_ref().filter(|last| last.at >= taken_at + 1000);

@@ -7,7 +7,7 @@ use super::{Run, RunError};
 use crate::api::outcome::Reason;
 use crate::api::text::pluralize;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
-use crate::ledger::{Dismissal, Dismissed, Entry, Origins};
+use crate::ledger::{Dismissal, Dismissed, LedgerEntry, Origins};
 use crate::time::now;
 use std::collections::BTreeMap;
 
@@ -62,7 +62,7 @@ impl Run {
         let entry = dismissal_entry(&self.job.start.uid, number, &pending);
         let marked = entry.dlq_offsets();
         let handled = pending.len();
-        self.record(vec![Entry::Dismissed(entry)]).await?;
+        self.record(vec![LedgerEntry::Dismissed(entry)]).await?;
         self.account.dismissed.add(&marked);
         if let Some(dismissing) = self.phase.dismissal_mut() {
             dismissing.reader.take(handled);

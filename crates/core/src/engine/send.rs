@@ -23,7 +23,7 @@ use super::accounting::Account;
 use super::settle::sampler;
 use super::steps::{ActiveSteps, POLL_INTERVAL, RecordedState};
 use super::{Job, Requests, Run, RunError};
-use crate::ledger::Entry;
+use crate::ledger::LedgerEntry;
 use std::time::Duration;
 
 /// An intent covers about this many seconds of sending. If the replay is interrupted and the target's log cannot show what was
@@ -45,7 +45,7 @@ impl Run {
             steps.skip_deleted_dead_letters(&self.job).await?;
             let seconds = steps.poll_interval().as_secs().max(INTENT_SECONDS);
             let (intent, intended) = self.build_intent(0, at_most.min(requests.per_second * seconds)).await?;
-            self.record(vec![Entry::Intent(intent)]).await?;
+            self.record(vec![LedgerEntry::Intent(intent)]).await?;
             if let Some(steps) = self.phase.steps_mut() {
                 steps.intended = intended;
             }

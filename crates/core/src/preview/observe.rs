@@ -49,7 +49,7 @@ pub struct Request<'a> {
 }
 
 /// The state of Kafka that a preview is planned from.
-pub struct Observed {
+pub struct PreviewObservation {
     pub cluster_id: String,
     pub dead_letter_topic: Topic,
     pub format: Format,
@@ -86,7 +86,7 @@ pub struct Observed {
     pub uncreatable_topics: Vec<UncreatableTopic>,
 }
 
-impl Observed {
+impl PreviewObservation {
     /// Whether selected messages came from the topic. One without coordinates may have come from any that the group reads.
     pub fn is_source(&self, topic: &str) -> bool {
         let is_read = self.application.as_ref().is_some_and(|application| application.sources.contains(topic));
@@ -144,7 +144,11 @@ impl GroupInfo {
     }
 }
 
-pub async fn observe(request: Request<'_>, backlogs: &Backlogs, queue: &Queue) -> Result<Observed, ScanError> {
+pub async fn observe(
+    request: Request<'_>,
+    backlogs: &Backlogs,
+    queue: &Queue,
+) -> Result<PreviewObservation, ScanError> {
     let Request { mut scope, matcher, bounds, target, settling_group } = request;
     let admin = scope.admin;
     let services = queue.services();
@@ -183,7 +187,7 @@ pub async fn observe(request: Request<'_>, backlogs: &Backlogs, queue: &Queue) -
     let dead_letter_topic_names = groups.values().filter_map(dead_letter_topic_of).map(str::to_string).collect();
     let mut uncreatable_topics = uncreatable_topics(admin, &services.ledger).await?;
     uncreatable_topics.retain(|topic| !commits || topic.kind != RequiredTopic::ShareState);
-    Ok(Observed {
+    Ok(PreviewObservation {
         format: scope.format.clone(),
         has_original_timestamps: has_original_timestamps(&scope).await?,
         application: application::observe(queue, &committed, &readers, &targets).await?,

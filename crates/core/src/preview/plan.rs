@@ -14,7 +14,7 @@ pub use input::{PreviewRequest, key_hash, target_topic};
 pub use problems::ledger_unwritable_message;
 
 use super::left_out;
-use super::observe::Observed;
+use super::observe::PreviewObservation;
 use super::token::{self, TokenInput};
 use crate::api::{self, Preview, Problem, Time};
 use crate::engine::canary::Policy;
@@ -46,7 +46,7 @@ pub struct PreviewPlan {
 #[error("failed to compute the preview token: {0}")]
 pub struct TokenError(#[from] serde_json::Error);
 
-pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<PreviewPlan, TokenError> {
+pub fn plan(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Result<PreviewPlan, TokenError> {
     let settling_group = targets::settling_group(request, observed);
     let settling = settling_group.as_ref().and_then(|group| observed.groups.get(group));
     let application = observed.application.as_ref().filter(|_| settling_group.as_deref() == Some(request.group));
@@ -142,7 +142,7 @@ fn max_batch_per_partition(record_locks: i64) -> usize {
     (record_locks.clamp(3, DEFAULT_RECORD_LOCKS) * 9 / 20) as usize
 }
 
-fn token(request: &PreviewRequest<'_>, observed: &Observed) -> Result<String, serde_json::Error> {
+fn token(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Result<String, serde_json::Error> {
     let id = |name: &String| {
         if request.was_missing(name) {
             return None;
@@ -168,7 +168,7 @@ fn token(request: &PreviewRequest<'_>, observed: &Observed) -> Result<String, se
     })
 }
 
-fn last_failure_time(observed: &Observed) -> Option<Time> {
+fn last_failure_time(observed: &PreviewObservation) -> Option<Time> {
     if observed.has_original_timestamps {
         return None;
     }

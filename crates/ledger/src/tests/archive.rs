@@ -9,7 +9,7 @@ const OFFSETS: i64 = 60;
 const GROUPS: [&str; 2] = ["billing", "mail"];
 
 /// Returns the entries of one replay, except for its end. `number` is its position among the replays.
-fn replay_entries(number: usize, (group, kind, first, count): (usize, u8, i64, i64)) -> Vec<Entry> {
+fn replay_entries(number: usize, (group, kind, first, count): (usize, u8, i64, i64)) -> Vec<LedgerEntry> {
     let uid = format!("u{number}");
     let range = |first: i64| format!("{first}-{}", first + count - 1);
     let (dead_letters, origins, targets) = (range(first), range(first / 2), range(OFFSETS + 5 * number as i64));
@@ -27,14 +27,16 @@ fn replay_entries(number: usize, (group, kind, first, count): (usize, u8, i64, i
     let moves = vec![ordered(&Vec::from_iter(first..first + count), &origins, &targets)];
     let action = match kind {
         0 => dismissed(&uid, 0, &dead_letters, &origins),
-        2 => Entry::Uncertain(Uncertain { uid, step: 1, number: 0, moves, unlocated: PartitionSets::new(), at: 1 }),
-        _ => Entry::Outcome(outcome(&uid, 1, 0, moves)),
+        2 => {
+            LedgerEntry::Uncertain(Uncertain { uid, step: 1, number: 0, moves, unlocated: PartitionSets::new(), at: 1 })
+        }
+        _ => LedgerEntry::Outcome(outcome(&uid, 1, 0, moves)),
     };
-    vec![Entry::Start(start), action]
+    vec![LedgerEntry::Start(start), action]
 }
 
 /// Returns a ledger whose replays end in any order, and some of which get more entries after their end.
-fn any_ledger() -> impl Strategy<Value = Vec<Entry>> {
+fn any_ledger() -> impl Strategy<Value = Vec<LedgerEntry>> {
     let replay = (0..GROUPS.len(), 0..6u8, 0..OFFSETS - 6, 1..5i64);
     vec((replay, 0..4usize, option::weighted(0.3, 4..20usize)), 20..40).prop_map(|replays| {
         let mut timed = Vec::new();
@@ -42,10 +44,13 @@ fn any_ledger() -> impl Strategy<Value = Vec<Entry>> {
             let uid = format!("u{number}");
             let entries = replay_entries(number, replay);
             timed.extend(entries.iter().map(|entry| (number, entry.clone())));
-            timed.push((number + duration, Entry::End(End { uid: uid.clone(), ..End::default() })));
+            timed.push((number + duration, LedgerEntry::End(End { uid: uid.clone(), ..End::default() })));
             if let Some(late) = late {
                 let expired = sets(0, &replay.2.to_string());
-                timed.push((number + late, Entry::Unconfirmed(Unconfirmed { uid, expired, ..Unconfirmed::default() })));
+                timed.push((
+                    number + late,
+                    LedgerEntry::Unconfirmed(Unconfirmed { uid, expired, ..Unconfirmed::default() }),
+                ));
                 timed.push((number + late, entries[0].clone()));
             }
         }
@@ -55,15 +60,15 @@ fn any_ledger() -> impl Strategy<Value = Vec<Entry>> {
 }
 
 /// A replay that is released instead of ended is never archived.
-fn without_ends(entries: &[Entry]) -> Vec<Entry> {
-    let replace = |entry: &Entry| match entry {
-        Entry::End(end) => Entry::Release(Release { uid: end.uid.clone(), at: end.at }),
+fn without_ends(entries: &[LedgerEntry]) -> Vec<LedgerEntry> {
+    let replace = |entry: &LedgerEntry| match entry {
+        LedgerEntry::End(end) => LedgerEntry::Release(Release { uid: end.uid.clone(), at: end.at }),
         other => other.clone(),
     };
     entries.iter().map(replace).collect()
 }
 
-fn lineage(entries: &[Entry]) -> Lineage {
+fn lineage(entries: &[LedgerEntry]) -> Lineage {
     let mut lineage = Lineage::default();
     entries.iter().for_each(|entry| lineage.add(DLQ, entry));
     lineage
@@ -139,7 +144,7 @@ proptest! {
     fn changes_since_a_checkpoint_are_found(entries in any_ledger(), split in any::<prop::sample::Index>()) {
         let (before, after) = entries.split_at(split.index(entries.len()));
         let changed = uids(history(entries.clone()).candidates_since(&history(before.to_vec()).checkpoint()));
-        for uid in after.iter().filter(|entry| !matches!(entry, Entry::Start(_))).filter_map(Entry::uid) {
+        for uid in after.iter().filter(|entry| !matches!(entry, LedgerEntry::Start(_))).filter_map(LedgerEntry::uid) {
             prop_assert!(changed.iter().any(|changed| changed == uid), "{} is missing", uid);
         }
     }
@@ -161,11 +166,11 @@ proptest! {
 }
 
 /// Returns the entries of a replay that sends 50 messages in three steps. Its IDs and digests are as random as real ones.
-fn finished_replay(number: i64) -> Vec<Entry> {
+fn finished_replay(number: i64) -> Vec<LedgerEntry> {
     let random = |salt: u128| (number as u128 * 4 + salt).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835);
     let uid = TopicId::from_u128(random(1)).to_string();
     let base = 50 * number;
-    let mut entries = vec![Entry::Start(Start {
+    let mut entries = vec![LedgerEntry::Start(Start {
         name: format!("billing-auto-{number}"),
         token: format!("{:x}", random(2)),
         spec_digest: format!("{:x}", random(3)),
@@ -175,11 +180,11 @@ fn finished_replay(number: i64) -> Vec<Entry> {
     })];
     for (step, first, last) in [(1, base, base), (2, base + 1, base + 10), (3, base + 11, base + 49)] {
         let range = format!("{first}-{last}");
-        entries.push(Entry::Intent(intent(&uid, step, &range)));
+        entries.push(LedgerEntry::Intent(intent(&uid, step, &range)));
         let moves = vec![ordered(&Vec::from_iter(first..=last), &range, &range)];
-        entries.push(Entry::Outcome(outcome(&uid, step, step, moves)));
+        entries.push(LedgerEntry::Outcome(outcome(&uid, step, step, moves)));
     }
-    entries.push(Entry::End(End { uid, reason: "AllSettled".into(), ..End::default() }));
+    entries.push(LedgerEntry::End(End { uid, reason: "AllSettled".into(), ..End::default() }));
     entries
 }
 

@@ -38,7 +38,7 @@ pub fn write(
 type Original = Option<Range<usize>>;
 
 /// An item of an array or an entry of a map in the original body.
-struct Entry {
+struct OriginalItem {
     key: Range<usize>,
     value: Range<usize>,
 }
@@ -130,7 +130,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    fn entries(&self, id: TypeId, is_map: bool, range: Range<usize>) -> Result<Vec<Entry>, Failure> {
+    fn entries(&self, id: TypeId, is_map: bool, range: Range<usize>) -> Result<Vec<OriginalItem>, Failure> {
         let mut cursor = Cursor::new(Format::Avro, self.body, range);
         let mut entries = Vec::new();
         loop {
@@ -149,7 +149,7 @@ impl Writer<'_> {
                 }
                 let key = start..cursor.position();
                 let length = value_end(self.schema, id, self.body, key.end)? - key.end;
-                entries.push(Entry { key, value: cursor.range(length as u64)? });
+                entries.push(OriginalItem { key, value: cursor.range(length as u64)? });
             }
         }
     }

@@ -37,7 +37,7 @@ impl Caches {
 }
 
 /// Everything a plan is made from, besides the object itself.
-pub struct Observed {
+pub struct ConsumerQueueObservation {
     pub kafka: Result<Box<KafkaState>, ObserveError>,
     pub schemas: SchemaHealth,
     /// When the last observation of Kafka began that found no source topic recreated.
@@ -107,14 +107,14 @@ impl KafkaState {
     }
 }
 
-pub async fn observe(context: &Context, caches: &Caches, object: &ConsumerGroupDLQ) -> Observed {
+pub async fn observe(context: &Context, caches: &Caches, object: &ConsumerGroupDLQ) -> ConsumerQueueObservation {
     let last_observed_at = context.observations.last_unchanged_at(object);
     let started_at = now();
     let (kafka, schemas) = tokio::join!(observe_kafka(context, caches, object), schema_health(context, object));
     if let Ok(kafka) = &kafka {
         context.observations.record(object, &kafka.source_ids, started_at);
     }
-    Observed { kafka, schemas, last_observed_at, now: now() }
+    ConsumerQueueObservation { kafka, schemas, last_observed_at, now: now() }
 }
 
 async fn observe_kafka(

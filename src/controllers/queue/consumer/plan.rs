@@ -5,7 +5,7 @@ mod tests;
 mod warnings;
 
 use super::KIND;
-use super::observe::{KafkaState, ObserveError, Observed};
+use super::observe::{ConsumerQueueObservation, KafkaState, ObserveError};
 use crate::api::{
     AutoReplayStatus, Backlog, BrokerStatus, ConsumerGroupDLQ, ConsumerGroupDLQStatus, DlqReason as Reason,
     SourceStatus, Time, TopicStatus,
@@ -51,7 +51,7 @@ impl Plan {
     }
 }
 
-pub fn plan(object: &ConsumerGroupDLQ, observed: &Observed) -> Plan {
+pub fn plan(object: &ConsumerGroupDLQ, observed: &ConsumerQueueObservation) -> Plan {
     let retry = |check| Plan { is_retry: true, ..unobserved(object, check) };
     let mut plan = match &observed.kafka {
         Ok(kafka) => plan_with_state(object, observed, kafka),
@@ -81,7 +81,7 @@ fn unobserved(object: &ConsumerGroupDLQ, cause: Check) -> Plan {
     }
 }
 
-fn plan_with_state(object: &ConsumerGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Plan {
+fn plan_with_state(object: &ConsumerGroupDLQ, observed: &ConsumerQueueObservation, kafka: &KafkaState) -> Plan {
     let state = kafka.state();
     if let Some(changed) = check_cluster_id(object, &state) {
         return unobserved(object, changed);

@@ -6,7 +6,7 @@ mod object_state;
 use self::object_state::ObjectStates;
 use super::apply::{self, Applied};
 use super::observe::object_index::{Guarded, ObjectIndex};
-use super::observe::snapshot::{KafkaObservation, Observed, RecentActivity};
+use super::observe::snapshot::{KafkaObservation, RecentActivity, ShareQueueObservation};
 use super::observe::{self, Caches};
 use super::plan::{self, Plan, Requeue};
 use super::{CONTROLLER, status};
@@ -195,7 +195,7 @@ impl Controller {
         Ok((plan, applied))
     }
 
-    async fn observe(&self, object: &ShareGroupDLQ) -> Observed {
+    async fn observe(&self, object: &ShareGroupDLQ) -> ShareQueueObservation {
         let last_observed_at = self.context.observations.last_unchanged_at(object);
         let recent = RecentActivity { last_observed_at, ..self.states.recent(object) };
         let started_at = jiff::Timestamp::now();

@@ -10,7 +10,7 @@ mod source_topics;
 
 use self::cluster::{ClusterCache, ClusterInfo};
 use self::object_index::ObjectIndex;
-use self::snapshot::{KafkaObservation, KafkaState, Observed, RecentActivity, TopicUsers};
+use self::snapshot::{KafkaObservation, KafkaState, RecentActivity, ShareQueueObservation, TopicUsers};
 use self::source_topics::SourceTopicCache;
 use super::plan::{self, topic_name};
 use super::strimzi::search::KafkaTopicFinder;
@@ -61,7 +61,7 @@ pub async fn observe(
     object: &ShareGroupDLQ,
     index: &ObjectIndex,
     recent: RecentActivity,
-) -> Observed {
+) -> ShareQueueObservation {
     let required_prefix = context.config.required_prefix.clone();
     let (kafka, schemas) = tokio::join!(observe_kafka(context, caches, object), schema_health(context, object));
     let relations = match &kafka {
@@ -79,7 +79,8 @@ pub async fn observe(
         _ => vec![],
     };
     let now = jiff::Timestamp::now().as_millisecond();
-    let mut observed = Observed { kafka, relations, uncovered_groups, schemas, recent, required_prefix, now };
+    let mut observed =
+        ShareQueueObservation { kafka, relations, uncovered_groups, schemas, recent, required_prefix, now };
     kafka_topics::observe(context, &caches.kafka_topics, object, &mut observed).await;
     observed
 }

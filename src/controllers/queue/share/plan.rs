@@ -33,7 +33,7 @@ pub use reverts::Restores;
 pub use topic::topic_keys;
 
 use super::observe::related_objects::Relation;
-use super::observe::snapshot::{KafkaObservation, KafkaState, Observed};
+use super::observe::snapshot::{KafkaObservation, KafkaState, ShareQueueObservation};
 use super::strimzi::kafka_topic::DesiredKafkaTopic;
 use crate::api::{
     AutoReplayStatus, Backlog, BrokerStatus, Provisioner, QueueKind, ShareGroupDLQ, SourceStatus, TopicStatus,
@@ -157,7 +157,7 @@ pub enum Hold {
 }
 
 /// Makes the plan for one object.
-pub fn plan(object: &ShareGroupDLQ, observed: &Observed) -> Plan {
+pub fn plan(object: &ShareGroupDLQ, observed: &ShareQueueObservation) -> Plan {
     let mut plan = match &observed.kafka {
         KafkaObservation::NotConnected(error) => no_changes(object, Check::connect_error(error), Requeue::BackOff),
         KafkaObservation::Failed(error) => no_changes(object, Check::kafka_error(error), Requeue::BackOff),
@@ -169,7 +169,7 @@ pub fn plan(object: &ShareGroupDLQ, observed: &Observed) -> Plan {
 }
 
 /// Returns whether the plan is only right if no KafkaTopic manages the topic: it creates one, or changes the topic directly.
-pub fn assumes_no_kafka_topic(object: &ShareGroupDLQ, observed: &Observed) -> bool {
+pub fn assumes_no_kafka_topic(object: &ShareGroupDLQ, observed: &ShareQueueObservation) -> bool {
     plan(object, observed).actions.iter().any(|action| match action {
         Action::AlterTopic { .. } | Action::GrowPartitions { .. } => true,
         Action::ApplyKafkaTopic(desired) => desired.uid.is_none(),
@@ -198,7 +198,7 @@ fn no_changes(object: &ShareGroupDLQ, check: Check, requeue: Requeue) -> Plan {
     }
 }
 
-fn plan_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Plan {
+fn plan_with_state(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kafka: &KafkaState) -> Plan {
     if let Some(changed) = check_cluster_id(object, &kafka.state()) {
         return no_changes(object, changed, Requeue::Resync);
     }
@@ -269,7 +269,7 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSta
 
 fn check_topic_and_group(
     object: &ShareGroupDLQ,
-    observed: &Observed,
+    observed: &ShareQueueObservation,
     kafka: &KafkaState,
     hold: Option<&Hold>,
 ) -> (Check, Check, Vec<Action>) {
@@ -364,7 +364,7 @@ fn kafka_too_old() -> Check {
     Check::stalled(Reason::ShareVersionTooLow, message)
 }
 
-fn hold(object: &ShareGroupDLQ, observed: &Observed) -> Option<Hold> {
+fn hold(object: &ShareGroupDLQ, observed: &ShareQueueObservation) -> Option<Hold> {
     let older = observed.relations.iter().find_map(|relation| match relation {
         Relation::SameGroup { name, is_older: true, .. } => Some(Hold::Conflict(name.clone())),
         _ => None,
@@ -381,7 +381,7 @@ fn conflict(hold: &Hold) -> Option<Check> {
     Some(Check::stalled(Reason::ResourceConflict, message))
 }
 
-fn broker_status(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> BrokerStatus {
+fn broker_status(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kafka: &KafkaState) -> BrokerStatus {
     let cluster = &kafka.cluster;
     let is_visible = cluster.brokers.values().all(|broker| broker.hidden.is_none());
     BrokerStatus {

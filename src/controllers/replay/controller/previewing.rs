@@ -10,7 +10,7 @@ use crate::controllers::replay::status::report;
 use crate::controllers::replay::status::state::{after_preview, start_instructions};
 use kube::Resource;
 use kube::runtime::controller::Action;
-use redrive_core::preview::observe::Observed;
+use redrive_core::preview::observe::PreviewObservation;
 use redrive_core::preview::plan::PreviewPlan;
 use redrive_core::queue::Queue;
 use std::time::Duration;
@@ -86,7 +86,7 @@ impl Controller {
         queue: &Queue,
         spec: &DLQReplaySpec,
         purpose: Purpose<'_>,
-    ) -> Result<(Observed, PreviewPlan), StartError> {
+    ) -> Result<(PreviewObservation, PreviewPlan), StartError> {
         let replay = &start::qualified_name(object);
         let running = self.runs.running_on(&queue.cluster_id, &queue.dead_letter_topic);
         let scan =

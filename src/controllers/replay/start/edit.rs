@@ -6,7 +6,7 @@ use crate::controllers::context::Context;
 use crate::kafka::TopicId;
 use crate::ledger::{self, Start};
 use kube::ResourceExt;
-use redrive_core::preview::observe::Observed;
+use redrive_core::preview::observe::PreviewObservation;
 use redrive_core::queue::Queue;
 use redrive_core::scan::edit::pass::EditPass;
 use redrive_core::scan::edit::{Editor, InvalidEdit, queue_name};
@@ -23,7 +23,7 @@ pub async fn try_on_selection(
     queue: &Queue,
     spec: &DLQReplaySpec,
     send: SendOptions<'_>,
-    observed: &mut Observed,
+    observed: &mut PreviewObservation,
 ) -> Result<(), StartError> {
     let Some(edit) = spec.edit.as_ref().filter(|_| spec.action != Action::Dismiss) else { return Ok(()) };
     let pass = EditPass {
@@ -49,7 +49,7 @@ pub fn explain_change(before: &Preview, after: &Preview) -> Option<String> {
     })
 }
 
-pub fn ledger_entry(object: &DLQReplay, observed: &Observed) -> Option<ledger::Edit> {
+pub fn ledger_entry(object: &DLQReplay, observed: &PreviewObservation) -> Option<ledger::Edit> {
     let (edit, result) = object.spec.edit.as_ref().zip(observed.scan.edit.as_ref())?;
     let annotation = |name| object.annotations().get(name).cloned();
     Some(ledger::Edit {

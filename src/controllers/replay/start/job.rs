@@ -18,7 +18,7 @@ use redrive_core::engine::settle::offsets::SettlingKind;
 use redrive_core::engine::settle::returns::SentIndex;
 use redrive_core::engine::settle::sampler::SettlingGroup;
 use redrive_core::engine::{Job, Route, TargetPartitions};
-use redrive_core::preview::observe::Observed;
+use redrive_core::preview::observe::PreviewObservation;
 use redrive_core::preview::plan::{self, PreviewPlan};
 use redrive_core::queue::Queue;
 use redrive_core::queue::handle::QueueHandle;
@@ -33,7 +33,7 @@ pub async fn new_job(
     spec: &DLQReplaySpec,
     start: Start,
     ledger: Ledger,
-    observed: &Observed,
+    observed: &PreviewObservation,
     planned: PreviewPlan,
 ) -> Result<Job, StartError> {
     let record_topics = observed.record_topics();

@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use redrive_core::engine::DEFAULT_MAX_MESSAGE_BYTES;
 use redrive_core::engine::ownership::claim::Owner;
 use redrive_core::preview::left_out;
-use redrive_core::preview::observe::{self, Observed};
+use redrive_core::preview::observe::{self, PreviewObservation};
 use redrive_core::preview::plan::{self, PreviewPlan, PreviewRequest};
 use redrive_core::queue::Queue;
 use redrive_core::scan::scope::{PreviewSkips, ScanError, Scope, SendOptions};
@@ -41,13 +41,13 @@ pub struct PreviewScan<'a> {
 
 impl PreviewScan<'_> {
     /// Scans without changing anything in Kafka.
-    pub async fn read_only(&self) -> Result<(Observed, PreviewPlan), StartError> {
+    pub async fn read_only(&self) -> Result<(PreviewObservation, PreviewPlan), StartError> {
         self.scan(PreviewSkips::default()).await
     }
 
     /// Scans, first resolving any batches that earlier owners left in doubt. That fences those owners, so it must not be
     /// called while another replay may be running.
-    pub async fn with_recovery(&self) -> Result<(Observed, PreviewPlan), StartError> {
+    pub async fn with_recovery(&self) -> Result<(PreviewObservation, PreviewPlan), StartError> {
         let expected = match self.purpose {
             Purpose::Verify(preview) => Some(preview),
             Purpose::FirstPreview | Purpose::Refresh(_) => None,
@@ -77,9 +77,9 @@ impl PreviewScan<'_> {
     /// with each guess at what the preview skipped until the token matches.
     async fn search_unrecorded_skips(
         &self,
-        observed: &Observed,
+        observed: &PreviewObservation,
         token: &str,
-    ) -> Result<Option<(Observed, PreviewPlan)>, StartError> {
+    ) -> Result<Option<(PreviewObservation, PreviewPlan)>, StartError> {
         let unsent = observed.history.unsent(&self.queue.group);
         for skips in guess_skips(unsent, observed.scan.payloads.possible_phantoms.clone()) {
             let (observed, planned) = self.scan(skips).await?;
@@ -90,7 +90,7 @@ impl PreviewScan<'_> {
         Ok(None)
     }
 
-    async fn scan(&self, skipped: PreviewSkips) -> Result<(Observed, PreviewPlan), StartError> {
+    async fn scan(&self, skipped: PreviewSkips) -> Result<(PreviewObservation, PreviewPlan), StartError> {
         let Self { context, queue, spec, .. } = *self;
         let earlier = match self.purpose {
             Purpose::FirstPreview => None,

@@ -8,7 +8,7 @@ use super::recovery::{self, RecoveryError};
 use super::registry::Ownerships;
 use crate::kafka::sender::{Acknowledgment, OutgoingRecord, Rejection, SendError, Sender};
 use crate::leadership::Leadership;
-use crate::ledger::{Claim, Entry, History, Ledger, LedgerError};
+use crate::ledger::{Claim, History, Ledger, LedgerEntry, LedgerError};
 use crate::queue::handle::QueueHandle;
 use crate::time::now;
 use std::sync::Arc;
@@ -86,7 +86,7 @@ impl Owner {
     }
 
     /// Commits a transaction that contains only ledger entries.
-    pub async fn record(self, entries: Vec<Entry>) -> Result<Owner, OwnershipError> {
+    pub async fn record(self, entries: Vec<LedgerEntry>) -> Result<Owner, OwnershipError> {
         let (owner, _) = self.send(Vec::new(), move |_| entries).await?;
         Ok(owner)
     }
@@ -95,7 +95,7 @@ impl Owner {
     pub async fn send(
         self,
         records: Vec<OutgoingRecord>,
-        entries: impl FnOnce(&[Acknowledgment]) -> Vec<Entry> + Send + 'static,
+        entries: impl FnOnce(&[Acknowledgment]) -> Vec<LedgerEntry> + Send + 'static,
     ) -> Result<(Owner, Vec<Acknowledgment>), OwnershipError> {
         require_lease(&self.leadership)?;
         let Owner { queue, leadership, sender } = self;
@@ -109,8 +109,8 @@ impl Owner {
         Ok((Owner { queue, leadership, sender }, acknowledged))
     }
 
-    fn claim(&self) -> Entry {
-        Entry::Claim(Claim {
+    fn claim(&self) -> LedgerEntry {
+        LedgerEntry::Claim(Claim {
             operator: self.leadership.identity().into(),
             installation: self.leadership.installation().into(),
             term: self.leadership.term(),

@@ -12,7 +12,7 @@ use crate::kafka::reader::{Order, ReadError, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Isolation, Span, TopicId, TopicPartition};
 use crate::ledger::dead_letter::Source;
-use crate::ledger::{Entry, History, Intent, IntentTarget, Origin, Uncertain};
+use crate::ledger::{History, Intent, IntentTarget, LedgerEntry, Origin, Uncertain};
 use crate::queue::handle::QueueHandle;
 use crate::scan::prepare::{ATTEMPT, DEAD_LETTER, ORIGIN, REPLAY, REPLAYED_FROM};
 use crate::scan::selected::SelectedDeadLetter;
@@ -65,11 +65,14 @@ pub fn find_unresolved(history: &History) -> Vec<UnresolvedIntent> {
 
 /// Returns the ledger entries that resolve the intents. This must run after fencing, because only then can the previous owner
 /// append nothing past the current end of the log.
-pub async fn resolve(queue: &QueueHandle, unresolved: Vec<UnresolvedIntent>) -> Result<Vec<Entry>, RecoveryError> {
+pub async fn resolve(
+    queue: &QueueHandle,
+    unresolved: Vec<UnresolvedIntent>,
+) -> Result<Vec<LedgerEntry>, RecoveryError> {
     let mut entries = Vec::new();
     for intent in unresolved {
         if let Some(uncertain) = resolve_one(queue, intent).await? {
-            entries.push(Entry::Uncertain(uncertain));
+            entries.push(LedgerEntry::Uncertain(uncertain));
         }
     }
     Ok(entries)

@@ -12,7 +12,7 @@ use crate::engine::settle::sampler;
 use crate::engine::state::Phase;
 use crate::engine::steps::{ActiveSteps, POLL_INTERVAL};
 use crate::engine::{Requests, Run, RunError, outcome};
-use crate::ledger::{Claim, Entry, History, ReplayHistory};
+use crate::ledger::{Claim, History, LedgerEntry, ReplayHistory};
 
 impl Run {
     /// Fences earlier owners, then starts, continues or ends the replay according to the ledger.
@@ -112,7 +112,7 @@ impl Run {
         sampler::check_topics(&self.job.queue.admin, &self.job.topic_ids()).await?;
         if self.job.start.dismisses {
             self.start_dismissing(0);
-            return self.record(vec![Entry::Start(self.job.start.clone())]).await;
+            return self.record(vec![LedgerEntry::Start(self.job.start.clone())]).await;
         }
         let steps = ActiveSteps::begin(&self.job).await?;
         let starts = steps.returns.starts();
@@ -121,7 +121,7 @@ impl Run {
         self.job.start.watch_starts = starts;
         // This must precede the entry. If the commit's response is lost, this run still knows that it started the replay.
         self.start_sending(steps);
-        self.record(vec![Entry::Start(self.job.start.clone())]).await
+        self.record(vec![LedgerEntry::Start(self.job.start.clone())]).await
     }
 
     /// Rebuilds the steps from the ledger, then resumes the replay or ends it as interrupted.

@@ -14,7 +14,7 @@ use crate::kafka::TopicPartition;
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::sender::{Acknowledgment, Rejection, SendError};
-use crate::ledger::{Entry, Intent, Move, Outcome};
+use crate::ledger::{Intent, LedgerEntry, Move, Outcome};
 use crate::scan::selected::SelectedDeadLetter;
 use crate::time::{Millis, now};
 use std::collections::BTreeSet;
@@ -157,14 +157,14 @@ fn ledger_entries(
     job: &Job,
     dead_letters: Vec<Arc<SelectedDeadLetter>>,
     moves: Arc<OnceLock<Vec<Move>>>,
-) -> impl FnOnce(&[Acknowledgment]) -> Vec<Entry> + use<> {
+) -> impl FnOnce(&[Acknowledgment]) -> Vec<LedgerEntry> + use<> {
     let route = job.route.clone();
     move |acknowledged| {
         let moves = moves.get_or_init(|| batch::moves(&route, &dead_letters, acknowledged)).clone();
-        let mut entries = vec![Entry::Outcome(Outcome { moves, at: now(), ..outcome })];
+        let mut entries = vec![LedgerEntry::Outcome(Outcome { moves, at: now(), ..outcome })];
         // The unsent part of a truncated batch still needs the previous intent, so that intent must not be replaced.
         if acknowledged.len() == dead_letters.len() {
-            entries.extend(intent.map(Entry::Intent));
+            entries.extend(intent.map(LedgerEntry::Intent));
         }
         entries
     }

@@ -3,7 +3,7 @@
 use super::offsets::{Offsets, Sample, SettlingKind, WatchedMessages};
 use super::returns::SentIndex;
 use crate::kafka::offset_set::PartitionSets;
-use crate::ledger::{Entry, ReplayHistory, Unconfirmed};
+use crate::ledger::{LedgerEntry, ReplayHistory, Unconfirmed};
 use crate::time::now;
 
 /// The unconfirmed messages of one replay, as offsets in the dead-letter topic.
@@ -65,9 +65,9 @@ impl UnconfirmedMessages {
         self.expired.count() + self.skipped.count() == 0
     }
 
-    pub fn to_entry(&self, uid: &str) -> Entry {
+    pub fn to_entry(&self, uid: &str) -> LedgerEntry {
         let Self { expired, skipped } = self.clone();
-        Entry::Unconfirmed(Unconfirmed { uid: uid.into(), expired, skipped, at: now() })
+        LedgerEntry::Unconfirmed(Unconfirmed { uid: uid.into(), expired, skipped, at: now() })
     }
 }
 

@@ -8,7 +8,7 @@ use crate::engine::progress::SUSPENDED_MESSAGE;
 use crate::engine::settle::offsets::Cause;
 use crate::engine::settle::poll::PollContext;
 use crate::engine::{DlqState, Run, RunError, StepCounts, outcome};
-use crate::ledger::{Entry, Intent};
+use crate::ledger::{Intent, LedgerEntry};
 use crate::time::now;
 use futures::FutureExt;
 
@@ -59,7 +59,7 @@ impl Run {
             return Ok(());
         }
         self.job.start.watch_starts = starts;
-        self.record(vec![Entry::Start(self.job.start.clone())]).await
+        self.record(vec![LedgerEntry::Start(self.job.start.clone())]).await
     }
 
     /// Records what the next owner could not find out again: which batches settled, because a pause may outlast the target's
@@ -80,7 +80,7 @@ impl Run {
         let uid = self.job.start.uid.clone();
         let (settled, invalidation) = steps.checkpoint();
         let intent = Intent { uid, step, size, settled, invalidation, at: now(), ..Intent::default() };
-        self.record(vec![Entry::Intent(intent)]).await
+        self.record(vec![LedgerEntry::Intent(intent)]).await
     }
 
     fn begin_step(&mut self, number: u32, size: u64) {

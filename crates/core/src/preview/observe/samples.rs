@@ -1,6 +1,6 @@
 //! Sample observations for tests.
 
-use super::{GroupInfo, Observed};
+use super::{GroupInfo, PreviewObservation};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::share_groups::GroupKind;
 use crate::kafka::{TopicPartition, config};
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// An observation of group `orders` without any problems. `selected` lists dead-letter offsets by source topic.
-pub fn observed(selected: &[(&str, Range<i64>)]) -> Observed {
+pub fn observed(selected: &[(&str, Range<i64>)]) -> PreviewObservation {
     let mut scan = ScanResult::default();
     let mut topics = BTreeMap::new();
     let mut offsets = BTreeMap::new();
@@ -27,7 +27,7 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> Observed {
     scan.dead_letters = scan.messages;
     let configs = configs(&[(config::TOPIC_NAME, "dlq.orders"), (config::OFFSET_RESET, "earliest")]);
     let group = GroupInfo { kind: Some(GroupKind::Share), configs, losses: Vec::new(), share: None, offsets };
-    Observed {
+    PreviewObservation {
         cluster_id: "c".into(),
         dead_letter_topic: topic("dlq.orders"),
         format: Default::default(),

@@ -4,7 +4,7 @@ use super::input::{PreviewRequest, target_topic};
 use crate::api::{GroupType, PreviewTarget, TargetGroup};
 use crate::kafka::TopicPartition;
 use crate::kafka::share_groups::{GroupKind, Reader};
-use crate::preview::observe::{GroupInfo, Observed};
+use crate::preview::observe::{GroupInfo, PreviewObservation};
 use crate::scan::topics::TopicInfo;
 use crate::signed;
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 /// Chooses the group whose progress shows that a message has settled. `spec.target.groupId` takes precedence. Otherwise a
 /// source topic uses the queue's group, even if it is named as the target. Another topic uses its only active share
 /// group or, if it has none, its only active consumer group.
-pub fn settling_group(request: &PreviewRequest<'_>, observed: &Observed) -> Option<String> {
+pub fn settling_group(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Option<String> {
     let explicit = request.spec.target.as_ref().and_then(|target| target.settling_group());
     match (explicit, target_topic(request.spec)) {
         (Some(explicit), _) => Some(explicit.into()),
@@ -28,7 +28,7 @@ pub fn settling_group(request: &PreviewRequest<'_>, observed: &Observed) -> Opti
     }
 }
 
-fn active_readers<'s>(observed: &'s Observed, topic: &str, kinds: &[GroupKind]) -> Vec<&'s Reader> {
+fn active_readers<'s>(observed: &'s PreviewObservation, topic: &str, kinds: &[GroupKind]) -> Vec<&'s Reader> {
     let is_active =
         |reader: &&Reader| kinds.contains(&reader.kind) && reader.members > 0 && reader.topics.contains(topic);
     observed.readers.iter().filter(is_active).collect()
@@ -41,7 +41,11 @@ fn sole_group(readers: &[&Reader]) -> Option<String> {
     }
 }
 
-pub fn targets(request: &PreviewRequest<'_>, observed: &Observed, settling_group: Option<&str>) -> Vec<PreviewTarget> {
+pub fn targets(
+    request: &PreviewRequest<'_>,
+    observed: &PreviewObservation,
+    settling_group: Option<&str>,
+) -> Vec<PreviewTarget> {
     let mut messages: BTreeMap<&str, u64> = BTreeMap::new();
     for (source, dead_letters) in &observed.scan.selected_by_source {
         *messages.entry(target_topic(request.spec).unwrap_or(&source.topic)).or_default() += dead_letters.count();
@@ -58,7 +62,12 @@ pub fn has_share_group(targets: &[PreviewTarget]) -> bool {
     targets.iter().flat_map(|target| &target.groups).any(|group| group.type_ == GroupType::Share)
 }
 
-fn preview_target(observed: &Observed, settling_group: Option<&str>, topic: &str, messages: u64) -> PreviewTarget {
+fn preview_target(
+    observed: &PreviewObservation,
+    settling_group: Option<&str>,
+    topic: &str,
+    messages: u64,
+) -> PreviewTarget {
     let metadata = observed.topics.get(topic).and_then(TopicInfo::found);
     let readers = observed.readers.iter().filter(|reader| reader.topics.contains(topic));
     PreviewTarget {
@@ -75,7 +84,7 @@ fn preview_target(observed: &Observed, settling_group: Option<&str>, topic: &str
 
 /// Counts the share group members that are assigned a partition of the topic. For other groups the assignment is unknown, so
 /// all members count.
-fn live_consumers(observed: &Observed, group: &str, topic: &str) -> i32 {
+fn live_consumers(observed: &PreviewObservation, group: &str, topic: &str) -> i32 {
     let info = observed.groups.get(group);
     let live = match info.and_then(|info| info.share.as_ref()) {
         Some(share) => {

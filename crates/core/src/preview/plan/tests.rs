@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 /// Plans a preview for a minimal spec with the given fields added.
-fn planned(overrides: &Value, observed: &Observed) -> PreviewPlan {
+fn planned(overrides: &Value, observed: &PreviewObservation) -> PreviewPlan {
     let mut spec = json!({"dlqRef": {"name": "orders"}});
     overrides.as_object().into_iter().flatten().for_each(|(name, value)| spec[name] = value.clone());
     let spec: api::DLQReplaySpec = serde_json::from_value(spec).expect("a spec");
@@ -150,7 +150,7 @@ fn missing_acl_on_other_dead_letter_topic_is_not_authorized() {
 
 #[test]
 fn batch_limit_applies_if_any_share_group_reads_target() {
-    let batch_limit = |spec: &Value, observed: &Observed| planned(spec, observed).policy.max_per_partition;
+    let batch_limit = |spec: &Value, observed: &PreviewObservation| planned(spec, observed).policy.max_per_partition;
     let mut observed = samples::observed(&[("orders", 0..3)]);
     let other_target = json!({"target": {"topic": "scratch"}});
     assert_eq!((batch_limit(&json!({}), &observed), batch_limit(&other_target, &observed)), (Some(900), None));

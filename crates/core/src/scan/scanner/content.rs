@@ -48,11 +48,11 @@ pub struct ContentScan {
     /// The source topics and registry schemas that `decoder` was loaded for.
     topics: BTreeSet<String>,
     schemas: BTreeSet<SchemaId>,
-    observed: Mutex<Observed>,
+    findings: Mutex<FilterFindings>,
 }
 
 #[derive(Default)]
-struct Observed {
+struct FilterFindings {
     unloaded_schemas: BTreeSet<SchemaId>,
     coverage: Coverage,
     /// The first reason for each kind of failure.
@@ -75,7 +75,7 @@ impl ContentScan {
             decoder: Decoder::default(),
             topics: BTreeSet::new(),
             schemas: BTreeSet::new(),
-            observed: Observed { coverage: Coverage::new(matcher.filters()), ..Observed::default() }.into(),
+            findings: FilterFindings { coverage: Coverage::new(matcher.filters()), ..FilterFindings::default() }.into(),
         }
     }
 
@@ -94,7 +94,7 @@ impl ContentScan {
 
     /// Loads the schemas that the records matched so far were lacking. If it returns true, they must be matched again.
     pub async fn load_missing(&mut self, payloads: &Payloads) -> Result<bool, PayloadError> {
-        let mut schemas = std::mem::take(&mut self.observed.get_mut().unloaded_schemas);
+        let mut schemas = std::mem::take(&mut self.findings.get_mut().unloaded_schemas);
         if schemas.is_empty() {
             return Ok(false);
         }
@@ -121,7 +121,7 @@ impl ContentScan {
         }
         let miss = self.verdict(topic, original, false).miss();
         if miss == Some(Filter::HeaderNames) {
-            let similar = &mut self.observed.lock().similar_header;
+            let similar = &mut self.findings.lock().similar_header;
             *similar = similar.take().or_else(|| self.matcher.similar_header(original));
         }
         miss
@@ -137,16 +137,16 @@ impl ContentScan {
             return Verdict::Miss(filter);
         }
         let verdict = self.matcher.verdict(&message, lacks_headers);
-        let mut observed = self.observed.lock();
+        let mut findings = self.findings.lock();
         if verdict != Verdict::Unknown {
-            observed.coverage.observe(&message);
+            findings.coverage.observe(&message);
         }
         if self.reads_malformed && verdict == Verdict::Match {
-            observed.has_malformed_binary |= message.is_malformed() && message.value().format != Format::Json;
+            findings.has_malformed_binary |= message.is_malformed() && message.value().format != Format::Json;
         }
         if let Verdict::Failed(filter, reason) = &verdict {
             // A summary separates its parts with semicolons.
-            observed.reasons.entry(*filter).or_insert_with(|| reason.replace("; ", ", "));
+            findings.reasons.entry(*filter).or_insert_with(|| reason.replace("; ", ", "));
         }
         verdict
     }
@@ -158,14 +158,14 @@ impl ContentScan {
         });
         let unloaded: Vec<_> = needed.filter(|id| !self.schemas.contains(id)).collect();
         if !unloaded.is_empty() {
-            self.observed.lock().unloaded_schemas.extend(&unloaded);
+            self.findings.lock().unloaded_schemas.extend(&unloaded);
         }
         unloaded.is_empty()
     }
 
     /// A header name that closely resembles one that the selection asks for, to suggest if nothing matches.
     pub fn similar_header(&self) -> Option<String> {
-        self.observed.lock().similar_header.clone()
+        self.findings.lock().similar_header.clone()
     }
 
     /// Returns `None` if the selection has neither `where` nor `contains`.
@@ -173,11 +173,11 @@ impl ContentScan {
         if !self.has_payload_filters {
             return None;
         }
-        let observed = self.observed.lock();
+        let findings = self.findings.lock();
         let short = |text: String| clip(&text, MAX_FILTER_REPORT_CHARS);
         let unmatched = |filter| {
             let messages = Some(signed(misses.count(filter))).filter(|count| *count > 0)?;
-            Some(Unmatched { messages, reason: short(observed.reasons.get(&filter)?.clone()) })
+            Some(Unmatched { messages, reason: short(findings.reasons.get(&filter)?.clone()) })
         };
         let describe = |missing: &redrive_payload::filter::MissingPath| {
             let (path, nearest) = match audience {
@@ -186,12 +186,12 @@ impl ContentScan {
             };
             MissingPath { path: short(path), nearest: nearest.map(short), unchecked: !missing.was_checked() }
         };
-        let cautions = [(self.negates_items, NEGATED_ITEMS), (observed.has_malformed_binary, MALFORMED_BINARY)];
+        let cautions = [(self.negates_items, NEGATED_ITEMS), (findings.has_malformed_binary, MALFORMED_BINARY)];
         Some(FilterReport {
             cautions: cautions.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.into()).collect(),
             failed: unmatched(Filter::WhereFailed),
             undecodable: unmatched(Filter::Undecodable),
-            missing_paths: observed.coverage.missing().iter().map(describe).collect(),
+            missing_paths: findings.coverage.missing().iter().map(describe).collect(),
         })
     }
 }

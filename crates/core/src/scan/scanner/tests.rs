@@ -5,7 +5,7 @@ use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::record::Header;
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
-use crate::ledger::{Entry, History, Lineage, Move, Origins, Outcome, Start, Unconfirmed};
+use crate::ledger::{History, LedgerEntry, Lineage, Move, Origins, Outcome, Start, Unconfirmed};
 use crate::scan::samples::{self, TOPIC_ID};
 use crate::scan::scope::{PreviewSkips, SendOptions};
 use crate::scan::select::Filter;
@@ -119,9 +119,10 @@ impl Fixture {
             dead_letter_ends: self.dead_letter_ends.clone(),
             ..Start::default()
         };
-        for entry in
-            [Entry::Start(start), Entry::Outcome(Outcome { uid: uid.into(), moves: vec![sent], ..Outcome::default() })]
-        {
+        for entry in [
+            LedgerEntry::Start(start),
+            LedgerEntry::Outcome(Outcome { uid: uid.into(), moves: vec![sent], ..Outcome::default() }),
+        ] {
             self.lineage.add(DLQ_ID, &entry);
             self.history.add(entry);
         }
@@ -236,7 +237,7 @@ fn sendable_dead_letter_is_preferred_to_a_lost_one() {
     let mut fixture = failures(&[7, 50, 8]).replay("theirs", "mail", "0", [0, 7, 50]);
     fixture.topic = samples::topic_info("orders", 20..100, &[]);
     fixture.source_records.drain(..20);
-    fixture.history.add(Entry::Start(Start { topics: [("orders".into(), TOPIC_ID)].into(), ..Start::default() }));
+    fixture.history.add(LedgerEntry::Start(Start { topics: [("orders".into(), TOPIC_ID)].into(), ..Start::default() }));
     let result = fixture.scan(&json!({}));
     assert_eq!((selected(&result).as_str(), result.payloads.unavailable[&0].to_string().as_str()), ("1-2", "2"));
 }
@@ -277,7 +278,11 @@ fn limit_takes_the_lowest_origins() {
 fn unconfirmed_message_is_selected_only_on_request() {
     let mut fixture = failures(&[7, 8, 7]).replay("first", "orders", "0", [0, 7, 50]);
     let skipped = by_partition::from_pairs([(0, 0)]);
-    fixture.history.add(Entry::Unconfirmed(Unconfirmed { uid: "first".into(), skipped, ..Unconfirmed::default() }));
+    fixture.history.add(LedgerEntry::Unconfirmed(Unconfirmed {
+        uid: "first".into(),
+        skipped,
+        ..Unconfirmed::default()
+    }));
     assert_eq!(fixture.selects(json!({})), "1");
     assert_eq!(fixture.selects(json!({"unconfirmed": true})), "0");
     assert_eq!(fixture.selects(json!({"unconfirmed": true, "remainderOf": "first"})), "0");
@@ -331,9 +336,9 @@ fn duplicate_of_an_unconfirmed_message_outlives_its_other_dead_letter() {
     let mut fixture = Fixture { topic, ..fixture(vec![dead_letter(1, 7, REJECTED, Some("a"))]) };
     fixture = fixture.replay_in(TopicId::from_u128(77), "first", "orders", "0", [0, 7, 50]);
     let start = fixture.history.started("first").expect("a replay").start().clone();
-    fixture.history.add(Entry::Start(Start { redundant: only(1), ..start }));
+    fixture.history.add(LedgerEntry::Start(Start { redundant: only(1), ..start }));
     assert_eq!(fixture.selects(json!({"unconfirmed": true})), "");
-    fixture.history.add(Entry::Unconfirmed(Unconfirmed {
+    fixture.history.add(LedgerEntry::Unconfirmed(Unconfirmed {
         uid: "first".into(),
         skipped: only(0),
         ..Unconfirmed::default()

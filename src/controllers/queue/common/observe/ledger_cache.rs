@@ -4,7 +4,7 @@ use super::snapshot::Ownership;
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
-use crate::ledger::{Entry, Ledger, LedgerError, LedgerSpec, LedgerSummary, Owned};
+use crate::ledger::{Ledger, LedgerEntry, LedgerError, LedgerSpec, LedgerSummary, Owned};
 use redrive_core::cache::IdleCache;
 use std::sync::Arc;
 use tokio::time::{Duration, Instant};
@@ -127,7 +127,7 @@ async fn write(
 ) -> Result<TopicId, LedgerError> {
     let ledger = slot.lock().await.ensure(admin, spec).await?;
     let now = owned.at;
-    let written = admin.append(Entry::Owned(owned).append(&ledger, dlq, now)).await;
+    let written = admin.append(LedgerEntry::Owned(owned).append(&ledger, dlq, now)).await;
     written.map_err(|source| LedgerError::WriteFailed { topic: ledger.topic, source })?;
     Ok(ledger.id)
 }

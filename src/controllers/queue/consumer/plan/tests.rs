@@ -42,7 +42,12 @@ fn status(format: &str, samples: Vec<Sample>, change: impl FnOnce(&mut KafkaStat
         source_ids: Default::default(),
     };
     change(&mut kafka);
-    let observed = Observed { kafka: Ok(Box::new(kafka)), schemas: Default::default(), last_observed_at: None, now: 0 };
+    let observed = ConsumerQueueObservation {
+        kafka: Ok(Box::new(kafka)),
+        schemas: Default::default(),
+        last_observed_at: None,
+        now: 0,
+    };
     plan(&object, &observed).status(&object, &Time(jiff::Timestamp::UNIX_EPOCH))
 }
 

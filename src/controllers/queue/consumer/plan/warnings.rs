@@ -5,7 +5,7 @@ use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::Warning;
 use crate::controllers::queue::common::plan::identity::{ledger_hidden, ledger_lost};
 use crate::controllers::queue::common::plan::{expiry, schemas};
-use crate::controllers::queue::consumer::observe::{KafkaState, Observed};
+use crate::controllers::queue::consumer::observe::{ConsumerQueueObservation, KafkaState};
 use crate::kafka::config;
 use redrive_core::queue::samples::Sample;
 use redrive_core::typos::is_likely_typo;
@@ -16,7 +16,7 @@ const MAX_GROUP_BYTES: usize = 249;
 /// Returns the warnings, most severe first. The first one provides the reason of the Degraded condition.
 pub fn collect(
     object: &ConsumerGroupDLQ,
-    observed: &Observed,
+    observed: &ConsumerQueueObservation,
     kafka: &KafkaState,
     backlog: Option<&Backlog>,
 ) -> Vec<Warning> {

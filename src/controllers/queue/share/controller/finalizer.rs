@@ -9,7 +9,7 @@ use crate::controllers::queue::share::apply::Applied;
 use crate::controllers::queue::share::apply::error::ApplyError;
 use crate::controllers::queue::share::observe::object_index::Guarded;
 use crate::controllers::queue::share::observe::related_objects::is_orphaned;
-use crate::controllers::queue::share::observe::snapshot::Observed;
+use crate::controllers::queue::share::observe::snapshot::ShareQueueObservation;
 use crate::controllers::queue::share::plan::deletion::{self, DeletionStep};
 use crate::controllers::queue::share::plan::{self, Action as Change, Check, Requeue, format_changes};
 use crate::runtime::{Outcome, set_finalizers};
@@ -124,7 +124,7 @@ impl Controller {
     async fn wait_for_replays(
         &self,
         object: &ShareGroupDLQ,
-        observed: &Observed,
+        observed: &ShareQueueObservation,
         running: &[String],
     ) -> Result<Action, ReconcileError> {
         let plan = deletion::wait_for_replays(plan::plan(object, observed), running);
@@ -138,7 +138,7 @@ impl Controller {
     async fn clean_up(
         &self,
         object: &ShareGroupDLQ,
-        observed: &Observed,
+        observed: &ShareQueueObservation,
         actions: Vec<Change>,
         kept: Option<String>,
     ) -> Result<Action, ReconcileError> {
@@ -165,7 +165,7 @@ impl Controller {
     async fn report_blocked(
         &self,
         object: &ShareGroupDLQ,
-        observed: &Observed,
+        observed: &ShareQueueObservation,
         blocker: Check,
     ) -> Result<Action, ReconcileError> {
         if self.should_give_up(object).await {

@@ -1,6 +1,6 @@
 //! Decides when to search for the topic's KafkaTopic, and how recent the shared listing must be. An idle queue lists nothing.
 
-use super::snapshot::{KafkaObservation, Observed};
+use super::snapshot::{KafkaObservation, ShareQueueObservation};
 use crate::api::{Provisioner, ShareGroupDLQ, conditions};
 use crate::controllers::context::Context;
 use crate::controllers::queue::share::plan;
@@ -10,7 +10,12 @@ use kube::ResourceExt;
 use std::time::Instant;
 
 /// Adds the topic's KafkaTopic to the observation.
-pub async fn observe(context: &Context, finder: &KafkaTopicFinder, object: &ShareGroupDLQ, observed: &mut Observed) {
+pub async fn observe(
+    context: &Context,
+    finder: &KafkaTopicFinder,
+    object: &ShareGroupDLQ,
+    observed: &mut ShareQueueObservation,
+) {
     if object.spec.kafka.strimzi_cluster.is_none() {
         return;
     }
@@ -40,7 +45,7 @@ async fn search(
     context: &Context,
     finder: &KafkaTopicFinder,
     object: &ShareGroupDLQ,
-    observed: &mut Observed,
+    observed: &mut ShareQueueObservation,
     not_before: Option<Instant>,
 ) {
     let KafkaObservation::Reached(kafka) = &mut observed.kafka else { return };

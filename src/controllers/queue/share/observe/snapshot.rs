@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 /// Everything a plan is made from, besides the object itself.
 #[derive(Clone, Debug)]
-pub struct Observed {
+pub struct ShareQueueObservation {
     pub kafka: KafkaObservation,
     /// Other objects on the same cluster that use the same group or topic.
     pub relations: Vec<Relation>,

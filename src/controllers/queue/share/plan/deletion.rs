@@ -3,7 +3,7 @@
 use super::{Action, Check, Health, Plan, Reason, StatusUpdate, Warning, check_cluster_id, group, topic};
 use crate::api::{DeletionPolicy, FIELD_MANAGER_FLAG, ORPHAN, ShareGroupDLQ, TopicOrigin, conditions};
 use crate::controllers::queue::share::observe::related_objects::Relation;
-use crate::controllers::queue::share::observe::snapshot::{KafkaObservation, KafkaState, Observed};
+use crate::controllers::queue::share::observe::snapshot::{KafkaObservation, KafkaState, ShareQueueObservation};
 use crate::controllers::queue::share::strimzi::client::KafkaTopicLookup;
 use crate::kafka::admin::{ConfigChange, Topic, TopicLookup};
 use crate::kafka::config;
@@ -20,7 +20,7 @@ pub enum DeletionStep {
     Blocked(Check),
 }
 
-pub fn next_step(object: &ShareGroupDLQ, observed: &Observed) -> DeletionStep {
+pub fn next_step(object: &ShareGroupDLQ, observed: &ShareQueueObservation) -> DeletionStep {
     if let Some(cause) = reason_to_keep(object, observed) {
         return DeletionStep::Proceed {
             actions: vec![],
@@ -42,7 +42,7 @@ fn has_reached_kafka(object: &ShareGroupDLQ) -> bool {
 
 /// Explains why the object may remove nothing. This relies on its own status, because the object that held the group may
 /// have just been deleted.
-fn reason_to_keep(object: &ShareGroupDLQ, observed: &Observed) -> Option<String> {
+fn reason_to_keep(object: &ShareGroupDLQ, observed: &ShareQueueObservation) -> Option<String> {
     if let Some(older) = object.retained_by() {
         return Some(format!("the older ShareGroupDLQ {older} retains them"));
     }
@@ -60,7 +60,7 @@ fn reason_to_keep(object: &ShareGroupDLQ, observed: &Observed) -> Option<String>
 
 /// Finds an older object whose `Retain` policy also binds this one. The status keeps its name after it is gone, because this
 /// object briefly holds the group when the two are deleted in sequence.
-pub fn retained_by(observed: &Observed) -> StatusUpdate<String> {
+pub fn retained_by(observed: &ShareQueueObservation) -> StatusUpdate<String> {
     let older = observed.relations.iter().filter_map(|relation| match relation {
         Relation::SameGroup { name, is_older: true, same_topic: true, retains } => Some((name, *retains)),
         _ => None,
@@ -143,7 +143,7 @@ pub fn orphan_hint(object: &impl ResourceExt) -> String {
     )
 }
 
-fn step_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> DeletionStep {
+fn step_with_state(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kafka: &KafkaState) -> DeletionStep {
     if let Some(changed) = check_cluster_id(object, &kafka.state()) {
         return blocked(Health::Stalled, format!("{}{}", changed.message, orphan_hint(object)));
     }
@@ -196,7 +196,7 @@ enum TopicCleanup {
 
 /// A topic that the Topic Operator manages is deleted through its KafkaTopic, or it would be recreated. A KafkaTopic created
 /// for an earlier ShareGroupDLQ is inherited along with its topic.
-fn topic_cleanup(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> TopicCleanup {
+fn topic_cleanup(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kafka: &KafkaState) -> TopicCleanup {
     let topic = owned_topic(object, observed, kafka);
     match (&kafka.kafka_topic, topic) {
         (Some(Ok(KafkaTopicLookup::Found { topic: kafka_topic, .. })), _) if kafka_topic.deleted_at.is_some() => {
@@ -224,7 +224,11 @@ fn topic_cleanup(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState
 }
 
 /// Returns the topic if Redrive created or adopted it. Ownership goes by ID, so it does not extend to a recreated topic.
-fn owned_topic<'s>(object: &ShareGroupDLQ, observed: &Observed, kafka: &'s KafkaState) -> Option<&'s Topic> {
+fn owned_topic<'s>(
+    object: &ShareGroupDLQ,
+    observed: &ShareQueueObservation,
+    kafka: &'s KafkaState,
+) -> Option<&'s Topic> {
     let topic = kafka.topic.found()?;
     matches!(topic::origin(object, observed, kafka, topic), TopicOrigin::Created | TopicOrigin::Adopted)
         .then_some(topic)
@@ -232,7 +236,11 @@ fn owned_topic<'s>(object: &ShareGroupDLQ, observed: &Observed, kafka: &'s Kafka
 
 /// Leaves the group and topic to another object that declares the same group. If that object uses a different topic, this one
 /// is kept with a warning, because it receives dead letters until the group is reconfigured.
-fn defer_to_same_group(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Option<DeletionStep> {
+fn defer_to_same_group(
+    object: &ShareGroupDLQ,
+    observed: &ShareQueueObservation,
+    kafka: &KafkaState,
+) -> Option<DeletionStep> {
     let mut others = observed.relations.iter().filter_map(|relation| match relation {
         Relation::SameGroup { name, same_topic, .. } => Some((name, *same_topic)),
         Relation::SameTopic { .. } | Relation::UnknownCluster { .. } => None,
@@ -252,7 +260,11 @@ fn defer_to_same_group(object: &ShareGroupDLQ, observed: &Observed, kafka: &Kafk
 
 /// Skips or delays the cleanup if an object whose cluster is unknown names the same group or topic. It may be a replacement
 /// created moments ago, for example by a renamed Helm release.
-fn defer_to_unknown_cluster(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Option<DeletionStep> {
+fn defer_to_unknown_cluster(
+    object: &ShareGroupDLQ,
+    observed: &ShareQueueObservation,
+    kafka: &KafkaState,
+) -> Option<DeletionStep> {
     let mut unresolved = observed.relations.iter().filter_map(|relation| match relation {
         Relation::UnknownCluster { name, was_reconciled } => Some((name, *was_reconciled)),
         _ => None,
@@ -275,7 +287,7 @@ fn defer_to_unknown_cluster(object: &ShareGroupDLQ, observed: &Observed, kafka: 
 }
 
 /// Describes another object or group that uses the topic.
-fn other_reference(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Option<String> {
+fn other_reference(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kafka: &KafkaState) -> Option<String> {
     let other_object = observed.relations.iter().find_map(|relation| match relation {
         Relation::SameTopic { name, .. } => Some(format!("ShareGroupDLQ {name} uses it")),
         Relation::SameGroup { .. } | Relation::UnknownCluster { .. } => None,

@@ -3,7 +3,9 @@
 use crate::api::ShareGroupDLQ;
 use crate::controllers::queue::common::observe::snapshot::{BacklogStats, OpenCount, OpenSummary, Ownership};
 use crate::controllers::queue::share::observe::cluster::{ClusterInfo, ClusterInventory};
-use crate::controllers::queue::share::observe::snapshot::{KafkaObservation, KafkaState, Observed, RecentActivity};
+use crate::controllers::queue::share::observe::snapshot::{
+    KafkaObservation, KafkaState, RecentActivity, ShareQueueObservation,
+};
 use crate::kafka::TopicId;
 use crate::kafka::admin::{
     Acl, AclOperation, AclPattern, AdminError, ConfigEntry, ConfigSource, Configs, Operations, Partition, Topic,
@@ -98,9 +100,9 @@ pub fn kafka() -> KafkaState {
     }
 }
 
-pub fn observed(kafka: KafkaState) -> Observed {
+pub fn observed(kafka: KafkaState) -> ShareQueueObservation {
     let kafka = KafkaObservation::Reached(Box::new(kafka));
-    Observed {
+    ShareQueueObservation {
         kafka,
         relations: vec![],
         uncovered_groups: vec![],
@@ -111,17 +113,17 @@ pub fn observed(kafka: KafkaState) -> Observed {
     }
 }
 
-pub fn in_sync() -> Observed {
+pub fn in_sync() -> ShareQueueObservation {
     observed(kafka())
 }
 
-pub fn unreachable() -> Observed {
+pub fn unreachable() -> ShareQueueObservation {
     let error = AdminError::Unreachable { address: "kafka:9092".into(), reason: "connection refused".into() };
-    Observed { kafka: KafkaObservation::Failed(Arc::new(error)), ..in_sync() }
+    ShareQueueObservation { kafka: KafkaObservation::Failed(Arc::new(error)), ..in_sync() }
 }
 
 /// Returns a cluster that auto-creates dead-letter topics and has none yet.
-pub fn without_topic() -> Observed {
+pub fn without_topic() -> ShareQueueObservation {
     let mut kafka = kafka();
     kafka.topic = TopicLookup::Missing;
     kafka.topic_configs = None;

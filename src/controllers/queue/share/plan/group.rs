@@ -4,7 +4,7 @@ use super::config_values::{self, changes, format_changes};
 use super::topic::was_in_sync;
 use super::{Action, Check, Hold, Reason, config_validation};
 use crate::api::{Condition, ShareGroupDLQ, conditions};
-use crate::controllers::queue::share::observe::snapshot::{KafkaState, Observed};
+use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::kafka::admin::{BrokerError, ConfigChange, Configs};
 use crate::kafka::config;
 use crate::kafka::share_groups::GroupKind;
@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 /// Returns the actions for the group, and its check as it will be once they succeed.
 pub fn plan(
     object: &ShareGroupDLQ,
-    observed: &Observed,
+    observed: &ShareQueueObservation,
     kafka: &KafkaState,
     topic: &Check,
     hold: Option<&Hold>,

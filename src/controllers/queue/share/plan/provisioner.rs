@@ -2,11 +2,11 @@
 
 use super::{Action, Check, config_validation, strimzi_topic, topic};
 use crate::api::{Provisioner, ShareGroupDLQ};
-use crate::controllers::queue::share::observe::snapshot::{KafkaState, Observed};
+use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::kafka::admin::TopicLookup;
 
 /// Checks the topic and returns the actions that would bring it in line with the spec.
-pub fn plan(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> (Check, Vec<Action>) {
+pub fn plan(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kafka: &KafkaState) -> (Check, Vec<Action>) {
     let blocker = topic::check_prefix(object, observed, kafka)
         .or_else(|| topic::check_not_a_source(object, kafka))
         .or_else(|| config_validation::check_topic_configs(object, kafka));

@@ -3,7 +3,7 @@
 
 use super::{Action, Check, Checks, Reason};
 use crate::api::{Condition, Provisioner, ShareGroupDLQ, conditions};
-use crate::controllers::queue::share::observe::snapshot::{KafkaState, Observed};
+use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::controllers::queue::share::strimzi::client::KafkaTopicLookup;
 use crate::kafka::admin::ConfigChange;
 use crate::kafka::config;
@@ -100,7 +100,7 @@ pub fn reported<'a>(object: &'a ShareGroupDLQ, type_: &str) -> Option<&'a Condit
 }
 
 /// Fails the check of a topic or group whose config keeps being reverted. The plan's actions still restore it.
-pub fn report(checks: Checks, object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Checks {
+pub fn report(checks: Checks, object: &ShareGroupDLQ, observed: &ShareQueueObservation, kafka: &KafkaState) -> Checks {
     let check = |check: Check, type_: &str, history: &History| {
         // A restore in flight must not change the reason, because that would reset the alert's timer.
         let is_replaceable = check.is_true() || check.reason == Reason::Changing;

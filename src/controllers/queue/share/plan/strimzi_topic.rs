@@ -16,7 +16,7 @@ use super::topic::{
 };
 use super::{Action, Check, Reason, limits, losses};
 use crate::api::{CreatePolicy, ShareGroupDLQ, StrimziCluster, conditions};
-use crate::controllers::queue::share::observe::snapshot::{KafkaState, Observed};
+use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::controllers::queue::share::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
 use crate::controllers::queue::share::strimzi::kafka_topic::{DesiredKafkaTopic, KafkaTopic, belongs_to, name_for};
 use crate::kafka::admin::{ConfigChange, ConfigEntry, ConfigSource, Configs, Topic, TopicLookup};
@@ -26,14 +26,14 @@ use std::collections::BTreeMap;
 
 struct Planner<'a> {
     object: &'a ShareGroupDLQ,
-    observed: &'a Observed,
+    observed: &'a ShareQueueObservation,
     kafka: &'a KafkaState,
     cluster: &'a StrimziCluster,
     version: &'static str,
 }
 
 /// Checks the topic and plans the changes to its KafkaTopic.
-pub fn plan(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> (Check, Vec<Action>) {
+pub fn plan(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kafka: &KafkaState) -> (Check, Vec<Action>) {
     let Some(cluster) = &object.spec.kafka.strimzi_cluster else { return (without_cluster(), vec![]) };
     match &kafka.kafka_topic {
         None => (not_served(), vec![]),

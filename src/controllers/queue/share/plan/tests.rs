@@ -27,7 +27,7 @@ fn rows() -> impl Iterator<Item = &'static Row> {
     ROWS.iter().chain(strimzi_topic::ROWS)
 }
 
-type Scenario = (ShareGroupDLQ, Observed);
+type Scenario = (ShareGroupDLQ, ShareQueueObservation);
 
 /// One scenario, with the expected Ready reason, action names, Stalled status and message fragment.
 struct Row {

@@ -8,7 +8,7 @@ use crate::api::conditions;
 use crate::api::{CreatePolicy, Provisioner, ShareGroupDLQ, TopicOrigin, TopicStatus};
 use crate::controllers::queue::common::observe::snapshot::Ownership;
 use crate::controllers::queue::share::observe::related_objects::Relation;
-use crate::controllers::queue::share::observe::snapshot::{KafkaState, Observed};
+use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::controllers::queue::share::strimzi::client::KafkaTopicLookup;
 use crate::kafka::admin::shell_quote;
 use crate::kafka::admin::{ConfigChange, ConfigNames, NewTopic, Topic, TopicLookup};
@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 const SET_BY_BROKERS: [&str; 2] = [config::DLQ_ENABLED, "message.timestamp.type"];
 
 /// Brokers drop dead letters for a topic that lacks their prefix. If they have none, the operator's prefix applies.
-pub fn check_prefix(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Option<Check> {
+pub fn check_prefix(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kafka: &KafkaState) -> Option<Check> {
     let name = &kafka.topic_name;
     let prefix = topic_name::prefix(object, &kafka.cluster.brokers, &observed.required_prefix);
     let remedy = "replace this ShareGroupDLQ with one that has another spec.topic.name";
@@ -68,7 +68,11 @@ pub fn invalid_name(name: &str) -> Check {
     Check::stalled(Reason::InvalidTopicName, message)
 }
 
-pub fn plan_missing(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> (Check, Vec<Action>) {
+pub fn plan_missing(
+    object: &ShareGroupDLQ,
+    observed: &ShareQueueObservation,
+    kafka: &KafkaState,
+) -> (Check, Vec<Action>) {
     let name = &kafka.topic_name;
     if object.spec.topic.create == CreatePolicy::Never {
         return (topic_missing(name), vec![]);
@@ -149,7 +153,7 @@ pub fn stale_configs<'a>(object: &'a ShareGroupDLQ, kafka: &'a KafkaState) -> im
 /// Returns the config names to track in the status, so that they can be reset when they are removed from the spec.
 fn configs_to_track(
     object: &ShareGroupDLQ,
-    observed: &Observed,
+    observed: &ShareQueueObservation,
     kafka: &KafkaState,
     topic: &Topic,
     changed: bool,
@@ -168,7 +172,7 @@ fn configs_to_track(
 
 pub fn plan_existing(
     object: &ShareGroupDLQ,
-    observed: &Observed,
+    observed: &ShareQueueObservation,
     kafka: &KafkaState,
     topic: &Topic,
 ) -> (Check, Vec<Action>) {
@@ -223,11 +227,16 @@ pub fn unsupported_change(object: &ShareGroupDLQ, topic: &Topic) -> Option<Check
 }
 
 /// A pre-existing topic may be changed only if the spec adopts it, and never while another object has priority.
-pub fn may_change(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState, topic: &Topic) -> bool {
+pub fn may_change(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kafka: &KafkaState, topic: &Topic) -> bool {
     is_owned_or_adopted(object, observed, kafka, topic) && controlling_object(observed).is_none()
 }
 
-fn is_owned_or_adopted(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState, topic: &Topic) -> bool {
+fn is_owned_or_adopted(
+    object: &ShareGroupDLQ,
+    observed: &ShareQueueObservation,
+    kafka: &KafkaState,
+    topic: &Topic,
+) -> bool {
     object.spec.topic.adopt || origin(object, observed, kafka, topic) == TopicOrigin::Created
 }
 
@@ -236,7 +245,7 @@ pub fn enables_dlq(change: &ConfigChange) -> bool {
 }
 
 /// Returns the other object that controls the shared topic's configuration.
-pub fn controlling_object(observed: &Observed) -> Option<&str> {
+pub fn controlling_object(observed: &ShareQueueObservation) -> Option<&str> {
     observed.relations.iter().find_map(|relation| match relation {
         Relation::SameTopic { name, has_priority: true, .. } => Some(name.as_str()),
         _ => None,
@@ -252,7 +261,12 @@ pub fn controlled_by_other(owner: &str, name: &str, needed: &str) -> Check {
     Check::stalled(Reason::AdoptionNotAllowed, message)
 }
 
-pub fn not_adopted(observed: &Observed, name: &str, diff: &[ConfigChange], growth: Option<i32>) -> Option<Check> {
+pub fn not_adopted(
+    observed: &ShareQueueObservation,
+    name: &str,
+    diff: &[ConfigChange],
+    growth: Option<i32>,
+) -> Option<Check> {
     let mut needed = vec![];
     needed.extend(growth.map(|count| format!("{count} partitions")));
     needed.extend((!diff.is_empty()).then(|| format_changes(diff)));
@@ -280,7 +294,7 @@ pub fn not_adopted(observed: &Observed, name: &str, diff: &[ConfigChange], growt
 }
 
 /// Checks a topic that matches the spec. It can still lose dead letters, for example while brokers are down.
-pub fn in_sync(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState, topic: &Topic) -> Check {
+pub fn in_sync(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kafka: &KafkaState, topic: &Topic) -> Check {
     if let Some(loss) = losses::remaining(object, kafka) {
         return loss;
     }
@@ -342,7 +356,12 @@ fn is_auto_created(kafka: &KafkaState) -> bool {
 
 /// Determines the topic's origin by ID, so a topic that another client recreated is no longer Redrive's. Through the ledger,
 /// an object inherits a topic that an earlier object created or adopted.
-pub fn origin(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState, topic: &Topic) -> TopicOrigin {
+pub fn origin(
+    object: &ShareGroupDLQ,
+    observed: &ShareQueueObservation,
+    kafka: &KafkaState,
+    topic: &Topic,
+) -> TopicOrigin {
     match recorded(object, topic).and_then(|recorded| recorded.origin) {
         Some(origin @ (TopicOrigin::Created | TopicOrigin::Adopted)) => origin,
         _ if kafka.has_own_kafka_topic() => TopicOrigin::Created,
@@ -358,13 +377,18 @@ pub fn origin(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState, t
 }
 
 /// Returns whether the topic is a pre-existing one that is unusable as a dead-letter topic. Its records are not a backlog.
-pub fn has_no_backlog(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState, check: &Check) -> bool {
+pub fn has_no_backlog(
+    object: &ShareGroupDLQ,
+    observed: &ShareQueueObservation,
+    kafka: &KafkaState,
+    check: &Check,
+) -> bool {
     let unusable = matches!(check.reason, Reason::PrefixMismatch | Reason::SameAsSource);
     unusable && kafka.topic.found().is_some_and(|topic| origin(object, observed, kafka, topic) == TopicOrigin::Existing)
 }
 
 /// Ownership is not inherited while another object uses the topic, because the two could revert each other's changes forever.
-fn has_other_claimant(observed: &Observed) -> bool {
+fn has_other_claimant(observed: &ShareQueueObservation) -> bool {
     observed
         .relations
         .iter()
@@ -372,7 +396,11 @@ fn has_other_claimant(observed: &Observed) -> bool {
 }
 
 /// Plans the ledger entry that lets later objects recognize the topic, if it is missing and the ledger was not replaced.
-pub fn record_ownership(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Option<Action> {
+pub fn record_ownership(
+    object: &ShareGroupDLQ,
+    observed: &ShareQueueObservation,
+    kafka: &KafkaState,
+) -> Option<Action> {
     if kafka.ownership != Ownership::NotRecorded {
         return None;
     }
@@ -388,7 +416,7 @@ pub fn record_ownership(object: &ShareGroupDLQ, observed: &Observed, kafka: &Kaf
 /// Returns `status.topic` as it will be once the actions succeed.
 pub fn status(
     object: &ShareGroupDLQ,
-    observed: &Observed,
+    observed: &ShareQueueObservation,
     kafka: &KafkaState,
     changed: bool,
 ) -> StatusUpdate<TopicStatus> {
@@ -411,7 +439,7 @@ pub fn status(
 
 /// Returns whether the condition was true for the current spec, including before a Kafka outage. If so, any difference now
 /// is drift.
-pub fn was_in_sync(object: &ShareGroupDLQ, observed: &Observed, type_: &str) -> bool {
+pub fn was_in_sync(object: &ShareGroupDLQ, observed: &ShareQueueObservation, type_: &str) -> bool {
     let Some(recorded) = conditions::find(object.conditions(), type_) else { return false };
     let in_sync_before = observed.recent.in_sync;
     match recorded.status.as_str() {

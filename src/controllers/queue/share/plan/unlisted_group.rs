@@ -2,7 +2,7 @@
 
 use super::{Reason, Warning};
 use crate::api::ShareGroupDLQ;
-use crate::controllers::queue::share::observe::snapshot::{KafkaState, Observed};
+use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::kafka::share_groups::GroupKind;
 use kube::ResourceExt;
 use redrive_core::typos::{is_likely_typo, normalized};
@@ -14,13 +14,13 @@ const MAX_GROUPS: usize = 20;
 const MAX_NAME_LEN: usize = 249;
 
 /// Returns as many of the groups without a queue as a status can list.
-pub fn first_uncovered(observed: &Observed) -> Vec<String> {
+pub fn first_uncovered(observed: &ShareQueueObservation) -> Vec<String> {
     let fits = |group: &&String| (1..=MAX_NAME_LEN).contains(&group.len());
     observed.uncovered_groups.iter().filter(fits).take(MAX_GROUPS).cloned().collect()
 }
 
 /// Declaring a queue before its consumers start is normal, so this warns only if the user may have meant another group.
-pub fn warning(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Option<Warning> {
+pub fn warning(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kafka: &KafkaState) -> Option<Warning> {
     let group = &object.spec.group_id;
     if kafka.cluster.groups.contains_key(group) {
         return None;

@@ -5,7 +5,7 @@ use crate::api::{Backlog, ShareGroupDLQ};
 use crate::controllers::queue::common::plan::identity::{ledger_hidden, ledger_lost};
 use crate::controllers::queue::common::plan::{expiry, schemas};
 use crate::controllers::queue::share::observe::related_objects::Relation;
-use crate::controllers::queue::share::observe::snapshot::{KafkaState, Observed};
+use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::controllers::queue::share::strimzi::client::KafkaTopicLookup;
 use crate::kafka::config;
 use redrive_core::queue::internal_topics::RequiredTopic;
@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Returns the warnings, most severe first. The first one provides the reason of the Degraded condition.
 pub fn collect(
     object: &ShareGroupDLQ,
-    observed: &Observed,
+    observed: &ShareQueueObservation,
     kafka: &KafkaState,
     backlog: Option<&Backlog>,
 ) -> Vec<Warning> {
@@ -156,7 +156,7 @@ fn prefixes_differ(kafka: &KafkaState) -> Option<Warning> {
 }
 
 /// Warns if other groups use the same topic, whether or not they have a ShareGroupDLQ.
-fn shared_topic(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Option<Warning> {
+fn shared_topic(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kafka: &KafkaState) -> Option<Warning> {
     let declared = observed.relations.iter().filter_map(|relation| match relation {
         Relation::SameTopic { name, group, .. } => Some((group, name)),
         Relation::SameGroup { .. } | Relation::UnknownCluster { .. } => None,

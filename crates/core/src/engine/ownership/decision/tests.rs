@@ -1,5 +1,5 @@
 use super::*;
-use crate::ledger::{Dismissed, Entry, Release};
+use crate::ledger::{Dismissed, LedgerEntry, Release};
 use std::ops::Range;
 
 fn offsets(range: Range<i64>) -> PartitionSets {
@@ -10,12 +10,12 @@ fn start(uid: &str, name: &str) -> Start {
     Start { uid: uid.into(), name: name.into(), selected: offsets(0..10), ..Start::default() }
 }
 
-fn dismissed(uid: &str, number: u32, range: Range<i64>) -> Entry {
-    Entry::Dismissed(Dismissed { uid: uid.into(), number, dismissals: vec![], gone: offsets(range), at: 0 })
+fn dismissed(uid: &str, number: u32, range: Range<i64>) -> LedgerEntry {
+    LedgerEntry::Dismissed(Dismissed { uid: uid.into(), number, dismissals: vec![], gone: offsets(range), at: 0 })
 }
 
 /// Decides for a replay that selected offsets 0 to 9 and has 5 to 9 left, and summarizes the decision.
-fn summary(start: &Start, ledger: &[&[Entry]], adjust: fn(&mut RunState<'_>)) -> String {
+fn summary(start: &Start, ledger: &[&[LedgerEntry]], adjust: fn(&mut RunState<'_>)) -> String {
     let mut history = History::default();
     for entry in ledger.concat() {
         history.add(entry);
@@ -47,18 +47,18 @@ fn summary(start: &Start, ledger: &[&[Entry]], adjust: fn(&mut RunState<'_>)) ->
 }
 
 /// A description, the ledger, a change to the run's state, and the expected decision.
-type Case<'a> = (&'a str, &'a [&'a [Entry]], fn(&mut RunState<'_>), &'a str);
+type Case<'a> = (&'a str, &'a [&'a [LedgerEntry]], fn(&mut RunState<'_>), &'a str);
 
 #[test]
 fn takeover_decisions() {
     let this = start("this", "replay");
-    let started = &[Entry::Start(this.clone())];
-    let released = &[Entry::Release(Release { uid: "this".into(), at: 0 })];
+    let started = &[LedgerEntry::Start(this.clone())];
+    let released = &[LedgerEntry::Release(Release { uid: "this".into(), at: 0 })];
     let end = End { uid: "this".into(), reason: "Failed".into(), ..End::default() };
-    let ended = &[Entry::End(end)];
-    let other = |range| [Entry::Start(start("other", "other")), dismissed("other", 0, range)];
+    let ended = &[LedgerEntry::End(end)];
+    let other = |range| [LedgerEntry::Start(start("other", "other")), dismissed("other", 0, range)];
     let first_run = |token: &str| {
-        [Entry::Start(Start { token: token.into(), ..start("first", "replay") }), dismissed("first", 0, 0..10)]
+        [LedgerEntry::Start(Start { token: token.into(), ..start("first", "replay") }), dismissed("first", 0, 0..10)]
     };
     let unchanged = |_: &mut RunState<'_>| {};
     let with_token = |run: &mut RunState<'_>| (run.has_preview_token, run.include_replayed) = (true, true);
@@ -96,7 +96,7 @@ fn takeover_decisions() {
 #[test]
 fn dismissal_continues_after_its_last_entry() {
     let this = Start { dismisses: true, ..start("this", "replay") };
-    let ledger = [Entry::Start(this.clone()), dismissed("this", 0, 0..2), dismissed("this", 1, 2..5)];
+    let ledger = [LedgerEntry::Start(this.clone()), dismissed("this", 0, 0..2), dismissed("this", 1, 2..5)];
     assert_eq!(summary(&this, &[&ledger], |_| {}), "dismiss from 2");
 }
 

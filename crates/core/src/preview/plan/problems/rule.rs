@@ -5,14 +5,14 @@ use crate::api::text::pluralize;
 use crate::api::{PreviewTarget, Problem, ProblemType};
 use crate::engine::canary::Policy;
 use crate::kafka::offset_set::PartitionSets;
-use crate::preview::observe::Observed;
+use crate::preview::observe::PreviewObservation;
 use crate::preview::plan::input::PreviewRequest;
 use crate::scan::select::exclusion;
 use crate::signed;
 
 pub struct RuleInput<'a> {
     pub request: &'a PreviewRequest<'a>,
-    pub observed: &'a Observed,
+    pub observed: &'a PreviewObservation,
     pub targets: &'a [PreviewTarget],
     pub policy: Policy,
     pub settling_group: Option<&'a str>,

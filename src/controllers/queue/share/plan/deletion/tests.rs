@@ -6,7 +6,7 @@ use crate::controllers::queue::share::plan::{self, fixtures};
 use crate::controllers::queue::share::strimzi::kafka_topic::KafkaTopic;
 use std::sync::Arc;
 
-type Change = fn(&mut ShareGroupDLQ, &mut Observed);
+type Change = fn(&mut ShareGroupDLQ, &mut ShareQueueObservation);
 
 fn describe_step(change: Change) -> String {
     let mut object = fixtures::object();
@@ -33,7 +33,7 @@ fn describe_step(change: Change) -> String {
     }
 }
 
-fn kafka(observed: &mut Observed) -> &mut KafkaState {
+fn kafka(observed: &mut ShareQueueObservation) -> &mut KafkaState {
     let KafkaObservation::Reached(kafka) = &mut observed.kafka else { panic!("expected Kafka to be reachable") };
     kafka
 }
@@ -43,7 +43,7 @@ fn kafka_topic(is_owned: bool) -> KafkaTopicLookup {
     KafkaTopicLookup::Found { version: "v1", topic: Box::new(topic) }
 }
 
-fn unreachable(observed: &mut Observed) {
+fn unreachable(observed: &mut ShareQueueObservation) {
     *observed = fixtures::unreachable();
 }
 

@@ -4,7 +4,7 @@ use crate::api::{Backlog, BrokerStatus, DlqReason as Reason, PayloadSpec, Source
 use crate::controllers::queue::common::observe::snapshot::{BacklogStats, OpenCount};
 use crate::controllers::queue::common::plan::source_ids::{self, MAX_SOURCES};
 use crate::controllers::queue::common::plan::{StatusUpdate, backlog};
-use crate::controllers::queue::share::observe::snapshot::{KafkaState, Observed};
+use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::controllers::queue::share::plan::{fixtures, plan};
 use crate::kafka::{TopicId, topic_id_text};
 use redrive_core::schemas::{PayloadError, RegistryError, SchemaHealth};
@@ -73,7 +73,7 @@ fn schema_problems_warn_but_leave_the_queue_ready() {
         (vec![down.clone()], false, Reason::SchemaRegistryUnavailable, Reason::SchemaRegistryUnavailable),
         (vec![down, broken], false, Reason::PayloadConfigInvalid, Reason::PayloadConfigInvalid),
     ] {
-        let observed = Observed { schemas: SchemaHealth { errors, is_pending }, ..fixtures::in_sync() };
+        let observed = ShareQueueObservation { schemas: SchemaHealth { errors, is_pending }, ..fixtures::in_sync() };
         let planned = plan(&object, &observed).checks.conditions();
         let reason_of = |type_| planned.iter().find(|planned| planned.type_ == type_).map(|planned| planned.reason);
         let reasons = [conditions::READY, conditions::SCHEMAS_READY, conditions::DEGRADED].map(reason_of);

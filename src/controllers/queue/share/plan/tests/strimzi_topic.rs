@@ -481,10 +481,11 @@ fn kafka_topic_matches_spec_and_keeps_overrides() {
         (object.spec.topic.partitions, object.spec.topic.replication_factor) = (Some(6), Some(3));
         object.spec.topic.config.insert("retention.ms".into(), "1000".into());
     });
-    let declared = |object: &ShareGroupDLQ, observed: &Observed| match plan(object, observed).actions.as_slice() {
-        [Action::ApplyKafkaTopic(desired)] => (**desired).clone(),
-        other => panic!("{other:?}"),
-    };
+    let declared =
+        |object: &ShareGroupDLQ, observed: &ShareQueueObservation| match plan(object, observed).actions.as_slice() {
+            [Action::ApplyKafkaTopic(desired)] => (**desired).clone(),
+            other => panic!("{other:?}"),
+        };
     let first = declared(&object, &observed);
     let text = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
     let config = [(config::DLQ_ENABLED, "true"), ("retention.ms", "1000")].map(text);
