@@ -332,7 +332,8 @@ impl World {
         let committed = sets(self.target.iter().filter(|record| record.committed).map(|record| record.dlq_offset));
         prop_assert_eq!(replay.sent(), committed, "the ledger lists exactly what was committed");
         let account = &self.owner.account;
-        let parts = [&account.sent, &account.uncertain, &account.skipped, &account.remaining()].map(count);
+        let parts =
+            [&account.sent, &account.uncertain, &account.skipped, &account.remaining()].map(PartitionSets::count);
         prop_assert_eq!(parts.iter().sum::<u64>(), account.selected.count(), "sums add up: {:?}", parts);
         if self.finished {
             let appended = sets(self.target.iter().filter(|record| !record.committed).map(|record| record.dlq_offset));

@@ -374,7 +374,7 @@ fn origin_header_round_trips() {
 }
 
 fn any_sets() -> impl Strategy<Value = PartitionSets> {
-    btree_map(0..20i32, vec(0..500i64, 0..30).prop_map(OffsetSet::from_iter), 0..4)
+    btree_map(0..20i32, vec(0..500i64, 0..30).prop_map(OffsetSet::from_iter), 0..4).prop_map(PartitionSets::from_iter)
 }
 
 fn any_move() -> impl Strategy<Value = Move> {

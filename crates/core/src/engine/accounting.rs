@@ -44,7 +44,7 @@ impl Account {
 
     /// Updates the account from the ledger and returns the committed moves that it did not have yet.
     pub fn update_from_ledger<'h>(&mut self, history: &'h ReplayHistory, index: &mut SentIndex) -> Vec<&'h Move> {
-        self.in_doubt.clear();
+        self.in_doubt = PartitionSets::new();
         let contains = |sets: &PartitionSets, sent_move: &Move| {
             sent_move.dlq_offsets.iter().all(|offset| sets.contains(sent_move.dlq_partition, offset))
         };

@@ -71,7 +71,7 @@ mod tests {
             sources: BTreeMap::from([("orders".into(), Some(TopicId::from_u128(2)))]),
             target: Value::Null,
             bounds: vec![Span { partition: 0, from: 0, until: 40 }],
-            offsets: BTreeMap::from([(0, (0..40).collect())]),
+            offsets: PartitionSets::from([(0, (0..40).collect())]),
             replayed: BTreeMap::new(),
         }
     }
@@ -96,7 +96,7 @@ mod tests {
     #[test]
     fn token_ignores_insertion_order() {
         let mut other = case();
-        other.offsets = BTreeMap::from([(0, (0..40).rev().collect())]);
+        other.offsets = PartitionSets::from([(0, (0..40).rev().collect())]);
         assert_eq!(token_of(&case()), token_of(&other));
         assert!(token_of(&case()).len() == 36 && token_of(&case()).starts_with("pv1-"));
     }
@@ -110,7 +110,7 @@ mod tests {
             ("source topic recreated", |c| c.sources = BTreeMap::from([("orders".into(), None)])),
             ("target", |c| c.target = json!({"topic": "scratch"})),
             ("bounds", |c| c.bounds[0].from = 1),
-            ("offsets", |c| c.offsets = BTreeMap::from([(0, (0..39).collect())])),
+            ("offsets", |c| c.offsets = PartitionSets::from([(0, (0..39).collect())])),
             ("replayed by another", |c| c.replayed = BTreeMap::from([("shop/a".into(), c.offsets.clone())])),
         ];
         for (name, change) in changes {

@@ -325,14 +325,9 @@ impl ScanResult {
                 dead_letter_time: dead_letter.timestamp,
                 record_time,
             };
-            insert(
-                &mut self
-                    .suspected_replacements
-                    .entry(dead_letter.source.record().topic.clone())
-                    .or_insert(first)
-                    .dead_letters,
-                dead_letter,
-            );
+            let topic = dead_letter.source.record().topic.clone();
+            let suspects = self.positions.suspected_replacements.entry(topic).or_insert(first);
+            insert(&mut suspects.dead_letters, dead_letter);
         }
     }
 

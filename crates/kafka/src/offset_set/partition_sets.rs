@@ -120,6 +120,15 @@ impl<'a> IntoIterator for &'a PartitionSets {
     }
 }
 
+impl<'a> IntoIterator for &'a mut PartitionSets {
+    type Item = (&'a i32, &'a mut OffsetSet);
+    type IntoIter = btree_map::IterMut<'a, i32, OffsetSet>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.0.iter_mut()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -66,7 +66,7 @@ impl Run {
             Err(error) => return Err(self.handle_send_error(error, &dead_letters)),
         };
         self.owner = Some(owner);
-        self.account.in_doubt.clear();
+        self.account.in_doubt = PartitionSets::new();
         let moves = committed_moves.get_or_init(|| batch::moves(&self.job.route, &dead_letters, &acknowledged));
         let unsent = batch::unsent(&dead_letters, &acknowledged);
         steps.builder.consume(handled, &unsent);

@@ -98,7 +98,7 @@ impl Scanner<'_> {
     fn skip_as_previewed(&mut self, message: &Message) -> bool {
         let dead_letter = &message.dead_letter;
         let skipped = &self.classifier.scope.skipped;
-        let is_in = |offsets| offsets.contains(dead_letter.partition, dead_letter.offset);
+        let is_in = |offsets: &PartitionSets| offsets.contains(dead_letter.partition, dead_letter.offset);
         if message.state == State::InDoubt || is_in(&skipped.in_doubt) {
             self.result.skipped.needs_recovery |= message.state == State::InDoubt;
             self.result.skipped.add_in_doubt(dead_letter);

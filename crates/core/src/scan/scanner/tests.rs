@@ -176,7 +176,7 @@ impl Fixture {
     }
 
     fn read(&self, scanner: &mut Scanner<'_>, only: Option<&PartitionSets>) -> Batch {
-        let is_wanted = |record: &&Record| only.is_none_or(|only| by_partition::contains(only, 0, record.offset));
+        let is_wanted = |record: &&Record| only.is_none_or(|only| only.contains(0, record.offset));
         let candidates =
             self.dead_letters.iter().filter(is_wanted).filter_map(|record| scanner.prefilter(record)).collect();
         self.classify(scanner, candidates)
@@ -277,7 +277,7 @@ fn limit_takes_the_lowest_origins() {
 #[test]
 fn unconfirmed_message_is_selected_only_on_request() {
     let mut fixture = failures(&[7, 8, 7]).replay("first", "orders", "0", [0, 7, 50]);
-    let skipped = by_partition::from_pairs([(0, 0)]);
+    let skipped = PartitionSets::from_pairs([(0, 0)]);
     fixture.history.add(LedgerEntry::Unconfirmed(Unconfirmed {
         uid: "first".into(),
         skipped,
@@ -422,7 +422,7 @@ fn replaced_message_does_not_inherit_attempts() {
 
 #[test]
 fn phantoms_are_recognized_until_retention_passes_them() {
-    let possible_phantoms = by_partition::from_pairs([(0, 0)]);
+    let possible_phantoms = PartitionSets::from_pairs([(0, 0)]);
     for (log, expected) in [(0..100, ("1", 1, PartitionSets::new())), (50..100, ("0-1", 0, possible_phantoms))] {
         let topic = samples::topic_info("orders", log, &[]);
         let dead_letters = vec![dead_letter(0, 7, DELIVERY_LIMIT, None), dead_letter(1, 8, REJECTED, None)];
@@ -443,7 +443,7 @@ fn recorded_phantom_stays_skipped_after_retention() {
 
 #[test]
 fn dead_letter_in_doubt_at_preview_holds_back_its_duplicates() {
-    let in_doubt = by_partition::from_pairs([(0, 0)]);
+    let in_doubt = PartitionSets::from_pairs([(0, 0)]);
     let skipped = PreviewSkips { in_doubt: in_doubt.clone(), ..PreviewSkips::default() };
     let result = Fixture { skipped, ..failures(&[7, 8, 7]) }.scan(&json!({}));
     assert_eq!((selected(&result).as_str(), result.skipped.needs_recovery), ("1", false));
