@@ -2,10 +2,9 @@
 //! responses, and unsendable messages. Kafka is modeled as a list of records and the ledger as a list of entries.
 
 use proptest::prelude::*;
-use redrive::kafka::offset_set::by_partition::count;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive::kafka::{TopicId, TopicPartition};
-use redrive::ledger::{End, Entry, History, Intent, Move, Outcome, Release, Start, Uncertain};
+use redrive::ledger::{End, History, Intent, LedgerEntry, Move, Outcome, Release, Start, Uncertain};
 use redrive_core::engine::accounting::{Account, next_batch_number};
 use redrive_core::engine::canary::{Action, Canary, Observation, Policy, Request};
 use redrive_core::engine::settle::offsets::Settlement;
@@ -90,7 +89,7 @@ struct World {
     policy: Policy,
     selected: i64,
     target: Vec<TargetRecord>,
-    ledger: Vec<Entry>,
+    ledger: Vec<LedgerEntry>,
     owner: Owner,
     stalled: Option<Owner>,
     resumes: bool,
@@ -131,10 +130,10 @@ impl World {
     fn new(policy: Policy, selected: i64, resumes: bool) -> Self {
         let start = Start { uid: UID.into(), selected: sets(0..selected), ..Start::default() };
         let account = Account::new(start.selected.clone(), PartitionSets::new());
-        let canary = Canary::new(policy, count(&account.remaining()), true);
+        let canary = Canary::new(policy, account.remaining().count(), true);
         let owner = Owner { account, index: SentIndex::default(), canary, intended: Vec::new(), batches: 0 };
         let target = Vec::new();
-        let ledger = vec![Entry::Start(start)];
+        let ledger = vec![LedgerEntry::Start(start)];
         Self { policy, selected, target, ledger, owner, stalled: None, resumes, finished: false, returned: 0 }
     }
 
@@ -157,7 +156,14 @@ impl World {
             let step = replay.intent.as_ref().map_or(0, |intent| intent.step);
             let number = replay.uncertain.len() as u32;
             let unlocated = PartitionSets::new();
-            self.ledger.push(Entry::Uncertain(Uncertain { uid: UID.into(), step, number, moves, unlocated, at: 0 }));
+            self.ledger.push(LedgerEntry::Uncertain(Uncertain {
+                uid: UID.into(),
+                step,
+                number,
+                moves,
+                unlocated,
+                at: 0,
+            }));
         }
     }
 
@@ -167,7 +173,7 @@ impl World {
         let history = self.history();
         let Some(replay) = history.replay(UID) else { return };
         let owner = &mut self.owner;
-        let left_out = |account: &Account| count(&account.uncertain) + count(&account.skipped);
+        let left_out = |account: &Account| account.uncertain.count() + account.skipped.count();
         let before = left_out(&owner.account);
         let new = owner.account.update_from_ledger(&replay, &mut owner.index);
         let sent = new.iter().map(|moved| moved.dlq_offsets.len()).sum();
@@ -196,7 +202,7 @@ impl World {
 
     fn end(&mut self) {
         let end = End { uid: UID.into(), ..End::default() };
-        self.ledger.push(Entry::End(end));
+        self.ledger.push(LedgerEntry::End(end));
         self.finished = true;
     }
 
@@ -211,11 +217,11 @@ impl World {
             return self.rejoin();
         }
         if tick.hands_over {
-            self.ledger.push(Entry::Release(Release { uid: UID.into(), at: 0 }));
+            self.ledger.push(LedgerEntry::Release(Release { uid: UID.into(), at: 0 }));
             drop(self.replace_owner());
             return;
         }
-        self.returned += u64::from(tick.returns && count(&self.owner.account.sent) > 0);
+        self.returned += u64::from(tick.returns && self.owner.account.sent.count() > 0);
         // The consumers settle everything immediately, because this model is about sending.
         let sent = self.owner.canary.step().filter(|step| step.end.is_none()).map_or(0, |step| step.sent);
         let settlement = Settlement { settled: sent, ..Settlement::default() };
@@ -254,7 +260,7 @@ impl World {
     fn intend(&mut self) {
         let rest = self.owner.canary.step().map_or(0, |step| step.size - step.sent - step.left_out);
         let (pending, intent) = self.next_intent(0, rest);
-        self.ledger.push(Entry::Intent(intent));
+        self.ledger.push(LedgerEntry::Intent(intent));
         self.owner.intended = pending;
     }
 
@@ -283,7 +289,7 @@ impl World {
         let placements: Vec<_> =
             sendable.iter().enumerate().map(|(i, dlq_offset)| (*dlq_offset, (first + i) as i64)).collect();
         if committed {
-            self.ledger.push(Entry::Outcome(Outcome {
+            self.ledger.push(LedgerEntry::Outcome(Outcome {
                 uid: UID.into(),
                 step: self.owner.canary.step().map_or(0, |step| step.number),
                 batch: self.owner.batches,
@@ -291,7 +297,7 @@ impl World {
                 skipped: sets(skipped.clone()),
                 at: 0,
             }));
-            self.ledger.extend(pipelined.iter().map(|(_, intent)| Entry::Intent(intent.clone())));
+            self.ledger.extend(pipelined.iter().map(|(_, intent)| LedgerEntry::Intent(intent.clone())));
         }
         match tick.scenario {
             Scenario::Commits => self.note_sent(&placements, &skipped, size, pipelined.map(|(pending, _)| pending)),
@@ -326,8 +332,9 @@ impl World {
         let committed = sets(self.target.iter().filter(|record| record.committed).map(|record| record.dlq_offset));
         prop_assert_eq!(replay.sent(), committed, "the ledger lists exactly what was committed");
         let account = &self.owner.account;
-        let parts = [&account.sent, &account.uncertain, &account.skipped, &account.remaining()].map(count);
-        prop_assert_eq!(parts.iter().sum::<u64>(), count(&account.selected), "sums add up: {:?}", parts);
+        let parts =
+            [&account.sent, &account.uncertain, &account.skipped, &account.remaining()].map(PartitionSets::count);
+        prop_assert_eq!(parts.iter().sum::<u64>(), account.selected.count(), "sums add up: {:?}", parts);
         if self.finished {
             let appended = sets(self.target.iter().filter(|record| !record.committed).map(|record| record.dlq_offset));
             prop_assert_eq!(&replay.uncertain_offsets(), &appended, "exactly the aborted records are uncertain");

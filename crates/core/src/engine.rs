@@ -40,8 +40,7 @@ use self::state::{Ending, Phase};
 use self::steps::ActiveSteps;
 use crate::api::StepVerdict;
 use crate::api::outcome::Reason;
-use crate::kafka::offset_set::by_partition::{self, count};
-use crate::ledger::{End, Entry, Release};
+use crate::ledger::{End, LedgerEntry, Release};
 use crate::time::now;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -73,25 +72,21 @@ pub struct Snapshot {
     pub is_unconfirmed: bool,
 }
 
-/// Why the task ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StopReason {
-    /// The replay has finished.
-    Ended,
-    /// The replay was handed over to the next owner.
-    Released,
-    /// This process is no longer the leader.
-    LostLease,
-}
-
 /// Runs a replay until it finishes, is handed over, or the lease is lost.
-pub async fn run(job: Job, requests: Receiver<Requests>, snapshots: Sender<Option<Snapshot>>) -> StopReason {
+pub async fn run(job: Job, requests: Receiver<Requests>, snapshots: Sender<Option<Snapshot>>) {
+    tracing::info!(
+        group = job.group,
+        selected = job.start.selected.count(),
+        dismisses = job.start.dismisses,
+        resumed = job.is_started,
+        "the replay is starting"
+    );
     let progress = StatusReporter::new(snapshots, job.is_cancelled);
     let queue = job.queue.clone();
     let targets = job.targets();
     let mut run = Run::new(job, requests.clone(), progress.clone());
     tokio::select! {
-        stop = run.drive() => stop,
+        () = run.drive() => {}
         never = progress::acknowledge_cancel(requests.clone(), &progress) => match never {},
         never = progress::report_stalls(requests, &progress, queue, &targets) => match never {},
     }
@@ -136,7 +131,7 @@ impl Run {
     }
 
     /// Calls `advance` until the task can stop, and handles its errors.
-    async fn drive(&mut self) -> StopReason {
+    async fn drive(&mut self) {
         if self.job.is_started {
             self.publish(Reason::Recovering, RECOVERING_MESSAGE.into());
         } else if self.job.start.dismisses {
@@ -146,7 +141,7 @@ impl Run {
         }
         loop {
             let error = match self.advance().await {
-                Ok(stop) => return stop,
+                Ok(()) => return,
                 Err(error) => error,
             };
             let has_started = self.job.is_started || self.phase.has_started();
@@ -167,7 +162,10 @@ impl Run {
                 action => action,
             };
             match action {
-                ErrorAction::LostLease => return StopReason::LostLease,
+                ErrorAction::LostLease => {
+                    tracing::info!("the replay has stopped here, because this process is no longer the leader");
+                    return;
+                }
                 ErrorAction::End(reason) => self.end_with_error(reason, &error),
                 ErrorAction::RetryLater if self.requests.borrow().release => return self.try_hand_over().await,
                 ErrorAction::RetryLater => self.wait_for_kafka(&error).await,
@@ -177,7 +175,7 @@ impl Run {
     }
 
     /// Acquires ownership if necessary, then works until the replay finishes, is handed over, or hits an error.
-    async fn advance(&mut self) -> Result<StopReason, RunError> {
+    async fn advance(&mut self) -> Result<(), RunError> {
         let needs_producer = self.phase.ending().is_none_or(|ending| ending.needs_ledger_entry);
         if self.owner.is_none() && needs_producer {
             self.become_owner().await?;
@@ -190,8 +188,7 @@ impl Run {
                 Phase::Starting | Phase::Sending(_) => self.tick().await?,
             }
         }
-        self.record_end().await?;
-        Ok(StopReason::Ended)
+        self.record_end().await
     }
 
     /// On cancel, finishes even if Kafka cannot be polled, because the ledger has what was sent. Returns `None` in that case.
@@ -207,7 +204,7 @@ impl Run {
     }
 
     /// Commits ledger entries. After an error the producer is gone, so ownership has to be acquired again.
-    async fn record(&mut self, entries: Vec<Entry>) -> Result<(), RunError> {
+    async fn record(&mut self, entries: Vec<LedgerEntry>) -> Result<(), RunError> {
         let _operation = self.progress.begin_operation("writing to the ledger");
         let Some(owner) = self.owner.take() else { return Err(OwnershipError::LeaseLost.into()) };
         self.owner = Some(owner.record(entries).await?);
@@ -215,7 +212,7 @@ impl Run {
     }
 
     /// Commits `entries` together with any change to the unconfirmed messages. Does nothing if there is neither.
-    async fn record_with_unconfirmed(&mut self, mut entries: Vec<Entry>) -> Result<(), RunError> {
+    async fn record_with_unconfirmed(&mut self, mut entries: Vec<LedgerEntry>) -> Result<(), RunError> {
         let revised = self.account.revised_unconfirmed(&self.find_unconfirmed());
         if let Some(revised) = &revised {
             entries.insert(0, revised.to_entry(&self.job.start.uid));
@@ -261,22 +258,39 @@ impl Run {
                 returned: self.account.returned_offsets().clone(),
                 at: now(),
             };
-            self.record_with_unconfirmed(vec![Entry::End(end)]).await?;
+            self.record_with_unconfirmed(vec![LedgerEntry::End(end)]).await?;
             self.job.ownerships.forget_replay(self.job.queue.dead_letter_topic_id, &self.job.start.uid);
         }
+        self.log_result(reason);
         self.publish(reason, message);
         Ok(())
+    }
+
+    /// Leaves out the message, because a broker's error in it may quote a record.
+    fn log_result(&self, reason: Reason) {
+        let account = &self.account;
+        tracing::info!(
+            %reason,
+            selected = account.selected.count(),
+            sent = account.sent.count(),
+            settled = self.phase.steps().map(ActiveSteps::settled),
+            returned = account.returned(),
+            uncertain = account.uncertain.count(),
+            skipped = account.skipped.count(),
+            dismissed = account.dismissed.count(),
+            "the replay has finished"
+        );
     }
 
     /// The counts of the ledger's `End` entry.
     fn final_counts(&self) -> BTreeMap<String, u64> {
         let account = &self.account;
         let mut counts = vec![
-            ("selected", count(&account.selected)),
-            ("sent", count(&account.sent)),
-            ("uncertain", count(&account.uncertain)),
-            ("skipped", count(&account.skipped)),
-            ("dismissed", count(&account.dismissed)),
+            ("selected", account.selected.count()),
+            ("sent", account.sent.count()),
+            ("uncertain", account.uncertain.count()),
+            ("skipped", account.skipped.count()),
+            ("dismissed", account.dismissed.count()),
             ("returned", account.returned()),
         ];
         // Only a run that has steps knows about settlement.
@@ -286,30 +300,30 @@ impl Run {
         if let Some(outstanding) = self.outstanding()
             && outstanding.doubt.is_some()
         {
-            counts.push((settle::post_run::DOUBTED, count(&outstanding.unsettled)));
+            counts.push((settle::post_run::DOUBTED, outstanding.unsettled.count()));
         }
         counts.into_iter().map(|(name, count)| (name.to_string(), count)).collect()
     }
 
     /// Hands over after a Kafka error. If only a read failed, the release can still be recorded for the next owner.
-    async fn try_hand_over(&mut self) -> StopReason {
-        self.hand_over().await.unwrap_or_else(|error| {
+    async fn try_hand_over(&mut self) {
+        if let Err(error) = self.hand_over().await {
             tracing::warn!(%error, "failed to record the handover in the ledger");
-            StopReason::Released
-        })
+        }
     }
 
-    async fn hand_over(&mut self) -> Result<StopReason, RunError> {
+    async fn hand_over(&mut self) -> Result<(), RunError> {
         let release = Release { uid: self.job.start.uid.clone(), at: now() };
-        self.record(vec![Entry::Release(release)]).await?;
-        Ok(StopReason::Released)
+        self.record(vec![LedgerEntry::Release(release)]).await?;
+        tracing::info!(sent = self.account.sent.count(), "the replay was handed over");
+        Ok(())
     }
 
     fn end_with_error(&mut self, reason: Reason, error: &RunError) {
         if reason == Reason::LedgerLost {
             // The in-flight batch can no longer be resolved, and it cannot commit without its ledger entry.
             let in_doubt = std::mem::take(&mut self.account.in_doubt);
-            by_partition::add(&mut self.account.uncertain, &in_doubt);
+            self.account.uncertain.add(&in_doubt);
         }
         if let Some(topic) = error.lost_topic()
             && self.job.settling_group.is_some()

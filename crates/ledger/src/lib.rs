@@ -3,6 +3,26 @@
 //!
 //! Each record is one entry about one dead-letter topic. The key identifies the topic and the entry, and the value is JSON with a
 //! format version. `docs/design/ledger.md` describes both.
+//!
+//! A replay writes a [`Start`] with its selection, an [`Intent`] before it sends, an [`Outcome`] with each batch, and an [`End`].
+//! An outcome commits together with its records, so the ledger never lists a send that did not happen. Readers fold the entries:
+//!
+//! - A [`History`] holds the replays of one dead-letter topic.
+//! - A [`ReplayIndex`] says what one group's replays last did with a dead letter or a message.
+//! - The [`Lineage`] links each replayed record to the record that a producer first wrote.
+//!
+//! ```no_run
+//! # use redrive_kafka::{TopicId, admin::Admin, settings::Settings};
+//! # use redrive_ledger::{HistoryCache, Ledger, LedgerError, ReplayIndex};
+//! # async fn example(cache: &HistoryCache, admin: &Admin, settings: &Settings, dlq: TopicId) -> Result<(), LedgerError> {
+//! let Some(ledger) = Ledger::find(admin, "redrive-ledger").await? else { return Ok(()) };
+//! let history = cache.read(&ledger, admin, settings, dlq).await?;
+//! if let Some(action) = ReplayIndex::new(&history, dlq, "billing", None).of_dead_letter(0, 3) {
+//!     println!("dead letter 0@3: {:?} by {}", action.kind, action.replay.name);
+//! }
+//! # Ok(())
+//! # }
+//! ```
 
 mod archive;
 mod cache;
@@ -26,8 +46,8 @@ pub use archive::Checkpoint;
 pub use cache::HistoryCache;
 pub use codec::{DecodeError, VERSION};
 pub use entry::{
-    Claim, Destination, Dismissal, Dismissed, Edit, End, Entry, Intent, IntentTarget, Invalidation, Outcome, Owned,
-    Release, Settled, Start, Uncertain, Unconfirmed, WatchStart,
+    Claim, Destination, Dismissal, Dismissed, Edit, End, Intent, IntentTarget, Invalidation, LedgerEntry, Outcome,
+    Owned, Release, Settled, Start, Uncertain, Unconfirmed, WatchStart,
 };
 pub use error::LedgerError;
 pub use history::History;
@@ -44,7 +64,7 @@ use redrive_kafka::admin::Append;
 use redrive_kafka::sender::OutgoingRecord;
 use redrive_kafka::{TopicId, TopicPartition};
 
-impl Entry {
+impl LedgerEntry {
     /// Returns the record to send in the same transaction as the messages that the entry describes.
     pub fn outgoing(&self, ledger: &Ledger, dlq: TopicId) -> OutgoingRecord {
         OutgoingRecord::new(

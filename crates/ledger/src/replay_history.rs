@@ -1,9 +1,9 @@
 //! Folds the entries of one replay.
 
-use super::entry::{Dismissed, End, Entry, Intent, Outcome, Start, Uncertain, Unconfirmed};
+use super::entry::{Dismissed, End, Intent, LedgerEntry, Outcome, Start, Uncertain, Unconfirmed};
 use super::moves::Move;
 use super::position::Partition;
-use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
+use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
 use serde::{Deserialize, Serialize};
 use std::ops::Deref;
 use std::sync::Arc;
@@ -59,17 +59,17 @@ impl ReplayHistory {
         self.start.as_ref().is_some_and(|start| start.group == group)
     }
 
-    pub(super) fn add(&mut self, entry: Entry, position: usize) {
+    pub(super) fn add(&mut self, entry: LedgerEntry, position: usize) {
         match entry {
-            Entry::Claim(_) | Entry::Owned(_) => {}
-            Entry::Start(start) => self.add_start(start, position),
-            Entry::Intent(intent) => self.add_intent(intent, position),
-            Entry::Outcome(outcome) => self.add_outcome(outcome, position),
-            Entry::Uncertain(uncertain) => self.add_uncertain(uncertain),
-            Entry::Unconfirmed(unconfirmed) => self.unconfirmed = Some(unconfirmed),
-            Entry::Dismissed(dismissed) => self.add_dismissed(dismissed, position),
-            Entry::Release(_) => self.released = true,
-            Entry::End(end) => self.add_end(end),
+            LedgerEntry::Claim(_) | LedgerEntry::Owned(_) => {}
+            LedgerEntry::Start(start) => self.add_start(start, position),
+            LedgerEntry::Intent(intent) => self.add_intent(intent, position),
+            LedgerEntry::Outcome(outcome) => self.add_outcome(outcome, position),
+            LedgerEntry::Uncertain(uncertain) => self.add_uncertain(uncertain),
+            LedgerEntry::Unconfirmed(unconfirmed) => self.unconfirmed = Some(unconfirmed),
+            LedgerEntry::Dismissed(dismissed) => self.add_dismissed(dismissed, position),
+            LedgerEntry::Release(_) => self.released = true,
+            LedgerEntry::End(end) => self.add_end(end),
         }
     }
 
@@ -186,7 +186,7 @@ impl ReplayHistory {
     /// Returns the dead letters that were dismissed.
     pub fn dismissed(&self) -> PartitionSets {
         let mut dismissed = PartitionSets::new();
-        self.dismissed.iter().for_each(|entry| by_partition::add(&mut dismissed, &entry.dlq_offsets()));
+        self.dismissed.iter().for_each(|entry| dismissed.add(&entry.dlq_offsets()));
         dismissed
     }
 
@@ -206,7 +206,7 @@ impl ReplayHistory {
     pub fn unresolved(&self) -> PartitionSets {
         let mut unresolved = self.intent.as_ref().map(|intent| intent.dlq_offsets.clone()).unwrap_or_default();
         for resolved in [self.sent(), self.uncertain_offsets(), self.skipped()] {
-            by_partition::subtract(&mut unresolved, &resolved);
+            unresolved.subtract(&resolved);
         }
         unresolved
     }
@@ -214,12 +214,12 @@ impl ReplayHistory {
 
 pub(super) fn merged<'s>(sets: impl Iterator<Item = &'s PartitionSets>) -> PartitionSets {
     let mut merged = PartitionSets::new();
-    sets.for_each(|set| by_partition::add(&mut merged, set));
+    sets.for_each(|set| merged.add(set));
     merged
 }
 
 fn add_move(sets: &mut PartitionSets, sent_move: &Move) {
-    sets.entry(sent_move.dlq_partition).or_default().union_with(&sent_move.dlq_offsets);
+    sets.partition_mut(sent_move.dlq_partition).union_with(&sent_move.dlq_offsets);
 }
 
 /// Returns whether a replay's unlocated records may have gone to `topic`. `None` means their source topics.

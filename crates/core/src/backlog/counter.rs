@@ -8,7 +8,6 @@ use super::deadline::{self, OriginalTimes};
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::{Span, TopicId};
-use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::{Ledger, PositionSet};
 use crate::queue::Queue;
 use crate::scan::classifier::{Classifier, Fetch};
@@ -194,11 +193,10 @@ impl Counter {
         let mut needed = PositionSet::default();
         for chunk in chunks().filter(|chunk| !chunk.dead_letters.is_empty()) {
             open.messages.add(&chunk.pending);
-            open.dead_letters.entry(chunk.span.partition).or_default().union_with(&chunk.dead_letters);
+            open.dead_letters.partition_mut(chunk.span.partition).union_with(&chunk.dead_letters);
             if !chunk.unconfirmed_dead_letters.is_empty() {
                 open.unconfirmed_dead_letters
-                    .entry(chunk.span.partition)
-                    .or_default()
+                    .partition_mut(chunk.span.partition)
                     .union_with(&chunk.unconfirmed_dead_letters);
             }
             chunk.needed_originals.iter().for_each(|(at, offsets)| needed.add(at, offsets));
@@ -278,7 +276,7 @@ async fn read(
             if let Some(chunk) = chunk_at(&mut chunks, record.partition, record.offset) {
                 chunk.note_failure(record.timestamp);
                 if is_closed && classifier.rules().age(&dead_letter) != Age::Earlier {
-                    chunk.note_failed_record(&dead_letter.source);
+                    chunk.note_failed_record(dead_letter.source.record());
                 }
             }
             if !is_closed {
@@ -287,7 +285,7 @@ async fn read(
             }
         }
         classifier.look_up_sources(&dead_letters).await?;
-        let needs_fingerprints = dead_letters.iter().any(DeadLetter::has_exact_payload);
+        let needs_fingerprints = dead_letters.iter().any(|dead_letter| dead_letter.has_payload);
         let options = SummaryOptions { fingerprint: needs_fingerprints, hashes: false, max_bytes: usize::MAX };
         let summarize = |record: &Record| RecordSummary::new(record, None, options);
         let originals = classifier.fetch_originals(&dead_letters, Fetch::Needed, summarize).await?;
@@ -297,7 +295,7 @@ async fn read(
             let is_selected = |selection: &Matcher| {
                 selection.miss(&message.dead_letter, false).is_none()
                     && selection.error_miss(&message.dead_letter, scope.format.error_texts(record)).is_none()
-                    && !scope.format.lacks_coordinates(&message.dead_letter.source.topic)
+                    && message.dead_letter.source.is_known()
             };
             if let Some(chunk) = chunk_at(&mut chunks, message.dead_letter.partition, message.dead_letter.offset) {
                 chunk.add(message, auto_replay.map(is_selected));

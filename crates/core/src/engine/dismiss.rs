@@ -6,9 +6,8 @@ use super::steps::POLL_INTERVAL;
 use super::{Run, RunError};
 use crate::api::outcome::Reason;
 use crate::api::text::pluralize;
-use crate::kafka::offset_set::by_partition::{self, count};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
-use crate::ledger::{Dismissal, Dismissed, Entry, Origins};
+use crate::ledger::{Dismissal, Dismissed, LedgerEntry, Origins};
 use crate::time::now;
 use std::collections::BTreeMap;
 
@@ -26,8 +25,8 @@ impl Run {
     /// Dismisses the next dead letters, unless the replay is cancelled or suspended.
     pub(super) async fn dismiss_next(&mut self) -> Result<(), RunError> {
         let requests = *self.requests.borrow_and_update();
-        let dismissed = count(&self.account.dismissed);
-        let selected = count(&self.account.selected);
+        let dismissed = self.account.dismissed.count();
+        let selected = self.account.selected.count();
         if requests.cancel {
             let message = format!(
                 "cancelled: {dismissed} of {selected} marked as handled; the others are untouched. Dismissed messages stay dismissed"
@@ -63,8 +62,8 @@ impl Run {
         let entry = dismissal_entry(&self.job.start.uid, number, &pending);
         let marked = entry.dlq_offsets();
         let handled = pending.len();
-        self.record(vec![Entry::Dismissed(entry)]).await?;
-        by_partition::add(&mut self.account.dismissed, &marked);
+        self.record(vec![LedgerEntry::Dismissed(entry)]).await?;
+        self.account.dismissed.add(&marked);
         if let Some(dismissing) = self.phase.dismissal_mut() {
             dismissing.reader.take(handled);
             dismissing.next_entry += 1;
@@ -78,11 +77,11 @@ fn dismissal_entry(uid: &str, number: u32, pending: &[PendingDeadLetter]) -> Dis
     let mut gone = PartitionSets::new();
     for PendingDeadLetter { partition, offset, parsed, .. } in pending {
         let Ok(parsed) = parsed else {
-            gone.entry(*partition).or_default().insert(*offset);
+            gone.insert(*partition, *offset);
             continue;
         };
         let dead_letter = &parsed.dead_letter;
-        let source = dead_letter.source.topic_partition();
+        let source = dead_letter.source.record().topic_partition();
         let source_id = dead_letter.source_id;
         let origin = dead_letter.replayed_from.as_deref();
         let origin_key = origin.map(|origin| (&origin.at.topic, origin.at.partition, origin.id));
@@ -99,7 +98,7 @@ fn dismissal_entry(uid: &str, number: u32, pending: &[PendingDeadLetter]) -> Dis
             origins.offsets.insert(origin.at.offset);
         }
         dismissal.dlq_offsets.insert(*offset);
-        dismissal.source_offsets.insert(parsed.dead_letter.source.offset);
+        dismissal.source_offsets.insert(parsed.dead_letter.source.record().offset);
     }
     Dismissed { uid: uid.into(), number, dismissals: by_source.into_values().collect(), gone, at: now() }
 }
@@ -110,14 +109,15 @@ mod tests {
     use crate::engine::send::dead_letters::ParsedDeadLetter;
     use crate::engine::send::unsendable::UnsendableReason;
     use crate::kafka::{Coordinates, TopicId, TopicPartition};
+    use crate::ledger::dead_letter::Source;
     use crate::scan::selected::SelectedDeadLetter;
     use std::sync::Arc;
 
     fn pending(offset: i64, source: Option<(i32, i64)>) -> PendingDeadLetter {
         let parsed = source.map(|(partition, source_offset)| {
             let source = Coordinates::new("orders", partition, source_offset);
-            let dead_letter = SelectedDeadLetter::new(0, offset, source, TopicId::from_u128(4));
-            ParsedDeadLetter { dead_letter: Arc::new(dead_letter), embedded: None }
+            let dead_letter = SelectedDeadLetter::new(0, offset, Source::Known(source), TopicId::from_u128(4));
+            ParsedDeadLetter { dead_letter: Arc::new(dead_letter), claim: Default::default() }
         });
         PendingDeadLetter {
             partition: 0,

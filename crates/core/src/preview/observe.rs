@@ -11,7 +11,6 @@ pub use self::required_headers::RequiredHeaders;
 use crate::backlog::{Backlogs, OpenMessages};
 use crate::kafka::admin::{Admin, AdminError, BrokerError, Configs, Topic};
 use crate::kafka::config;
-use crate::kafka::offset_set::by_partition;
 use crate::kafka::share_groups::{GroupKind, Reader as GroupReader, ShareGroup};
 use crate::kafka::{Span, TopicPartition};
 use crate::ledger::{History, Ledger, Lineage};
@@ -50,7 +49,7 @@ pub struct Request<'a> {
 }
 
 /// The state of Kafka that a preview is planned from.
-pub struct Observed {
+pub struct PreviewObservation {
     pub cluster_id: String,
     pub dead_letter_topic: Topic,
     pub format: Format,
@@ -87,12 +86,22 @@ pub struct Observed {
     pub uncreatable_topics: Vec<UncreatableTopic>,
 }
 
-impl Observed {
+impl PreviewObservation {
     /// Whether selected messages came from the topic. One without coordinates may have come from any that the group reads.
     pub fn is_source(&self, topic: &str) -> bool {
         let is_read = self.application.as_ref().is_some_and(|application| application.sources.contains(topic));
-        let mut sources = self.scan.selected_by_source.keys();
-        sources.any(|source| if self.format.lacks_coordinates(&source.topic) { is_read } else { source.topic == topic })
+        (is_read && !self.scan.without_source.is_empty())
+            || self.scan.selected_by_source.keys().any(|source| source.topic == topic)
+    }
+
+    /// The topics that the selected messages are read from, whose IDs the token and the ledger record. A message without a source is
+    /// read from the dead-letter topic.
+    pub fn record_topics(&self) -> BTreeSet<&String> {
+        let mut topics: BTreeSet<_> = self.scan.selected_by_source.keys().map(|source| &source.topic).collect();
+        if !self.scan.without_source.is_empty() {
+            topics.insert(&self.dead_letter_topic.name);
+        }
+        topics
     }
 }
 
@@ -135,7 +144,11 @@ impl GroupInfo {
     }
 }
 
-pub async fn observe(request: Request<'_>, backlogs: &Backlogs, queue: &Queue) -> Result<Observed, ScanError> {
+pub async fn observe(
+    request: Request<'_>,
+    backlogs: &Backlogs,
+    queue: &Queue,
+) -> Result<PreviewObservation, ScanError> {
     let Request { mut scope, matcher, bounds, target, settling_group } = request;
     let admin = scope.admin;
     let services = queue.services();
@@ -156,7 +169,7 @@ pub async fn observe(request: Request<'_>, backlogs: &Backlogs, queue: &Queue) -
     let topics = scanner.classifier.topics;
     let scan = scanner.result;
     let received = scanner.deliveries.received(&scope, &past.lineage, &topics).await?;
-    let others = if scans_all && scan.unconfirmed_before + scan.in_doubt == 0 {
+    let others = if scans_all && scan.skipped.unconfirmed + scan.skipped.in_doubt == 0 {
         Some(OtherMessages { newest_failure: scan.newest_failure, ..OtherMessages::default() })
     } else {
         backlogs.count_within(queue, COUNT_TIMEOUT).await.map(|open| other_messages(&open, &scan))
@@ -164,7 +177,9 @@ pub async fn observe(request: Request<'_>, backlogs: &Backlogs, queue: &Queue) -
     let targets = targets(&scope, &scan);
     let superseded = match skipped {
         Some(skipped) => skipped,
-        None => scan.keys.superseded(scope.settings, &topics, &past.lineage, Search::Compacted(&targets)).await?,
+        None => {
+            scan.keys.messages.superseded(scope.settings, &topics, &past.lineage, Search::Compacted(&targets)).await?
+        }
     };
     let readers = if targets.is_empty() { Vec::new() } else { admin.readers(&targets).await? };
     let partitions = partitions(&topics, &targets);
@@ -172,12 +187,12 @@ pub async fn observe(request: Request<'_>, backlogs: &Backlogs, queue: &Queue) -
     let dead_letter_topic_names = groups.values().filter_map(dead_letter_topic_of).map(str::to_string).collect();
     let mut uncreatable_topics = uncreatable_topics(admin, &services.ledger).await?;
     uncreatable_topics.retain(|topic| !commits || topic.kind != RequiredTopic::ShareState);
-    Ok(Observed {
+    Ok(PreviewObservation {
         format: scope.format.clone(),
         has_original_timestamps: has_original_timestamps(&scope).await?,
         application: application::observe(queue, &committed, &readers, &targets).await?,
         cluster_id: cluster.id,
-        required_headers: required_headers::find(scope.settings, &scan.embedded_by_topic, &topics).await?,
+        required_headers: required_headers::find(scope.settings, &scan.payloads.embedded_by_topic, &topics).await?,
         dormant: dormant::find(admin, &readers, &partitions).await?,
         verification: verification(admin).await?,
         dead_letter_topics: look_up(admin, &dead_letter_topic_names).await?,
@@ -223,7 +238,7 @@ async fn scan<'a>(
 
 fn other_messages(open: &OpenMessages, scan: &ScanResult) -> OtherMessages {
     let others = open.messages.count_without(&scan.seen);
-    let unconfirmed = open.unconfirmed.saturating_sub(scan.unconfirmed).min(others);
+    let unconfirmed = open.unconfirmed.saturating_sub(scan.earlier.unconfirmed).min(others);
     OtherMessages { open: others, unconfirmed, newest_failure: open.newest_failure }
 }
 
@@ -235,8 +250,8 @@ fn keep_unsent_skips(scope: &mut Scope<'_>, history: &History) {
         return;
     }
     let mut resolved = in_doubt.clone();
-    by_partition::subtract(&mut resolved, &history.unsent(scope.group));
-    by_partition::subtract(in_doubt, &resolved);
+    resolved.subtract(&history.unsent(scope.group));
+    in_doubt.subtract(&resolved);
 }
 
 /// The dead-letter topic that a share group is configured with, if any.
@@ -266,10 +281,7 @@ fn require_configs(
 fn targets(scope: &Scope<'_>, scan: &ScanResult) -> BTreeSet<String> {
     match scope.target() {
         Some(target) => BTreeSet::from([target.to_string()]),
-        None => {
-            let sources = scan.selected_by_source.keys().map(|partition| &partition.topic);
-            sources.filter(|topic| !scope.format.lacks_coordinates(topic)).cloned().collect()
-        }
+        None => scan.selected_by_source.keys().map(|source| source.topic.clone()).collect(),
     }
 }
 

@@ -14,13 +14,12 @@ pub use input::{PreviewRequest, key_hash, target_topic};
 pub use problems::ledger_unwritable_message;
 
 use super::left_out;
-use super::observe::Observed;
+use super::observe::PreviewObservation;
 use super::token::{self, TokenInput};
 use crate::api::{self, Preview, Problem, Time};
 use crate::engine::canary::Policy;
 use crate::kafka::admin::Configs;
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::{Span, TopicId};
 use crate::scan::message::Message;
 use crate::scan::received::Received;
@@ -47,7 +46,7 @@ pub struct PreviewPlan {
 #[error("failed to compute the preview token: {0}")]
 pub struct TokenError(#[from] serde_json::Error);
 
-pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<PreviewPlan, TokenError> {
+pub fn plan(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Result<PreviewPlan, TokenError> {
     let settling_group = targets::settling_group(request, observed);
     let settling = settling_group.as_ref().and_then(|group| observed.groups.get(group));
     let application = observed.application.as_ref().filter(|_| settling_group.as_deref() == Some(request.group));
@@ -86,7 +85,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
         selection_version: Some(api::SELECTION_VERSION),
         format: observed.format.name(),
         settlement: application.map(|application| application.rule.strength()),
-        without_coordinates: without_coordinates(observed),
+        without_coordinates: Some(signed(observed.scan.without_source.count())).filter(|count| *count > 0),
         destination: describe::destination(&targets),
         messages: signed(observed.scan.messages),
         entries: signed(observed.scan.dead_letters),
@@ -94,7 +93,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
         other_unconfirmed: observed.others.map(|others| signed(others.unconfirmed)).filter(|count| *count > 0),
         last_failure_time: last_failure_time(observed),
         received: observed.received.as_ref().map(received),
-        filters: observed.scan.filters.clone().map(without_unchecked_paths),
+        filters: observed.scan.matching.filters.clone().map(without_unchecked_paths),
         edit: observed.scan.edit.as_ref().map(edit::preview),
         breakdown: breakdown(&observed.scan),
         already_replayed: already_replayed(&observed.scan),
@@ -143,15 +142,14 @@ fn max_batch_per_partition(record_locks: i64) -> usize {
     (record_locks.clamp(3, DEFAULT_RECORD_LOCKS) * 9 / 20) as usize
 }
 
-fn token(request: &PreviewRequest<'_>, observed: &Observed) -> Result<String, serde_json::Error> {
+fn token(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Result<String, serde_json::Error> {
     let id = |name: &String| {
         if request.was_missing(name) {
             return None;
         }
         Some(observed.topics.get(name)?.found()?.id)
     };
-    let names =
-        observed.scan.selected_by_source.keys().map(|partition| &partition.topic).chain(target_topic(request.spec));
+    let names = observed.record_topics().into_iter().chain(target_topic(request.spec));
     let source_topics: BTreeMap<String, Option<TopicId>> = names.map(|name| (name.clone(), id(name))).collect();
     let includes_replayed = request.spec.selection.as_ref().is_some_and(api::Selection::may_resend);
     let ledger = if request.token_includes_ledger() { observed.ledger.as_ref().map(|ledger| ledger.id) } else { None };
@@ -165,22 +163,16 @@ fn token(request: &PreviewRequest<'_>, observed: &Observed) -> Result<String, se
         target: &json!(request.spec.target),
         bounds: &observed.bounds,
         offsets: &observed.scan.selected,
-        replayed: includes_replayed.then_some(&observed.scan.replayed_by),
+        replayed: includes_replayed.then_some(&observed.scan.earlier.replayed_by),
         edit: request.spec.edit.as_ref(),
     })
 }
 
-fn last_failure_time(observed: &Observed) -> Option<Time> {
+fn last_failure_time(observed: &PreviewObservation) -> Option<Time> {
     if observed.has_original_timestamps {
         return None;
     }
     observed.others.and_then(|others| others.newest_failure).or(observed.scan.newest_failure).map(time)
-}
-
-fn without_coordinates(observed: &Observed) -> Option<i64> {
-    let sources = observed.scan.selected_by_source.iter();
-    let unknown = sources.filter(|(source, _)| observed.format.lacks_coordinates(&source.topic));
-    Some(signed(unknown.map(|(_, dead_letters)| count(dead_letters)).sum())).filter(|count| *count > 0)
 }
 
 fn time(millis: i64) -> Time {
@@ -203,13 +195,13 @@ fn breakdown(scan: &ScanResult) -> Vec<api::BreakdownRow> {
         hour: time(group.hour),
         count: signed(count),
     };
-    scan.breakdown(api::KEPT_PREVIEW_ROWS).into_iter().map(row).collect()
+    scan.breakdown.most_frequent(api::KEPT_PREVIEW_ROWS).into_iter().map(row).collect()
 }
 
 fn already_replayed(scan: &ScanResult) -> Option<api::AlreadyReplayed> {
-    let last = scan.last_replay.as_ref()?;
+    let last = scan.earlier.last.as_ref()?;
     Some(api::AlreadyReplayed {
-        messages: signed(scan.selected_again()),
+        messages: signed(scan.earlier.selected_again()),
         last_time: Some(time(last.at)),
         last_replay: Some(last.replay.name.clone()),
     })
@@ -217,7 +209,7 @@ fn already_replayed(scan: &ScanResult) -> Option<api::AlreadyReplayed> {
 
 fn received(received: &Received) -> api::Received {
     api::Received {
-        messages: signed(count(&received.dead_letters)),
+        messages: signed(received.dead_letters.count()),
         replay: received.replay.clone(),
         offsets: left_out::first_ranges(&received.dead_letters).0,
     }
@@ -225,9 +217,9 @@ fn received(received: &Received) -> api::Received {
 
 fn payload(scan: &ScanResult) -> api::Payload {
     api::Payload {
-        original: signed(scan.original),
-        copy_only: signed(scan.embedded_only),
-        unavailable: signed(count(&scan.unavailable) + count(&scan.replaced)),
+        original: signed(scan.payloads.original),
+        copy_only: signed(scan.payloads.embedded_only),
+        unavailable: signed(scan.payloads.unavailable.count() + scan.positions.replaced.count()),
     }
 }
 
@@ -236,9 +228,9 @@ fn sample_message(request: &PreviewRequest<'_>, sample: &Message) -> api::Sample
     api::SampleMessage {
         partition: dead_letter.partition,
         offset: dead_letter.offset,
-        source: Some(dead_letter.source.to_string()),
+        source: Some(dead_letter.source.record().to_string()),
         origin: sample.replayed.as_ref().map(|replayed| replayed.origin.at.to_string()),
-        target: target_topic(request.spec).unwrap_or(&dead_letter.source.topic).clone(),
+        target: target_topic(request.spec).unwrap_or(&dead_letter.source.record().topic).clone(),
         cause: select::cause(dead_letter.cause),
         message: api::clip(&dead_letter.message, api::MAX_QUOTED_CHARS),
         deliveries: dead_letter.deliveries,

@@ -10,7 +10,7 @@ use super::view::{View, record_location};
 use crate::api::dlq_query::{Attempt, MessageAnswer, MessageQuestion, Recipient, RecordLocation};
 use crate::api::outcome::Reason;
 use crate::kafka::Coordinates;
-use crate::kafka::offset_set::by_partition;
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::record::Record;
 use crate::ledger::{Move, StartedReplay};
 use crate::scan::message::Message;
@@ -93,7 +93,8 @@ async fn attempts(
     for _ in 0..MAX_RETURNS {
         let Some(message) = current else { break };
         let Some(previous) = previous_dead_letter(snapshot, &message) else { break };
-        attempts.splice(..0, attempts_at(snapshot, &previous, Some(&record_location(&message.dead_letter.source))));
+        attempts
+            .splice(..0, attempts_at(snapshot, &previous, Some(&record_location(message.dead_letter.source.record()))));
         current = scanner.resolve(&[previous], |_| ()).await?.pop().flatten().map(|resolved| resolved.message);
     }
     attempts.sort_by_key(|attempt| attempt.at.0);
@@ -102,7 +103,7 @@ async fn attempts(
 
 fn previous_dead_letter(snapshot: &Snapshot<'_>, message: &Message) -> Option<Coordinates> {
     let replay = snapshot.replay(&message.returned_from()?.uid).ok()?;
-    dead_letter_sent_to(snapshot, &replay, &message.dead_letter.source)
+    dead_letter_sent_to(snapshot, &replay, message.dead_letter.source.record())
 }
 
 /// The replays and dismissals of one dead letter. `returned_record` is its replayed record that is known to have returned.
@@ -110,7 +111,7 @@ fn attempts_at(snapshot: &Snapshot<'_>, at: &Coordinates, returned_record: Optio
     let attempt = |replay: StartedReplay| {
         let start = replay.start();
         let target = moves(&replay).find_map(|sent| target_of(sent, at));
-        (target.is_some() || by_partition::contains(&replay.dismissed(), at.partition, at.offset)).then(|| Attempt {
+        (target.is_some() || replay.dismissed().contains(at.partition, at.offset)).then(|| Attempt {
             replay: start.name.clone(),
             by: start.requested_by.clone(),
             reason: start.reason.clone(),
@@ -122,7 +123,7 @@ fn attempts_at(snapshot: &Snapshot<'_>, at: &Coordinates, returned_record: Optio
             cut_off: replay.uncertain_moves().any(|(sent, ..)| target_of(sent, at).is_some()),
         })
     };
-    let candidates = snapshot.past.history.candidates_for(&by_partition::from_pairs([(at.partition, at.offset)]));
+    let candidates = snapshot.past.history.candidates_for(&PartitionSets::from_pairs([(at.partition, at.offset)]));
     candidates.filter(|replay| replay.is_for_group(snapshot.scope.group)).filter_map(attempt).collect()
 }
 

@@ -51,17 +51,12 @@ impl Format {
         self.0.as_ref().map(|mapped| mapped.name)
     }
 
-    /// A dead letter that names no owner gets the queue's group. One without coordinates is its own source.
+    /// A dead letter that names no owner gets the queue's group.
     pub fn parse(&self, record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
         match &self.0 {
             Some(mapped) => mapped.parse(record),
             None => broker::parse(record),
         }
-    }
-
-    /// Whether a source topic of this name stands for an unknown one, because the dead letter has no coordinates.
-    pub fn lacks_coordinates(&self, source_topic: &str) -> bool {
-        self.0.as_ref().is_some_and(|mapped| mapped.topic == source_topic)
     }
 
     /// Whether the writer of the dead letter added this header.
@@ -91,11 +86,6 @@ impl Format {
     /// Whether the copy includes the original's headers.
     pub fn keeps_headers(&self) -> bool {
         self.0.as_ref().is_some_and(|mapped| mapped.mapping.copy != CopyFidelity::PayloadOnly)
-    }
-
-    /// Whether the copy has the original's key and value byte for byte.
-    pub fn is_exact(&self) -> bool {
-        self.0.as_ref().is_none_or(|mapped| mapped.mapping.copy == CopyFidelity::Exact)
     }
 
     /// Whether a dead letter has the timestamp of its original record. `timestamp_type` is the dead-letter topic's

@@ -63,7 +63,7 @@ impl KeyedMessages {
         let dead_letter = &message.dead_letter;
         let offset = first_offset(message.source(), Some(message.origin()));
         let keyed = Keyed { key, offset, dead_letter: (dead_letter.partition, dead_letter.offset) };
-        self.by_partition.entry(dead_letter.source.topic_partition()).or_default().push(keyed);
+        self.by_partition.entry(dead_letter.source.record().topic_partition()).or_default().push(keyed);
     }
 
     pub fn may_have_any(&self, partition: &TopicPartition) -> bool {
@@ -96,7 +96,7 @@ impl KeyedMessages {
                 }
             }
             for message in messages.iter().filter(|message| newest.supersedes(message)) {
-                superseded.dead_letters.entry(message.dead_letter.0).or_default().insert(message.dead_letter.1);
+                superseded.dead_letters.insert(message.dead_letter.0, message.dead_letter.1);
                 if superseded.examples.len() < MAX_EXAMPLES {
                     superseded.examples.push(Coordinates::new(&partition.topic, partition.partition, message.offset));
                 }

@@ -2,42 +2,42 @@
 //!
 //! Memory is bounded by a few fetches, because only a summary of each original record is kept.
 
-mod batching;
 mod content;
-mod decoding;
 mod examine;
 mod exclusions;
 pub mod incremental;
 mod limit;
 mod matching;
-mod parsed_reader;
-mod remainder;
-mod superseded;
+mod reading;
 #[cfg(test)]
 mod tests;
 
-use self::batching::{Batcher, read_groups};
 pub use self::content::Audience;
 use self::content::ContentScan;
 use self::limit::{Limit, LimitPlanner};
-use self::parsed_reader::ParsedReader;
-use self::remainder::Remainder;
+use self::matching::Remainder;
+use self::reading::{Batcher, ParsedReader, read_groups};
 use super::classifier::{Classifier, Fetch, MAX_SOURCE_PARTITIONS, MAX_SOURCE_TOPICS, Originals};
 use super::identity::MessageSet;
 use super::message::{Message, State};
 use super::past::Past;
 use super::received::Deliveries;
 use super::record_summary::{RecordSummary, SummaryOptions};
-use super::resolve::{PayloadSource, fingerprint};
+use super::resolve::{IsOriginal, PayloadSource, fingerprint};
 use super::result::ScanResult;
 use super::scope::{ScanError, Scope};
 use super::select::{Matcher, Verdict};
-use crate::kafka::Span;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
-use crate::kafka::reader::{Order, Reader};
+use super::shifts::Shifts;
+use super::timeline::Age;
+use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::reader::{Fetcher, Order, Reader};
 use crate::kafka::record::Record;
+use crate::kafka::{Coordinates, Span};
 use crate::ledger::PositionSet;
 use crate::ledger::dead_letter::DeadLetter;
+
+/// Limits the whole dead letters that the search for wrong positions holds in memory.
+const NEARBY_PER_FETCH: usize = 25;
 
 pub struct Scanner<'a> {
     pub classifier: Classifier<'a>,
@@ -53,6 +53,7 @@ pub struct Scanner<'a> {
     deferred: [PartitionSets; 2],
     /// The source records that the selection names and that have a dead letter.
     named: PositionSet,
+    shifts: Shifts,
     pub deliveries: Deliveries,
     pub result: ScanResult,
 }
@@ -94,6 +95,7 @@ impl<'a> Scanner<'a> {
             held: MessageSet::default(),
             deferred: Default::default(),
             named: PositionSet::default(),
+            shifts: Shifts::default(),
             deliveries: Deliveries::new(&past.lineage, scope.group),
             result: ScanResult::default(),
         })
@@ -105,19 +107,60 @@ impl<'a> Scanner<'a> {
             self.limit = self.plan_limit(spans.clone(), limit).await?;
         }
         if self.limit.is_some() {
-            self.scan_spans(spans, Order::ByTime).await?;
+            self.scan_spans(spans.clone(), Order::ByTime).await?;
         } else {
-            for spans in read_groups(spans) {
+            for spans in read_groups(spans.clone()) {
                 self.scan_spans(spans, Order::ByPartition).await?;
             }
         }
         for priority in 1..=self.deferred.len() {
             self.scan_deferred(priority).await?;
         }
-        self.result.misses.similar_header = self.content.similar_header();
-        self.result.filters = self.content.report(&self.result.misses, Audience::Public);
-        self.result.unmatched_addresses = self.matcher.unmatched_addresses(&self.named);
+        self.result.matching.misses.similar_header = self.content.similar_header();
+        self.result.matching.filters = self.content.report(&self.result.matching.misses, Audience::Public);
+        self.result.matching.unmatched_addresses = self.matcher.unmatched_addresses(&self.named);
+        // This comes last, so that the unselected records that it reads stay out of the filter report.
+        self.find_shifts(&spans).await
+    }
+
+    /// Classifying the dead letters near the unproven ones notes those with a wrong position.
+    async fn find_shifts(&mut self, spans: &[Span]) -> Result<(), ScanError> {
+        let Scope { settings, dead_letter_topic, group, format, .. } = *self.classifier.scope;
+        let nearby = self.shifts.nearby(spans, &self.result.selected);
+        let mut offsets = Vec::new();
+        for (&partition, set) in &nearby {
+            offsets.extend(set.iter().map(|offset| Coordinates::new(dead_letter_topic, partition, offset)));
+        }
+        let fetcher = Fetcher::read_committed(settings);
+        for offsets in offsets.chunks(NEARBY_PER_FETCH) {
+            let records = fetcher.fetch_as(offsets, |record, buffer| record.detached(buffer)).await?;
+            let mut candidates = Vec::new();
+            for (_, record) in records.iter() {
+                if let Ok(dead_letter) = format.parse(record)
+                    && dead_letter.group == group
+                    && self.shifts.has_unproven(&dead_letter.source.record().topic_partition())
+                {
+                    candidates.push((dead_letter, self.content(record)));
+                }
+            }
+            self.classify(candidates, Fetch::All).await?;
+        }
+        self.result.positions.suspected_shifts = self.shifts.suspects();
         Ok(())
+    }
+
+    /// Notes a selected message of an application whose position neither the record, the ledger nor the user vouches for.
+    fn note_if_unproven(&mut self, message: &Message) {
+        let Message { dead_letter, resolution, .. } = message;
+        let scope = self.classifier.scope;
+        let is_unproven = resolution.payload == PayloadSource::Original
+            && resolution.is_original == IsOriginal::Unknown
+            && message.replayed.is_none()
+            && !scope.trusted_sources.contains(&dead_letter.source.record().topic);
+        if is_unproven && scope.send.is_some() && scope.format.name().is_some() {
+            let may_be_migrated = self.classifier.rules().age(dead_letter) != Age::Current;
+            self.shifts.note_unproven(dead_letter, may_be_migrated);
+        }
     }
 
     async fn scan_spans(&mut self, spans: Vec<Span>, order: Order) -> Result<(), ScanError> {
@@ -178,12 +221,12 @@ impl<'a> Scanner<'a> {
     async fn scan_deferred(&mut self, priority: usize) -> Result<(), ScanError> {
         let offsets = std::mem::take(&mut self.deferred[priority - 1]);
         // Time order makes the choice among several dead letters of a message repeatable.
-        let mut reader = self.open(by_partition::spans(&offsets), Order::ByTime);
+        let mut reader = self.open(offsets.spans(), Order::ByTime);
         while !self.is_full()
             && let Some(records) = reader.next_batch().await
         {
             let mut records = records?;
-            records.retain(|record| by_partition::contains(&offsets, record.partition, record.offset));
+            records.retain(|record| offsets.contains(record.partition, record.offset));
             let candidates = records.iter().filter_map(|record| self.prefilter(record)).collect();
             let batch = self.classify(candidates, Fetch::All).await?;
             self.add_batch(batch, priority)?;
@@ -206,6 +249,10 @@ impl<'a> Scanner<'a> {
         let originals = self.match_originals(&dead_letters, fetch, options).await?;
         let embedded = |index: usize| contents[index].embedded.as_ref().map(fingerprint);
         let messages = self.classifier.classify(dead_letters, embedded, &originals, fetch).await?;
+        let rules = self.classifier.rules();
+        for message in messages.iter().filter(|message| rules.is_misplaced(message)) {
+            self.shifts.note_wrong(&message.dead_letter);
+        }
         self.match_embedded(&messages, &mut contents).await?;
         Ok(Batch { messages: messages.into_iter().zip(contents), originals, options })
     }
@@ -218,7 +265,7 @@ impl<'a> Scanner<'a> {
         options: SummaryOptions,
     ) -> Option<RecordSummary> {
         if message.resolution.payload == PayloadSource::Original {
-            return originals.get(&message.dead_letter.source).copied();
+            return originals.get(message.dead_letter.source.record()).copied();
         }
         let embedded = content.embedded.as_ref()?;
         Some(RecordSummary::new(embedded, content.verdict.as_ref().and_then(Verdict::miss), options))
@@ -239,13 +286,14 @@ impl<'a> Scanner<'a> {
             let DeadLetter { partition, offset, .. } = message.dead_letter;
             let priority = priority(&message);
             if priority > max_priority {
-                self.deferred[priority - 1].entry(partition).or_default().insert(offset);
+                self.deferred[priority - 1].insert(partition, offset);
             } else if self.result.seen.contains(&message) {
                 self.result.add_duplicate(&message);
             } else if self.limit.as_mut().is_none_or(|limit| limit.take(&message)) {
                 self.deliveries.note_selected(&message);
-                if limits.topic != message.dead_letter.source.topic {
-                    limits = self.source_limits(&message.dead_letter.source.topic);
+                self.note_if_unproven(&message);
+                if limits.topic != message.dead_letter.source.record().topic {
+                    limits = self.source_limits(&message.dead_letter.source.record().topic);
                 }
                 let findings = self.examine(&message, &content, record, &originals, &limits);
                 self.result.add(&message, findings);

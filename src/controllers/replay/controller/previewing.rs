@@ -10,7 +10,7 @@ use crate::controllers::replay::status::report;
 use crate::controllers::replay::status::state::{after_preview, start_instructions};
 use kube::Resource;
 use kube::runtime::controller::Action;
-use redrive_core::preview::observe::Observed;
+use redrive_core::preview::observe::PreviewObservation;
 use redrive_core::preview::plan::PreviewPlan;
 use redrive_core::queue::Queue;
 use std::time::Duration;
@@ -44,7 +44,7 @@ impl Controller {
         let quotes = referenced.as_ref().and_then(|referenced| referenced.name.clone());
         let preview = Preview { quotes, ..planned.preview };
         let running = self.runs.running_on(&queue.cluster_id, &queue.dead_letter_topic);
-        let all_in_doubt = preview.messages == 0 && observed.scan.in_doubt > 0;
+        let all_in_doubt = preview.messages == 0 && observed.scan.skipped.in_doubt > 0;
         if object.spec.action != ReplayAction::Preview
             && all_in_doubt
             && let Some(other) = running
@@ -86,7 +86,7 @@ impl Controller {
         queue: &Queue,
         spec: &DLQReplaySpec,
         purpose: Purpose<'_>,
-    ) -> Result<(Observed, PreviewPlan), StartError> {
+    ) -> Result<(PreviewObservation, PreviewPlan), StartError> {
         let replay = &start::qualified_name(object);
         let running = self.runs.running_on(&queue.cluster_id, &queue.dead_letter_topic);
         let scan =

@@ -14,10 +14,11 @@ use kube::ResourceExt;
 use redrive_core::engine::accounting::Account;
 use redrive_core::engine::canary::Policy;
 use redrive_core::engine::canary::consumer_wait::ConsumerWait;
+use redrive_core::engine::settle::offsets::SettlingKind;
 use redrive_core::engine::settle::returns::SentIndex;
 use redrive_core::engine::settle::sampler::SettlingGroup;
 use redrive_core::engine::{Job, Route, TargetPartitions};
-use redrive_core::preview::observe::Observed;
+use redrive_core::preview::observe::PreviewObservation;
 use redrive_core::preview::plan::{self, PreviewPlan};
 use redrive_core::queue::Queue;
 use redrive_core::queue::handle::QueueHandle;
@@ -32,16 +33,16 @@ pub async fn new_job(
     spec: &DLQReplaySpec,
     start: Start,
     ledger: Ledger,
-    observed: &Observed,
+    observed: &PreviewObservation,
     planned: PreviewPlan,
 ) -> Result<Job, StartError> {
-    let is_source = |topic: &String| observed.scan.selected_by_source.keys().any(|partition| partition.topic == *topic);
+    let record_topics = observed.record_topics();
     let target = start.destination.topic.clone();
     let mut ids = BTreeMap::new();
     let mut partitions = BTreeMap::new();
     for (name, info) in &observed.topics {
         // The scan also looked up topics without selected messages. Changes to those must not affect the replay.
-        let is_involved = target.as_ref() == Some(name) || is_source(name);
+        let is_involved = target.as_ref() == Some(name) || record_topics.contains(name);
         if is_involved && let Some(topic) = info.found() {
             ids.insert(name.clone(), topic.id);
             partitions.insert(name.clone(), topic.partitions.len() as i32);
@@ -129,9 +130,12 @@ async fn resumed_inputs(
 ) -> Result<JobInputs, StartError> {
     let names: BTreeSet<String> = start.topics.keys().cloned().collect();
     let settling_group = find_settling_group(queue, start).await?;
-    let is_application = settling_group.as_ref().is_some_and(|settling| settling.commit_rule.is_some());
-    let groups =
-        settling_group.iter().filter(|settling| settling.is_share()).map(|settling| settling.group.clone()).collect();
+    let is_application = settling_group.as_ref().is_some_and(|settling| settling.kind == SettlingKind::Application);
+    let groups = settling_group
+        .iter()
+        .filter(|settling| settling.kind == SettlingKind::Share)
+        .map(|settling| settling.group.clone())
+        .collect();
     let (topics, configs) = tokio::try_join!(queue.admin.topics(&names), queue.admin.group_configs(&groups))?;
     let partitions =
         topics.into_iter().filter_map(|(name, lookup)| Some((name, lookup.found()?.partitions.len() as i32)));

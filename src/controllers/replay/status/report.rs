@@ -3,7 +3,6 @@
 use crate::api::outcome::{self, Reason};
 use crate::api::{self, DLQReplayStatus, PartitionRanges, Progress, StepVerdict, Time, conditions};
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::offset_set::by_partition::count;
 use jiff::Timestamp;
 use redrive_core::engine::accounting::Account;
 use redrive_core::engine::canary::Step;
@@ -137,24 +136,24 @@ pub fn progress(account: &Account, step_counts: Option<&StepCounts>, previous: &
     let final_count = |name: &str| account.final_counts.get(name).copied();
     let settled = step_counts.map(|counts| counts.settled).or_else(|| final_count("settled"));
     let expired = step_counts.map(|counts| counts.expired).or_else(|| final_count("expired"));
-    let dismissed = signed(count(&account.dismissed));
+    let dismissed = signed(account.dismissed.count());
     let unconfirmed = signed(account.unconfirmed_count());
     // A new owner reopens what the ledger does not list as settled, even if an earlier status counted it.
-    let max_settled = signed(count(&account.sent).saturating_sub(count(&account.unconfirmed.all())));
+    let max_settled = signed(account.sent.count().saturating_sub(account.unconfirmed.all().count()));
     Progress {
         unconfirmed: (unconfirmed > 0).then_some(unconfirmed),
         other_open: previous.other_open,
-        selected: signed(count(&account.selected)),
-        sent: signed(count(&account.sent)),
-        uncertain: signed(count(&account.uncertain)),
+        selected: signed(account.selected.count()),
+        sent: signed(account.sent.count()),
+        uncertain: signed(account.uncertain.count()),
         settled: settled.map_or(previous.settled, signed).min(max_settled),
         unsettled: None,
         expired: expired.map_or(previous.expired, signed),
         returned: signed(account.returned().max(final_count("returned").unwrap_or(0))).max(previous.returned),
-        skipped: signed(count(&account.skipped)),
+        skipped: signed(account.skipped.count()),
         dismissed: (dismissed > 0).then_some(dismissed),
-        in_doubt: signed(count(&account.in_doubt)),
-        remaining: signed(count(&account.remaining())),
+        in_doubt: signed(account.in_doubt.count()),
+        remaining: signed(account.remaining().count()),
     }
 }
 
@@ -218,6 +217,7 @@ mod tests {
     use crate::kafka::Coordinates;
     use crate::ledger::dead_letter;
     use crate::ledger::dead_letter::DeadLetter;
+    use crate::ledger::dead_letter::Source;
 
     fn snapshot(account: Account) -> Snapshot {
         Snapshot {
@@ -281,7 +281,8 @@ mod tests {
             offset,
             timestamp: 0,
             group: "orders".into(),
-            source: Coordinates::new("t".repeat(249), 0, offset),
+            source: Source::Known(Coordinates::new("t".repeat(249), 0, offset)),
+            original_timestamp: None,
             cause: dead_letter::Cause::Other,
             message: message.to_owned().into(),
             deliveries: Some(5),
@@ -295,7 +296,7 @@ mod tests {
         let account = |offsets: [i64; 2]| {
             let returned = |i| Returned {
                 replayed: (0, i),
-                target: dead_letter_at(i, "").source,
+                target: dead_letter_at(i, "").source.record().clone(),
                 dead_letter: dead_letter_at(i, ""),
                 is_in_same_queue: true,
             };
@@ -315,7 +316,7 @@ mod tests {
         (account.sent, account.uncertain, account.in_doubt) = (scattered(), scattered(), scattered());
         let returned = |i| Returned {
             replayed: (0, i),
-            target: dead_letter_at(i, "").source,
+            target: dead_letter_at(i, "").source.record().clone(),
             dead_letter: dead_letter_at(i, &message),
             is_in_same_queue: true,
         };

@@ -7,11 +7,12 @@
 use crate::engine::send::moves::{MovesBuilder, TopicIds};
 use crate::kafka::admin::{AdminError, OffsetSpec, Topic, TopicLookup};
 use crate::kafka::config;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Order, ReadError, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Isolation, Span, TopicId, TopicPartition};
-use crate::ledger::{Entry, History, Intent, IntentTarget, Origin, Uncertain};
+use crate::ledger::dead_letter::Source;
+use crate::ledger::{History, Intent, IntentTarget, LedgerEntry, Origin, Uncertain};
 use crate::queue::handle::QueueHandle;
 use crate::scan::prepare::{ATTEMPT, DEAD_LETTER, ORIGIN, REPLAY, REPLAYED_FROM};
 use crate::scan::selected::SelectedDeadLetter;
@@ -64,11 +65,14 @@ pub fn find_unresolved(history: &History) -> Vec<UnresolvedIntent> {
 
 /// Returns the ledger entries that resolve the intents. This must run after fencing, because only then can the previous owner
 /// append nothing past the current end of the log.
-pub async fn resolve(queue: &QueueHandle, unresolved: Vec<UnresolvedIntent>) -> Result<Vec<Entry>, RecoveryError> {
+pub async fn resolve(
+    queue: &QueueHandle,
+    unresolved: Vec<UnresolvedIntent>,
+) -> Result<Vec<LedgerEntry>, RecoveryError> {
     let mut entries = Vec::new();
     for intent in unresolved {
         if let Some(uncertain) = resolve_one(queue, intent).await? {
-            entries.push(Entry::Uncertain(uncertain));
+            entries.push(LedgerEntry::Uncertain(uncertain));
         }
     }
     Ok(entries)
@@ -91,7 +95,7 @@ async fn resolve_one(queue: &QueueHandle, unresolved: UnresolvedIntent) -> Resul
             None => search.log_is_incomplete = true,
         }
     }
-    let sources = search.records.iter().map(|record| record.dead_letter.source.topic.clone());
+    let sources = search.records.iter().map(|record| record.dead_letter.source.record().topic.clone());
     let ids = queue.admin.topic_ids(&sources.chain(names).collect()).await?;
     // Requests address topics by name, so a target that was recreated during the scan would look as if nothing was sent.
     search.log_is_incomplete |=
@@ -177,10 +181,11 @@ impl TargetSearch {
         let dead_letter = text(DEAD_LETTER).and_then(Coordinates::parse);
         let source = text(REPLAYED_FROM).and_then(Coordinates::parse);
         let (Some(dead_letter), Some(source)) = (dead_letter, source) else { return };
-        if !is_from_replay || !by_partition::contains(&self.unresolved, dead_letter.partition, dead_letter.offset) {
+        if !is_from_replay || !self.unresolved.contains(dead_letter.partition, dead_letter.offset) {
             return;
         }
         let attempt = text(ATTEMPT).and_then(|attempt| attempt.parse().ok()).unwrap_or(1);
+        let source = Source::from_record(source, &dead_letter);
         self.records.push(AbortedRecord {
             dead_letter: SelectedDeadLetter {
                 attempt,
@@ -202,7 +207,8 @@ impl TargetSearch {
         let ids = TopicIds { topics: &ids, source_recreated: &unresolved.source_recreated };
         let has_origins = self.records.iter().all(|record| record.origin.is_some());
         for AbortedRecord { dead_letter, origin, .. } in &mut self.records {
-            dead_letter.source_id = ids.source_id(&dead_letter.source.topic, dead_letter.partition, dead_letter.offset);
+            dead_letter.source_id =
+                ids.source_id(&dead_letter.source.record().topic, dead_letter.partition, dead_letter.offset);
             dead_letter.replayed_from = origin.take().map(Box::new);
         }
         let mut moves = MovesBuilder::new(ids);
@@ -215,7 +221,7 @@ impl TargetSearch {
         }
         let mut unlocated = if self.log_is_incomplete { unresolved.dlq_offsets } else { PartitionSets::new() };
         let located = self.records.iter().map(|record| (record.dead_letter.partition, record.dead_letter.offset));
-        by_partition::subtract(&mut unlocated, &by_partition::from_pairs(located));
+        unlocated.subtract(&PartitionSets::from_pairs(located));
         if moves.is_empty() && unlocated.is_empty() {
             return None;
         }

@@ -7,7 +7,7 @@ use super::payloads::{Content, FetchedPayloads};
 use super::route::{LimitsByTopic, Route};
 use super::unsendable::{Unsendable, UnsendableReason, offsets_of};
 use crate::kafka::TopicPartition;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Fetcher, ReadError};
 use crate::kafka::sender::{Acknowledgment, OutgoingRecord};
 use crate::kafka::settings::Settings;
@@ -70,7 +70,7 @@ impl Batch {
 
     /// The offsets of the dead letters that are about to be sent.
     pub fn offsets(&self) -> PartitionSets {
-        by_partition::from_pairs(
+        PartitionSets::from_pairs(
             self.dead_letters.iter().map(|dead_letter| (dead_letter.partition, dead_letter.offset)),
         )
     }
@@ -270,7 +270,8 @@ impl BatchBuilder {
     ) -> Result<Option<FetchedPayloads<'r>>, BuildBatchError> {
         let max_bytes = if pending.len() > 1 { MAX_FETCH_BYTES } else { usize::MAX };
         let parsed = || pending.iter().filter_map(|pending| pending.parsed.as_ref().ok());
-        let sources = parsed().map(|parsed| &parsed.dead_letter.source).filter(|source| route.knows_source(source));
+        let sources =
+            parsed().map(|parsed| parsed.dead_letter.source.record()).filter(|source| route.knows_source(source));
         let Some(originals) = self.fetcher.fetch_within(sources, max_bytes).await? else { return Ok(None) };
         let mut payloads = FetchedPayloads::new(originals, route);
         parsed().for_each(|dead_letter| payloads.resolve(dead_letter));
@@ -313,7 +314,7 @@ fn build_record(
 pub fn unsent(dead_letters: &[Arc<SelectedDeadLetter>], acknowledged: &[Acknowledgment]) -> PartitionSets {
     let mut sent = acknowledged.iter().map(|ack| ack.index).peekable();
     let unsent = dead_letters.iter().enumerate().filter(|(index, _)| sent.next_if_eq(index).is_none());
-    by_partition::from_pairs(unsent.map(|(_, dead_letter)| (dead_letter.partition, dead_letter.offset)))
+    PartitionSets::from_pairs(unsent.map(|(_, dead_letter)| (dead_letter.partition, dead_letter.offset)))
 }
 
 /// Builds the ledger entries of a batch: which dead letters were acknowledged, and at which target offsets.

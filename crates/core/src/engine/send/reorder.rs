@@ -67,7 +67,7 @@ impl Reorder {
         let lane = partitions.entry(origin.partition).or_default();
         if self.pass == Pass::Survey || lane.put_off_from.is_some_and(|from| sequence >= from) {
             lane.expected.insert(sequence);
-            self.next_pass.entry(pending.partition).or_default().insert(pending.offset);
+            self.next_pass.insert(pending.partition, pending.offset);
         } else if self.pass == Pass::Informed && lane.is_next(sequence) {
             lane.expected.remove(sequence);
             ready.push_back(pending);
@@ -83,7 +83,7 @@ impl Reorder {
             {
                 self.waiting_bytes -= size(&last);
                 lane.put_off_from = Some(sequence);
-                self.next_pass.entry(partition).or_default().insert(offset);
+                self.next_pass.insert(partition, offset);
             }
         }
     }
@@ -137,7 +137,7 @@ fn interleave(mut lanes: Vec<impl Iterator<Item = PendingDeadLetter>>, ready: &m
 fn size(pending: &PendingDeadLetter) -> usize {
     let Ok(parsed) = &pending.parsed else { return DEAD_LETTER_BYTES };
     let headers: usize = parsed.dead_letter.error_headers.iter().map(|header| header.framed_size()).sum();
-    DEAD_LETTER_BYTES + parsed.dead_letter.source.topic.len() + headers
+    DEAD_LETTER_BYTES + parsed.dead_letter.source.record().topic.len() + headers
 }
 
 /// Copies the headers, which share a buffer with those of dead letters that do not wait.
@@ -155,27 +155,27 @@ fn detached(mut pending: PendingDeadLetter) -> PendingDeadLetter {
 mod tests {
     use super::*;
     use crate::engine::send::dead_letters::ParsedDeadLetter;
-    use crate::kafka::offset_set::by_partition;
     use crate::kafka::{Coordinates, TopicId};
+    use crate::ledger::dead_letter::Source;
     use crate::scan::selected::SelectedDeadLetter;
     use proptest::prelude::*;
 
     /// Even origins are in one partition, and odd ones in another.
     fn pending(offset: i64, origin: i64) -> PendingDeadLetter {
         let source = Coordinates::new("orders", (origin % 2) as i32, origin);
-        let dead_letter = Arc::new(SelectedDeadLetter::new(0, offset, source, TopicId::from_u128(1)));
+        let dead_letter = Arc::new(SelectedDeadLetter::new(0, offset, Source::Known(source), TopicId::from_u128(1)));
         PendingDeadLetter {
             partition: 0,
             offset,
             timestamp: offset,
-            parsed: Ok(ParsedDeadLetter { dead_letter, embedded: None }),
+            parsed: Ok(ParsedDeadLetter { dead_letter, claim: Default::default() }),
         }
     }
 
     /// Returns the origins in the order of sending, and the most bytes that waited. The dead letter at offset `deleted` is gone
     /// after the first pass.
     fn send(origins: &[i64], mut reorder: Reorder, deleted: i64) -> (Vec<i64>, usize) {
-        let mut unread = by_partition::from_pairs((0..origins.len() as i64).map(|offset| (0, offset)));
+        let mut unread = PartitionSets::from_pairs((0..origins.len() as i64).map(|offset| (0, offset)));
         let mut ready = VecDeque::new();
         let mut peak = 0;
         while !unread.is_empty() {
@@ -184,7 +184,7 @@ mod tests {
                 peak = peak.max(reorder.waiting_bytes);
             }
             unread = reorder.end_pass(&mut ready);
-            by_partition::subtract(&mut unread, &by_partition::from_pairs([(0, deleted)]));
+            unread.subtract(&PartitionSets::from_pairs([(0, deleted)]));
         }
         (ready.iter().map(|pending| origins[pending.offset as usize]).collect(), peak)
     }

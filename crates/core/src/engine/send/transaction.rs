@@ -12,9 +12,9 @@ use crate::engine::steps::{ActiveSteps, RecordedState};
 use crate::engine::{Job, Requests, Run, RunError};
 use crate::kafka::TopicPartition;
 use crate::kafka::admin::TopicLookup;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::sender::{Acknowledgment, Rejection, SendError};
-use crate::ledger::{Entry, Intent, Move, Outcome};
+use crate::ledger::{Intent, LedgerEntry, Move, Outcome};
 use crate::scan::selected::SelectedDeadLetter;
 use crate::time::{Millis, now};
 use std::collections::BTreeSet;
@@ -66,11 +66,11 @@ impl Run {
             Err(error) => return Err(self.handle_send_error(error, &dead_letters)),
         };
         self.owner = Some(owner);
-        self.account.in_doubt.clear();
+        self.account.in_doubt = PartitionSets::new();
         let moves = committed_moves.get_or_init(|| batch::moves(&self.job.route, &dead_letters, &acknowledged));
         let unsent = batch::unsent(&dead_letters, &acknowledged);
         steps.builder.consume(handled, &unsent);
-        self.note_sent(moves, &skipped, handled as u64 - by_partition::count(&unsent), started);
+        self.note_sent(moves, &skipped, handled as u64 - unsent.count(), started);
         match self.phase.steps_mut() {
             Some(steps) if !unsent.is_empty() => steps.note_truncated(acknowledged.len() as u64),
             Some(steps) => steps.intended = intended.unwrap_or(steps.intended),
@@ -157,14 +157,14 @@ fn ledger_entries(
     job: &Job,
     dead_letters: Vec<Arc<SelectedDeadLetter>>,
     moves: Arc<OnceLock<Vec<Move>>>,
-) -> impl FnOnce(&[Acknowledgment]) -> Vec<Entry> + use<> {
+) -> impl FnOnce(&[Acknowledgment]) -> Vec<LedgerEntry> + use<> {
     let route = job.route.clone();
     move |acknowledged| {
         let moves = moves.get_or_init(|| batch::moves(&route, &dead_letters, acknowledged)).clone();
-        let mut entries = vec![Entry::Outcome(Outcome { moves, at: now(), ..outcome })];
+        let mut entries = vec![LedgerEntry::Outcome(Outcome { moves, at: now(), ..outcome })];
         // The unsent part of a truncated batch still needs the previous intent, so that intent must not be replaced.
         if acknowledged.len() == dead_letters.len() {
-            entries.extend(intent.map(Entry::Intent));
+            entries.extend(intent.map(LedgerEntry::Intent));
         }
         entries
     }

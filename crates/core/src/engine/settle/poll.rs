@@ -1,6 +1,6 @@
 //! Polls Kafka while a replay is sending, and updates which messages have settled, returned or expired.
 
-use super::offsets::Cause;
+use super::offsets::{Cause, SettlingKind};
 use super::returns::SentIndex;
 use super::sampler;
 use super::targets::{check_sample, sample};
@@ -8,7 +8,6 @@ use crate::engine::accounting::Account;
 use crate::engine::canary::{Observation, Phase};
 use crate::engine::steps::ActiveSteps;
 use crate::engine::{DlqState, Job, Requests, RunError};
-use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::Settled;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -67,8 +66,8 @@ impl ActiveSteps {
             let hold = self.grace_period.hold(self.returns.retrying());
             self.settlement = self.watched.judge_with(&self.last_sample, &sample, &hold);
             self.earlier_settlement = self.earlier.judge_with(&self.last_sample, &sample, &hold);
-            let has_lost_members =
-                job.commit_rule().is_some() && self.watched.has_lost_members(&self.last_sample, &sample);
+            let has_lost_members = sample.group.kind == SettlingKind::Application
+                && self.watched.has_lost_members(&self.last_sample, &sample);
             if has_lost_members && !self.settlement.cause.invalidates_offsets() {
                 self.settlement.cause = Cause::MembersLeft;
             }
@@ -117,8 +116,8 @@ impl ActiveSteps {
 
     fn returned_in_step(&self, account: &Account) -> u64 {
         let mut returned = account.returned_offsets().clone();
-        by_partition::subtract(&mut returned, &self.before_step);
-        count(&returned)
+        returned.subtract(&self.before_step);
+        returned.count()
     }
 
     /// Advances the settled checkpoint if every sent message has settled or returned. Without a tolerance a return ends the

@@ -2,12 +2,12 @@
 //! offset before the first send, and searched for the coordinates of the sent messages. An application's retry topics are read
 //! along with them.
 
-use super::offsets::Offsets;
+use super::offsets::{Offsets, SettlingKind};
 use super::retries::{self, Retries};
 use super::sampler::WatchError;
 use crate::engine::Job;
 use crate::kafka::admin::{Admin, OffsetSpec, Topic, TopicLookup};
-use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
+use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
@@ -45,7 +45,7 @@ impl SentIndex {
     pub fn dead_letters_at(&self, offsets: &Offsets) -> PartitionSets {
         let requested = self.all_moves().filter_map(|sent_move| Some((sent_move, offsets.get(&sent_move.target)?)));
         let overlapping = requested.filter(|(sent_move, offsets)| !offsets.is_disjoint(&sent_move.target_offsets));
-        by_partition::from_pairs(overlapping.flat_map(|(sent_move, offsets)| {
+        PartitionSets::from_pairs(overlapping.flat_map(|(sent_move, offsets)| {
             sent_move
                 .pairs()
                 .filter(|(_, offset)| offsets.contains(*offset))
@@ -57,9 +57,8 @@ impl SentIndex {
     pub fn offsets_of(&self, dlq_offsets: &PartitionSets) -> Offsets {
         let mut offsets = Offsets::new();
         for sent_move in self.all_moves() {
-            let requested = sent_move
-                .pairs()
-                .filter(|(dlq_offset, _)| by_partition::contains(dlq_offsets, sent_move.dlq_partition, *dlq_offset));
+            let requested =
+                sent_move.pairs().filter(|(dlq_offset, _)| dlq_offsets.contains(sent_move.dlq_partition, *dlq_offset));
             offsets
                 .entry(sent_move.target.clone())
                 .or_default()
@@ -74,7 +73,7 @@ impl SentIndex {
         let moves = self.all_moves().filter(|sent_move| wanted.contains_key(&sent_move.dlq_partition));
         moves.flat_map(move |sent_move| {
             let Move { dlq_partition, target, .. } = sent_move;
-            let pairs = sent_move.pairs().filter(|(offset, _)| by_partition::contains(wanted, *dlq_partition, *offset));
+            let pairs = sent_move.pairs().filter(|(offset, _)| wanted.contains(*dlq_partition, *offset));
             pairs.map(|(offset, sent_to)| {
                 ((*dlq_partition, offset), Coordinates::new(&target.topic, target.partition, sent_to))
             })
@@ -207,7 +206,7 @@ impl ReturnWatcher {
             let found = self.find_returns(job, sent, cursor).await?;
             // An application has one dead-letter topic, so any other is a retry topic, even if it is no longer known as one.
             let topic = &cursor.start.topic;
-            if job.commit_rule().is_none() || *topic == job.dead_letter_topic {
+            if job.settling_kind() != Some(SettlingKind::Application) || *topic == job.dead_letter_topic {
                 returned.extend(found);
                 continue;
             }
@@ -228,7 +227,7 @@ impl ReturnWatcher {
         cursor: &mut TopicCursor,
     ) -> Result<Vec<Returned>, WatchError> {
         let provenance = &job.route.provenance;
-        let is_application = job.commit_rule().is_some();
+        let is_application = job.settling_kind() == Some(SettlingKind::Application);
         let format = if is_application { provenance.format.clone() } else { Format::default() };
         let is_in_same_queue = (self.group.as_str(), cursor.start.id) == job.group_and_topic_id();
         let mut returned = Vec::new();
@@ -238,14 +237,19 @@ impl ReturnWatcher {
             let Some(dead_letter) = format.parse(&record).ok().filter(|parsed| parsed.group == self.group) else {
                 return;
             };
-            if let Some(replayed) = sent.dead_letter_sent_to(&dead_letter.source) {
-                returned.push(Returned { replayed, target: dead_letter.source.clone(), dead_letter, is_in_same_queue });
+            if let Some(replayed) = sent.dead_letter_sent_to(dead_letter.source.record()) {
+                returned.push(Returned {
+                    replayed,
+                    target: dead_letter.source.record().clone(),
+                    dead_letter,
+                    is_in_same_queue,
+                });
             } else if is_application && let Some(replayed) = replayed_by_headers(&record, provenance) {
                 by_headers.insert(replayed, dead_letter);
             }
         };
         cursor.read(&job.queue.admin, &job.queue.settings, visit).await?;
-        for (replayed, target) in sent.targets_of(&by_partition::from_pairs(by_headers.keys().copied())) {
+        for (replayed, target) in sent.targets_of(&PartitionSets::from_pairs(by_headers.keys().copied())) {
             let dead_letter = by_headers.remove(&replayed);
             returned.extend(dead_letter.map(|dead_letter| Returned {
                 replayed,

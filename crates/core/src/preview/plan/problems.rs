@@ -6,6 +6,7 @@ mod edits;
 mod groups;
 mod messages;
 mod partitioning;
+mod positions;
 mod readers;
 mod rule;
 mod safety;
@@ -16,8 +17,7 @@ pub use safety::ledger_unwritable_message;
 
 use crate::api::{Action, OnUnsendable, Problem, ProblemType};
 use crate::api::{Remedy, SpecField};
-use crate::kafka::offset_set::by_partition::count;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use rule::MessageProblem;
 
 pub struct Evaluation {
@@ -29,7 +29,7 @@ pub struct Evaluation {
 }
 
 /// Rules for problems that can be avoided by skipping the affected messages.
-const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 16] = [
+const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 17] = [
     applications::no_coordinates,
     applications::internal_topic,
     applications::not_committed,
@@ -42,6 +42,7 @@ const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 16] = [
     messages::oversized_error_headers,
     messages::key_required,
     messages::source_recreated,
+    positions::positions_suspect,
     messages::unknown_source,
     edits::edit_failed,
     edits::remainder_has_other_edit,
@@ -49,7 +50,7 @@ const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 16] = [
 ];
 
 /// Rules for problems with the replay as a whole. They run only if at least one message is selected.
-const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 32] = [
+const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 33] = [
     safety::target_is_dead_letter_topic,
     readers::other_readers,
     groups::dead_letters_would_be_lost,
@@ -67,6 +68,7 @@ const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 32] = [
     warnings::already_replayed,
     warnings::received_since,
     warnings::headers_lost,
+    positions::positions_differ,
     warnings::payload_expires_soon,
     warnings::duplicate_entries,
     warnings::step_timeout_short,
@@ -98,10 +100,10 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
     let always_skipped = always_skipped(input);
     let mut unsendable = always_skipped.clone();
     for entry in &message_problems {
-        by_partition::add(&mut unsendable, &entry.dead_letters);
+        unsendable.add(&entry.dead_letters);
     }
     // Skipping does not help if nothing would be left to send, and a dismissal sends nothing anyway.
-    let sendable = messages.saturating_sub(count(&unsendable));
+    let sendable = messages.saturating_sub(unsendable.count());
     let can_skip = !message_problems.is_empty() && sendable > 0 && spec.action != Action::Dismiss;
     let skips = can_skip && spec.on_unsendable == OnUnsendable::Skip;
     let mut problems = Vec::new();
@@ -126,12 +128,12 @@ fn always_skipped(input: &RuleInput<'_>) -> PartitionSets {
     let (spec, scan) = (input.request.spec, &input.observed.scan);
     let mut skipped = PartitionSets::new();
     if spec.action != Action::Dismiss {
-        by_partition::add(&mut skipped, &scan.compacted_away);
+        skipped.add(&scan.payloads.compacted_away);
     }
     if let Some(edit) = &scan.edit
         && spec.edit.as_ref().is_some_and(|edit| edit.skip_unchanged)
     {
-        by_partition::add(&mut skipped, &edit.unchanged);
+        skipped.add(&edit.unchanged);
     }
     skipped
 }

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 /// Plans a preview for a minimal spec with the given fields added.
-fn planned(overrides: &Value, observed: &Observed) -> PreviewPlan {
+fn planned(overrides: &Value, observed: &PreviewObservation) -> PreviewPlan {
     let mut spec = json!({"dlqRef": {"name": "orders"}});
     overrides.as_object().into_iter().flatten().for_each(|(name, value)| spec[name] = value.clone());
     let spec: api::DLQReplaySpec = serde_json::from_value(spec).expect("a spec");
@@ -34,7 +34,7 @@ fn unreadable_keys_block_even_without_matches() {
     for (others, unsendable, blocks) in rows {
         let mut observed = samples::observed(&[("orders", 0..others)]);
         observed.topics.insert("closed".into(), samples::deny_read(samples::topic_info("closed", 0..100, &[])));
-        observed.scan.read_denied.insert("closed".into(), 4);
+        observed.scan.skipped.read_denied.insert("closed".into(), 4);
         let planned = planned(&json!({"onUnsendable": unsendable}), &observed);
         let reported = problem(&planned, ProblemType::NotAuthorized).expect("a missing ACL");
         assert_eq!((reported.blocking, reported.messages), (blocks, 4), "{others} others, {unsendable}");
@@ -47,8 +47,8 @@ fn unreadable_keys_block_even_without_matches() {
 fn unsendable_messages_are_skipped_by_replay_but_not_dismissal() {
     let mut observed = samples::observed(&[("orders", 0..5)]);
     // The same messages are unsendable for two reasons, and must be counted once.
-    observed.scan.too_large = sets(0..3);
-    observed.scan.keyless = sets(0..3);
+    observed.scan.records.too_large = sets(0..3);
+    observed.scan.records.keyless = sets(0..3);
     let rows = [
         ("Replay", "Skip", sets(0..3), false),
         ("Dismiss", "Skip", PartitionSets::new(), false),
@@ -60,12 +60,25 @@ fn unsendable_messages_are_skipped_by_replay_but_not_dismissal() {
         let offer = "to replay the 2 that can be sent, set spec.onUnsendable: Skip";
         assert_eq!(planned.preview.summary.contains(offer), is_offered, "{}", planned.preview.summary);
     }
-    observed.scan.too_large = sets(0..5);
+    observed.scan.records.too_large = sets(0..5);
     assert!(!planned(&json!({}), &observed).preview.summary.contains("Skip"), "nothing would be left");
-    observed.scan.too_large = sets(0..3);
+    observed.scan.records.too_large = sets(0..3);
     observed.verification = [(1, Some(false))].into();
     let skipping = planned(&json!({"onUnsendable": "Skip"}), &observed);
     assert!(skipping.preview.problems.iter().any(|problem| problem.blocking), "skipping is not enough");
+}
+
+#[test]
+fn wrong_positions_warn_and_suspect_ones_block() {
+    let mut observed = samples::observed(&[("orders", 0..5)]);
+    observed.scan.positions.misplaced = sets(0..2);
+    observed.scan.positions.suspected_shifts.insert("orders".into(), sets(2..3));
+    let problems = planned(&json!({}), &observed).preview.problems;
+    for (name, expected) in [("PositionsDiffer", (false, 2)), ("PositionsSuspect", (true, 1))] {
+        let found = problems.iter().find(|problem| problem.name() == name);
+        assert_eq!(found.map(|problem| (problem.blocking, problem.messages)), Some(expected), "{name}");
+    }
+    assert_eq!(planned(&json!({"onUnsendable": "Skip"}), &observed).skipped, sets(2..3));
 }
 
 #[test]
@@ -137,7 +150,7 @@ fn missing_acl_on_other_dead_letter_topic_is_not_authorized() {
 
 #[test]
 fn batch_limit_applies_if_any_share_group_reads_target() {
-    let batch_limit = |spec: &Value, observed: &Observed| planned(spec, observed).policy.max_per_partition;
+    let batch_limit = |spec: &Value, observed: &PreviewObservation| planned(spec, observed).policy.max_per_partition;
     let mut observed = samples::observed(&[("orders", 0..3)]);
     let other_target = json!({"target": {"topic": "scratch"}});
     assert_eq!((batch_limit(&json!({}), &observed), batch_limit(&other_target, &observed)), (Some(900), None));

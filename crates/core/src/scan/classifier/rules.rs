@@ -6,7 +6,9 @@ use crate::ledger::dead_letter::{Cause, DeadLetter};
 use crate::ledger::{Action, Link, Position};
 use crate::scan::message::{Facts, Message, Replayed, State, classify, state_after};
 use crate::scan::past::Past;
-use crate::scan::resolve::{self, Evidence, Fingerprint, MAX_CLOCK_SKEW, PayloadSource, Resolution};
+use crate::scan::resolve::{
+    self, Evidence, Fingerprint, IsOriginal, MAX_CLOCK_SKEW, PayloadSource, PositionClaim, Resolution,
+};
 use crate::scan::timeline::{Age, Timeline};
 use crate::scan::topics::TopicInfo;
 use crate::time::Millis;
@@ -28,12 +30,12 @@ impl<'a> Rules<'a> {
     }
 
     pub fn fetches(&self, dead_letter: &DeadLetter, fetch: Fetch) -> bool {
-        if !self.can_be_read(&dead_letter.source) {
+        if !self.can_be_read(dead_letter.source.record()) {
             return false;
         }
         let may_be_missing = || {
             !dead_letter.has_exact_payload()
-                && (dead_letter.cause == Cause::DeliveryLimit || self.is_compacted(&dead_letter.source))
+                && (dead_letter.cause == Cause::DeliveryLimit || self.is_compacted(dead_letter.source.record()))
         };
         fetch == Fetch::All || may_be_missing() || matches!(self.age(dead_letter), Age::Unknown | Age::DuringRecreation)
     }
@@ -47,7 +49,7 @@ impl<'a> Rules<'a> {
         originals: &Originals,
         fetch: Fetch,
     ) -> Message {
-        let source = &dead_letter.source;
+        let source = dead_letter.source.record();
         let age = self.age(&dead_letter);
         let record = originals.get(source);
         let needs_fingerprint = record.is_some() || age != Age::Current || fetch == Fetch::All;
@@ -55,7 +57,8 @@ impl<'a> Rules<'a> {
         let resolution = if fetch == Fetch::Needed && age == Age::Current && !self.fetches(&dead_letter, fetch) {
             self.assume_resolution(&dead_letter)
         } else {
-            let evidence = Evidence { timestamp: dead_letter.timestamp, embedded, is_exact: dead_letter.is_exact, age };
+            let claim = PositionClaim::new(&dead_letter, embedded);
+            let evidence = Evidence { timestamp: dead_letter.timestamp, claim, age };
             resolve::resolve(evidence, record.map(|record| &record.info), self.now)
         };
         let current_id = self.current_id(source);
@@ -91,7 +94,7 @@ impl<'a> Rules<'a> {
         let index = &self.past.index;
         let action = self.last_action(message);
         let is_unavailable = message.resolution.payload == PayloadSource::Unavailable;
-        let source = &dead_letter.source;
+        let source = dead_letter.source.record();
         let collision = self.collision(message);
         let facts = Facts {
             is_in_doubt: index.is_in_doubt(partition, offset),
@@ -114,19 +117,29 @@ impl<'a> Rules<'a> {
     /// Whether the source offset is within the log and holds no record, in a topic where only a marker can cause that.
     pub fn is_marker(&self, message: &Message, originals: &Originals, fetch: Fetch) -> bool {
         let dead_letter = &message.dead_letter;
-        let is_gap = || self.fetches(dead_letter, fetch) && originals.get(&dead_letter.source).is_none();
-        may_be_marker(message) && !message.resolution.replaced && is_gap() && !self.is_compacted(&dead_letter.source)
+        let is_gap = || self.fetches(dead_letter, fetch) && originals.get(dead_letter.source.record()).is_none();
+        may_be_marker(message)
+            && !message.resolution.replaced
+            && is_gap()
+            && !self.is_compacted(dead_letter.source.record())
     }
 
     /// What is known about the source topic without reading the record.
     pub fn age(&self, dead_letter: &DeadLetter) -> Age {
-        let source = &dead_letter.source;
-        let is_past_end = self.topics.get(&source.topic).is_some_and(|topic| topic.ends_before(source));
-        if is_past_end {
+        let source = dead_letter.source.record();
+        if self.is_past_end(source) {
             return Age::Earlier;
         }
         let by_time = || self.timeline(source).map_or(Age::Unknown, |timeline| timeline.age(dead_letter.timestamp));
         self.age_by_ledger(dead_letter).unwrap_or_else(by_time)
+    }
+
+    /// Whether the position is certainly wrong although its topic is not known to have been recreated, as after a migration.
+    pub fn is_misplaced(&self, message: &Message) -> bool {
+        let source = message.dead_letter.source.record();
+        let is_wrong = message.resolution.is_original == IsOriginal::No || self.is_past_end(source);
+        is_wrong
+            && self.timeline(source).is_none_or(|timeline| timeline.age(message.dead_letter.timestamp) != Age::Earlier)
     }
 
     /// Whether the record that failed may have been written by the replay with this UID, even in a topic that is gone.
@@ -135,7 +148,7 @@ impl<'a> Rules<'a> {
             return message.replayed.as_ref().is_some_and(|replayed| replayed.replay.uid == uid);
         }
         let dead_letter = &message.dead_letter;
-        let mut links = self.past.lineage.links_of_any_id(&dead_letter.source);
+        let mut links = self.past.lineage.links_of_any_id(dead_letter.source.record());
         links.any(|link| {
             link.replay.uid == uid
                 && !self.predates(dead_letter, &link)
@@ -162,6 +175,10 @@ impl<'a> Rules<'a> {
         self.topics.get(&source.topic).is_some_and(|topic| topic.is_read_denied() && may_exist(topic))
     }
 
+    fn is_past_end(&self, source: &Coordinates) -> bool {
+        self.topics.get(&source.topic).is_some_and(|topic| topic.ends_before(source))
+    }
+
     fn current_id(&self, source: &Coordinates) -> Option<TopicId> {
         Some(self.topics.get(&source.topic)?.found()?.id)
     }
@@ -172,14 +189,14 @@ impl<'a> Rules<'a> {
 
     /// Resolves a dead letter of the current topic from the log's offsets alone.
     fn assume_resolution(&self, dead_letter: &DeadLetter) -> Resolution {
-        let payload = if self.can_be_read(&dead_letter.source) {
+        let payload = if self.can_be_read(dead_letter.source.record()) {
             PayloadSource::Original
         } else if dead_letter.has_payload {
             PayloadSource::Embedded
         } else {
             PayloadSource::Unavailable
         };
-        Resolution { payload, replaced: false }
+        Resolution { payload, replaced: false, is_original: IsOriginal::Unknown }
     }
 
     /// The origin is provisional if an older version sent the record.
@@ -196,7 +213,7 @@ impl<'a> Rules<'a> {
     /// Decides the age if a replay wrote to the dead letter's source offset in the current topic. That can happen after the dead
     /// letter was written only if the topic was recreated. Offsets decide where they can, because clocks may be wrong.
     fn age_by_ledger(&self, dead_letter: &DeadLetter) -> Option<Age> {
-        let source = &dead_letter.source;
+        let source = dead_letter.source.record();
         let link = self.past.lineage.link(Position::new(source, self.current_id(source)?))?;
         if self.predates(dead_letter, &link) {
             return Some(Age::Earlier);
@@ -229,7 +246,7 @@ impl<'a> Rules<'a> {
             return false;
         }
         let dead_letter = &message.dead_letter;
-        self.past.lineage.links_of_any_id(&dead_letter.source).any(|link| {
+        self.past.lineage.links_of_any_id(dead_letter.source.record()).any(|link| {
             let has_closed_earlier = link.is_committed() && link.replay.group == self.group && self.target.is_none();
             let may_have_written = if message.source_id.is_nil() {
                 self.may_come_from(message, link.sent().target_id, link.replay.started_at)
@@ -258,7 +275,7 @@ impl<'a> Rules<'a> {
     /// A failure on one topic says nothing about a message that was sent to another, but it does follow a dismissal.
     fn has_returned_since(&self, message: &Message, action: &Action) -> bool {
         let Some(replay) = message.returned_from() else { return false };
-        let is_on_target = self.target.is_none_or(|target| target == message.dead_letter.source.topic);
+        let is_on_target = self.target.is_none_or(|target| target == message.dead_letter.source.record().topic);
         (is_on_target || state_after(action.kind) == State::Dismissed)
             && self.past.index.is_at_or_after(&replay.uid, action)
     }
@@ -270,7 +287,7 @@ impl<'a> Rules<'a> {
         if is_certain {
             return None;
         }
-        let collisions = self.past.index.of_any_id(&dead_letter.source).into_iter().filter(|(id, action)| {
+        let collisions = self.past.index.of_any_id(dead_letter.source.record()).into_iter().filter(|(id, action)| {
             (id.is_nil() || message.source_id.is_nil())
                 && self.may_come_from(message, *id, action.replay.started_at)
                 && !self.was_distinguished(dead_letter, action)
@@ -280,10 +297,10 @@ impl<'a> Rules<'a> {
 
     fn may_come_from(&self, message: &Message, id: TopicId, handled_at: Millis) -> bool {
         let dead_letter = &message.dead_letter;
-        if message.resolution.replaced && self.current_id(&dead_letter.source) == Some(id) {
+        if message.resolution.replaced && self.current_id(dead_letter.source.record()) == Some(id) {
             return false;
         }
-        self.timeline(&dead_letter.source)
+        self.timeline(dead_letter.source.record())
             .is_none_or(|timeline| timeline.may_have_had(id, handled_at, dead_letter.timestamp))
     }
 

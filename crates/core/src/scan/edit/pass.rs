@@ -1,14 +1,15 @@
 //! Tries an edit on every selected message, for a preview. Only the offsets of each outcome are kept.
 
 use super::{Applied, EditFailure, Editable, Editor};
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Fetched, Fetcher, Order, Reader};
 use crate::kafka::record::{Header, Record};
 use crate::kafka::{Coordinates, Isolation};
+use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::{Lineage, Position};
 use crate::scan::prepare::{self, EDITED, TargetLimits};
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
-use crate::scan::resolve::{PayloadSource, SourceRecord, choose_payload, fingerprint};
+use crate::scan::resolve::{PayloadSource, PositionClaim, fingerprint};
 use crate::scan::result::ScanResult;
 use crate::scan::scope::{ScanError, Scope};
 use crate::scan::topics::TopicInfo;
@@ -44,8 +45,8 @@ enum Verdict {
     Failed(EditFailure),
 }
 
-/// A selected dead letter and its source coordinates.
-type Selected = (Record, Coordinates);
+/// The record of a selected dead letter, and what it parses to.
+type Selected = (Record, DeadLetter);
 
 pub struct EditPass<'a> {
     pub editor: Arc<Editor>,
@@ -58,7 +59,7 @@ pub struct EditPass<'a> {
 impl EditPass<'_> {
     pub async fn run(&self) -> Result<EditResult, ScanError> {
         let Scope { settings, dead_letter_topic, payloads, .. } = *self.scope;
-        let spans = by_partition::spans(&self.scan.selected);
+        let spans = self.scan.selected.spans();
         let mut reader =
             Reader::open(settings, dead_letter_topic, spans, Isolation::ReadUncommitted, Order::ByPartition);
         let fetcher = Fetcher::new(settings);
@@ -88,11 +89,11 @@ impl EditPass<'_> {
     }
 
     fn select(&self, record: Record) -> Option<Selected> {
-        if !by_partition::contains(&self.scan.selected, record.partition, record.offset) {
+        if !self.scan.selected.contains(record.partition, record.offset) {
             return None;
         }
-        let source = self.scope.format.parse(&record).ok()?.source;
-        Some((record, source))
+        let dead_letter = self.scope.format.parse(&record).ok()?;
+        Some((record, dead_letter))
     }
 
     async fn fetch_originals(
@@ -103,30 +104,28 @@ impl EditPass<'_> {
         let can_be_read = |source: &&Coordinates| {
             self.topics.get(&source.topic).is_some_and(|topic| topic.is_readable() && topic.contains(source))
         };
-        let sources: Vec<_> = selected.iter().map(|(_, source)| source).filter(can_be_read).collect();
+        let sources: Vec<_> =
+            selected.iter().map(|(_, dead_letter)| dead_letter.source.record()).filter(can_be_read).collect();
         let max_bytes = if selected.len() > 1 { MAX_FETCH_BYTES } else { usize::MAX };
         Ok(fetcher.fetch_within(sources, max_bytes).await?)
     }
 
     /// Chooses the record that the engine would send. The scan has already reported the messages that have none.
-    fn resolve(&self, (dead_letter, source): Selected, originals: &Fetched<Record>) -> Option<Editable> {
-        let Record { partition, offset, .. } = dead_letter;
-        let is_replaced = by_partition::contains(&self.scan.from_other_topics, partition, offset);
-        let has_payload = dead_letter.key.is_some() || dead_letter.value.is_some();
-        let embedded = has_payload.then(|| fingerprint(&dead_letter));
-        let original = originals.get(&source);
-        let format = self.scope.format;
-        let found = |record| SourceRecord::Present((has_payload && format.is_exact()).then(|| fingerprint(record)));
-        let record = match choose_payload(embedded, original.map_or(SourceRecord::Missing, found), is_replaced).payload
-        {
+    fn resolve(&self, (record, dead_letter): Selected, originals: &Fetched<Record>) -> Option<Editable> {
+        let DeadLetter { partition, offset, .. } = dead_letter;
+        let source = dead_letter.source.record();
+        let is_replaced = self.scan.from_other_topics.contains(partition, offset);
+        let claim = PositionClaim::new(&dead_letter, dead_letter.has_payload.then(|| fingerprint(&record)));
+        let original = originals.get(source);
+        let record = match claim.resolve_again(original, is_replaced).payload {
             PayloadSource::Original => original?.clone(),
-            PayloadSource::Embedded => format.embedded(&dead_letter)?,
+            PayloadSource::Embedded => self.scope.format.embedded(&record)?,
             PayloadSource::Unavailable => return None,
         };
         let topic = if is_replaced { None } else { self.topics.get(&source.topic).and_then(TopicInfo::found) };
-        let link = topic.and_then(|topic| self.lineage.link(Position::new(&source, topic.id)));
+        let link = topic.and_then(|topic| self.lineage.link(Position::new(source, topic.id)));
         let replay = link.map(|link| link.replay);
-        Some(Editable { dead_letter: (partition, offset), topic: source.topic, record, replay })
+        Some(Editable { dead_letter: (partition, offset), topic: source.topic.clone(), record, replay })
     }
 
     fn size_check(&self) -> SizeCheck {
@@ -175,7 +174,7 @@ impl SizeCheck {
 
 impl EditResult {
     fn add(&mut self, (partition, offset): (i32, i64), verdict: Verdict) {
-        let insert = |offsets: &mut PartitionSets| _ = offsets.entry(partition).or_default().insert(offset);
+        let insert = |offsets: &mut PartitionSets| _ = offsets.insert(partition, offset);
         match verdict {
             Verdict::Changed { fits, again } => {
                 insert(&mut self.changed);
@@ -209,8 +208,8 @@ impl EditResult {
 impl ScanResult {
     /// Adds the result of an edit. The size of a changed message's original no longer matters.
     pub fn add_edit(&mut self, edit: EditResult) {
-        by_partition::subtract(&mut self.too_large, &edit.changed);
-        by_partition::add(&mut self.too_large, &edit.too_large);
+        self.records.too_large.subtract(&edit.changed);
+        self.records.too_large.add(&edit.too_large);
         self.edit = Some(edit);
     }
 }

@@ -3,8 +3,15 @@
 //! Records are matched as they stream past and are not kept, so their schemas are not known in advance. A record whose schema is not
 //! loaded is only noted, and its batch is matched again after loading. That happens once for each new schema.
 
+use super::{Content, Scanner};
 use crate::api::{FilterReport, MAX_FILTER_REPORT_CHARS, MissingPath, Unmatched, clip};
 use crate::kafka::record::Record;
+use crate::ledger::dead_letter::DeadLetter;
+use crate::scan::classifier::{Fetch, Originals};
+use crate::scan::message::Message;
+use crate::scan::record_summary::{RecordSummary, SummaryOptions};
+use crate::scan::resolve::PayloadSource;
+use crate::scan::scope::ScanError;
 use crate::scan::select::misses::Misses;
 use crate::scan::select::{ContentMatcher, Filter, Matcher, Verdict};
 use crate::schemas::{PayloadError, Payloads};
@@ -41,11 +48,11 @@ pub struct ContentScan {
     /// The source topics and registry schemas that `decoder` was loaded for.
     topics: BTreeSet<String>,
     schemas: BTreeSet<SchemaId>,
-    observed: Mutex<Observed>,
+    findings: Mutex<FilterFindings>,
 }
 
 #[derive(Default)]
-struct Observed {
+struct FilterFindings {
     unloaded_schemas: BTreeSet<SchemaId>,
     coverage: Coverage,
     /// The first reason for each kind of failure.
@@ -68,7 +75,7 @@ impl ContentScan {
             decoder: Decoder::default(),
             topics: BTreeSet::new(),
             schemas: BTreeSet::new(),
-            observed: Observed { coverage: Coverage::new(matcher.filters()), ..Observed::default() }.into(),
+            findings: FilterFindings { coverage: Coverage::new(matcher.filters()), ..FilterFindings::default() }.into(),
         }
     }
 
@@ -87,7 +94,7 @@ impl ContentScan {
 
     /// Loads the schemas that the records matched so far were lacking. If it returns true, they must be matched again.
     pub async fn load_missing(&mut self, payloads: &Payloads) -> Result<bool, PayloadError> {
-        let mut schemas = std::mem::take(&mut self.observed.get_mut().unloaded_schemas);
+        let mut schemas = std::mem::take(&mut self.findings.get_mut().unloaded_schemas);
         if schemas.is_empty() {
             return Ok(false);
         }
@@ -114,7 +121,7 @@ impl ContentScan {
         }
         let miss = self.verdict(topic, original, false).miss();
         if miss == Some(Filter::HeaderNames) {
-            let similar = &mut self.observed.lock().similar_header;
+            let similar = &mut self.findings.lock().similar_header;
             *similar = similar.take().or_else(|| self.matcher.similar_header(original));
         }
         miss
@@ -130,16 +137,16 @@ impl ContentScan {
             return Verdict::Miss(filter);
         }
         let verdict = self.matcher.verdict(&message, lacks_headers);
-        let mut observed = self.observed.lock();
+        let mut findings = self.findings.lock();
         if verdict != Verdict::Unknown {
-            observed.coverage.observe(&message);
+            findings.coverage.observe(&message);
         }
         if self.reads_malformed && verdict == Verdict::Match {
-            observed.has_malformed_binary |= message.is_malformed() && message.value().format != Format::Json;
+            findings.has_malformed_binary |= message.is_malformed() && message.value().format != Format::Json;
         }
         if let Verdict::Failed(filter, reason) = &verdict {
             // A summary separates its parts with semicolons.
-            observed.reasons.entry(*filter).or_insert_with(|| reason.replace("; ", ", "));
+            findings.reasons.entry(*filter).or_insert_with(|| reason.replace("; ", ", "));
         }
         verdict
     }
@@ -151,14 +158,14 @@ impl ContentScan {
         });
         let unloaded: Vec<_> = needed.filter(|id| !self.schemas.contains(id)).collect();
         if !unloaded.is_empty() {
-            self.observed.lock().unloaded_schemas.extend(&unloaded);
+            self.findings.lock().unloaded_schemas.extend(&unloaded);
         }
         unloaded.is_empty()
     }
 
     /// A header name that closely resembles one that the selection asks for, to suggest if nothing matches.
     pub fn similar_header(&self) -> Option<String> {
-        self.observed.lock().similar_header.clone()
+        self.findings.lock().similar_header.clone()
     }
 
     /// Returns `None` if the selection has neither `where` nor `contains`.
@@ -166,11 +173,11 @@ impl ContentScan {
         if !self.has_payload_filters {
             return None;
         }
-        let observed = self.observed.lock();
+        let findings = self.findings.lock();
         let short = |text: String| clip(&text, MAX_FILTER_REPORT_CHARS);
         let unmatched = |filter| {
             let messages = Some(signed(misses.count(filter))).filter(|count| *count > 0)?;
-            Some(Unmatched { messages, reason: short(observed.reasons.get(&filter)?.clone()) })
+            Some(Unmatched { messages, reason: short(findings.reasons.get(&filter)?.clone()) })
         };
         let describe = |missing: &redrive_payload::filter::MissingPath| {
             let (path, nearest) = match audience {
@@ -179,12 +186,101 @@ impl ContentScan {
             };
             MissingPath { path: short(path), nearest: nearest.map(short), unchecked: !missing.was_checked() }
         };
-        let cautions = [(self.negates_items, NEGATED_ITEMS), (observed.has_malformed_binary, MALFORMED_BINARY)];
+        let cautions = [(self.negates_items, NEGATED_ITEMS), (findings.has_malformed_binary, MALFORMED_BINARY)];
         Some(FilterReport {
             cautions: cautions.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.into()).collect(),
             failed: unmatched(Filter::WhereFailed),
             undecodable: unmatched(Filter::Undecodable),
-            missing_paths: observed.coverage.missing().iter().map(describe).collect(),
+            missing_paths: findings.coverage.missing().iter().map(describe).collect(),
         })
+    }
+}
+
+impl Scanner<'_> {
+    /// Fetches the original records, and keeps of each a summary with the first filter that rejects it.
+    pub(super) async fn match_originals(
+        &mut self,
+        dead_letters: &[DeadLetter],
+        fetch: Fetch,
+        options: SummaryOptions,
+    ) -> Result<Originals, ScanError> {
+        if !self.content.decodes() {
+            return self.fetch_summaries("", dead_letters, fetch, options).await;
+        }
+        let topics: BTreeSet<_> =
+            dead_letters.iter().map(|dead_letter| dead_letter.source.record().topic.as_str()).collect();
+        self.content.prepare(self.classifier.scope.payloads, &topics).await?;
+        // A record does not name its topic, on which its schema may depend, so each topic is fetched on its own.
+        let mut by_topic = Vec::new();
+        for topic in &topics {
+            if topics.len() == 1 {
+                return self.match_topic(topic, dead_letters, fetch, options).await;
+            }
+            let from_topic = dead_letters.iter().filter(|dead_letter| dead_letter.source.record().topic == *topic);
+            by_topic.push(self.match_topic(topic, &from_topic.cloned().collect::<Vec<_>>(), fetch, options).await?);
+        }
+        let copied = |(at, summary): (_, &RecordSummary)| (at, *summary);
+        Ok(Originals {
+            committed: by_topic.iter().flat_map(|originals| originals.committed.iter()).map(copied).collect(),
+            uncommitted: by_topic.iter().flat_map(|originals| originals.uncommitted.iter()).map(copied).collect(),
+        })
+    }
+
+    async fn match_topic(
+        &mut self,
+        topic: &str,
+        dead_letters: &[DeadLetter],
+        fetch: Fetch,
+        options: SummaryOptions,
+    ) -> Result<Originals, ScanError> {
+        loop {
+            let originals = self.fetch_summaries(topic, dead_letters, fetch, options).await?;
+            if !self.content.load_missing(self.classifier.scope.payloads).await? {
+                return Ok(originals);
+            }
+        }
+    }
+
+    async fn fetch_summaries(
+        &self,
+        topic: &str,
+        dead_letters: &[DeadLetter],
+        fetch: Fetch,
+        options: SummaryOptions,
+    ) -> Result<Originals, ScanError> {
+        self.classifier.fetch_originals(dead_letters, fetch, |record| self.summarize(topic, record, options)).await
+    }
+
+    pub(super) fn summarize(&self, topic: &str, original: &Record, options: SummaryOptions) -> RecordSummary {
+        RecordSummary::new(original, self.content.miss(topic, original), options)
+    }
+
+    /// Matches the embedded payloads of the messages whose original record is gone.
+    pub(super) async fn match_embedded(
+        &mut self,
+        messages: &[Message],
+        contents: &mut [Content],
+    ) -> Result<(), ScanError> {
+        if !self.matcher.needs_content() {
+            return Ok(());
+        }
+        loop {
+            for (message, content) in messages.iter().zip(&mut *contents) {
+                if message.resolution.payload == PayloadSource::Embedded {
+                    self.judge_embedded(message, content);
+                    tokio::task::coop::consume_budget().await;
+                }
+            }
+            if !self.content.load_missing(self.classifier.scope.payloads).await? {
+                return Ok(());
+            }
+        }
+    }
+
+    pub(super) fn judge_embedded(&self, message: &Message, content: &mut Content) {
+        let topic = &message.dead_letter.source.record().topic;
+        let lacks_headers = !self.classifier.scope.format.keeps_headers();
+        content.verdict =
+            content.embedded.as_ref().map(|embedded| self.content.verdict(topic, embedded, lacks_headers));
     }
 }

@@ -1,20 +1,23 @@
-//! Finds the messages that a selection excludes. Excluding one dead letter excludes its message, which may have others.
+//! Finds the messages that a selection excludes, by their address or with `skipSuperseded`. Excluding one dead letter excludes
+//! its message, which may have others.
 
 use super::{Candidate, Scanner};
 use crate::kafka::Span;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Order;
 use crate::kafka::record::Record;
 use crate::scan::classifier::Fetch;
+use crate::scan::identity::MessageSet;
+use crate::scan::newer_records::{Search, Superseded};
 use crate::scan::scope::ScanError;
 
 impl Scanner<'_> {
     /// Excludes the messages of these dead letters from the scan that follows.
     pub async fn exclude(&mut self, offsets: &PartitionSets) -> Result<(), ScanError> {
-        let mut reader = self.open(by_partition::spans(offsets), Order::ByPartition);
+        let mut reader = self.open(offsets.spans(), Order::ByPartition);
         while let Some(records) = reader.next_batch().await {
             let mut records = records?;
-            records.retain(|record| by_partition::contains(offsets, record.partition, record.offset));
+            records.retain(|record| offsets.contains(record.partition, record.offset));
             let excluded = records
                 .iter()
                 .filter_map(|record| Some((self.classifier.scope.format.parse(record).ok()?, self.content(record))));
@@ -47,7 +50,23 @@ impl Scanner<'_> {
         let dead_letter = self.classifier.scope.format.parse(record).ok()?;
         let is_excluded = dead_letter.group == self.classifier.scope.group
             && self.matcher.is_excluded(&dead_letter)
-            && self.matcher.matches_source(&dead_letter.source);
+            && self.matcher.matches_source(dead_letter.source.record());
         is_excluded.then(|| (dead_letter, self.content(record)))
+    }
+
+    /// Ignores the limit, because every skipped message makes room for another one that has to be checked too.
+    pub async fn find_superseded(&mut self, spans: &[Span]) -> Result<Superseded, ScanError> {
+        self.matcher = self.matcher.without_limit();
+        self.scan(spans.to_vec()).await?;
+        let classifier = &self.classifier;
+        let lineage = &classifier.past.lineage;
+        self.result.keys.messages.superseded(classifier.scope.settings, &classifier.topics, lineage, Search::Full).await
+    }
+
+    /// Returns the messages that these dead letters stand for.
+    pub async fn into_messages_of(mut self, dead_letters: &PartitionSets) -> Result<MessageSet, ScanError> {
+        self.excluded = MessageSet::default();
+        self.exclude(dead_letters).await?;
+        Ok(self.excluded)
     }
 }

@@ -1,14 +1,17 @@
 //! Decides whether a dead letter matches the selection, and counts why the others don't. Pure.
 
-use super::parsed_reader::Parsed;
+use super::reading::Parsed;
 use super::{Candidate, Content, Scanner};
-use crate::kafka::offset_set::by_partition;
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, TopicId};
-use crate::ledger::Position;
+use crate::ledger::dead_letter::DeadLetter;
+use crate::ledger::{History, Position};
+use crate::scan::classifier::Rules;
 use crate::scan::message::{Message, State, state_after};
 use crate::scan::record_summary::RecordSummary;
 use crate::scan::resolve::PayloadSource;
+use crate::scan::scope::ScanError;
 use crate::scan::select::{Filter, Verdict};
 
 impl Scanner<'_> {
@@ -21,26 +24,26 @@ impl Scanner<'_> {
         let dead_letter = match parsed {
             Ok(dead_letter) if dead_letter.group == self.classifier.scope.group => dead_letter,
             Ok(_) => {
-                self.result.from_other_groups += 1;
+                self.result.skipped.from_other_groups += 1;
                 return None;
             }
             Err(error) => {
-                self.result.skip_unreadable(error);
+                self.result.skipped.add_unreadable(error);
                 return None;
             }
         };
         let past = self.classifier.past;
         self.result.newest_failure = self.result.newest_failure.max(Some(dead_letter.timestamp));
         self.deliveries.note_failure(&past.lineage, &dead_letter);
-        self.note_if_named(&dead_letter.source);
-        let may_be_replayed = past.lineage.links_of_any_id(&dead_letter.source).next().is_some();
+        self.note_if_named(dead_letter.source.record());
+        let may_be_replayed = past.lineage.links_of_any_id(dead_letter.source.record()).next().is_some();
         let error_miss = || self.matcher.error_miss(&dead_letter, self.classifier.scope.format.error_texts(record));
         if let Some(filter) = self.matcher.miss(&dead_letter, may_be_replayed).or_else(error_miss) {
-            self.result.misses.add(filter, &dead_letter);
+            self.result.matching.misses.add(filter, &dead_letter);
             return None;
         }
         if !may_be_replayed && self.remainder.as_ref().is_some_and(|remainder| !remainder.has_left(&dead_letter)) {
-            self.result.misses.add(Filter::Remainder, &dead_letter);
+            self.result.matching.misses.add(Filter::Remainder, &dead_letter);
             return None;
         }
         if !self.matcher.includes_replayed()
@@ -51,7 +54,7 @@ impl Scanner<'_> {
             self.result.skip_handled(state_after(action.kind), Some(&action));
             return None;
         }
-        if !may_be_replayed && self.limit.as_ref().is_some_and(|limit| limit.is_beyond(&dead_letter.source)) {
+        if !may_be_replayed && self.limit.as_ref().is_some_and(|limit| limit.is_beyond(dead_letter.source.record())) {
             return None;
         }
         Some((dead_letter, self.content(record)))
@@ -75,12 +78,12 @@ impl Scanner<'_> {
         let is_in_remainder = self.remainder.as_ref().is_none_or(|remainder| remainder.contains(message, rules));
         let miss = if is_in_remainder { self.matcher.message_miss(message) } else { Some(Filter::Remainder) };
         if let Some(filter) = miss.or(record.and_then(|record| record.miss)) {
-            self.result.misses.add(filter, &message.dead_letter);
+            self.result.matching.misses.add(filter, &message.dead_letter);
             return false;
         }
         if !self.is_searchable(message, content) {
-            let source = &message.dead_letter.source;
-            self.result.skip_unsearchable(source, self.classifier.rules().may_hide(source));
+            let source = message.dead_letter.source.record();
+            self.result.skipped.add_unsearchable(source, self.classifier.rules().may_hide(source));
             return false;
         }
         if !self.matcher.matches_state(message.state) {
@@ -95,10 +98,10 @@ impl Scanner<'_> {
     fn skip_as_previewed(&mut self, message: &Message) -> bool {
         let dead_letter = &message.dead_letter;
         let skipped = &self.classifier.scope.skipped;
-        let is_in = |offsets| by_partition::contains(offsets, dead_letter.partition, dead_letter.offset);
+        let is_in = |offsets: &PartitionSets| offsets.contains(dead_letter.partition, dead_letter.offset);
         if message.state == State::InDoubt || is_in(&skipped.in_doubt) {
-            self.result.needs_recovery |= message.state == State::InDoubt;
-            self.result.skip_in_doubt(dead_letter);
+            self.result.skipped.needs_recovery |= message.state == State::InDoubt;
+            self.result.skipped.add_in_doubt(dead_letter);
             self.held.insert(message);
             return true;
         }
@@ -125,4 +128,44 @@ impl Scanner<'_> {
             || message.resolution.payload == PayloadSource::Original
             || content.verdict.as_ref().is_some_and(|verdict| *verdict != Verdict::Unknown)
     }
+}
+
+/// Applies `selection.remainderOf`: the messages that an earlier replay did not get through.
+pub struct Remainder {
+    uid: String,
+    /// The dead letters that the replay selected and neither sent nor dismissed.
+    unsent: PartitionSets,
+    /// Those that it sent without confirmation. Only a selection that asks for unconfirmed messages takes them.
+    unconfirmed: PartitionSets,
+}
+
+impl Remainder {
+    pub fn find(history: &History, group: &str, name: &str) -> Result<Self, ScanError> {
+        let replay = history.find(group, name).ok_or_else(|| ScanError::ReplayNotFound(name.to_owned()))?;
+        let start = replay.start();
+        let mut unconfirmed = replay.uncertain_offsets();
+        let mut unsent = start.selected.clone();
+        for handled in [&replay.sent(), &replay.dismissed(), &unconfirmed] {
+            unsent.subtract(handled);
+        }
+        if let Some(entry) = &replay.unconfirmed {
+            unconfirmed.add(&entry.expired);
+            unconfirmed.add(&entry.skipped);
+        }
+        Ok(Self { uid: start.uid.clone(), unsent, unconfirmed })
+    }
+
+    fn has_left(&self, dead_letter: &DeadLetter) -> bool {
+        has(&self.unsent, dead_letter) || has(&self.unconfirmed, dead_letter)
+    }
+
+    fn contains(&self, message: &Message, rules: Rules<'_>) -> bool {
+        has(&self.unsent, &message.dead_letter)
+            || (has(&self.unconfirmed, &message.dead_letter) && matches!(message.state, State::Unconfirmed(_)))
+            || rules.may_have_returned_from(message, &self.uid)
+    }
+}
+
+fn has(offsets: &PartitionSets, dead_letter: &DeadLetter) -> bool {
+    offsets.contains(dead_letter.partition, dead_letter.offset)
 }

@@ -5,7 +5,7 @@ use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::record::Header;
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
-use crate::ledger::{Entry, History, Lineage, Move, Origins, Outcome, Start, Unconfirmed};
+use crate::ledger::{History, LedgerEntry, Lineage, Move, Origins, Outcome, Start, Unconfirmed};
 use crate::scan::samples::{self, TOPIC_ID};
 use crate::scan::scope::{PreviewSkips, SendOptions};
 use crate::scan::select::Filter;
@@ -119,9 +119,10 @@ impl Fixture {
             dead_letter_ends: self.dead_letter_ends.clone(),
             ..Start::default()
         };
-        for entry in
-            [Entry::Start(start), Entry::Outcome(Outcome { uid: uid.into(), moves: vec![sent], ..Outcome::default() })]
-        {
+        for entry in [
+            LedgerEntry::Start(start),
+            LedgerEntry::Outcome(Outcome { uid: uid.into(), moves: vec![sent], ..Outcome::default() }),
+        ] {
             self.lineage.add(DLQ_ID, &entry);
             self.history.add(entry);
         }
@@ -170,12 +171,12 @@ impl Fixture {
             let batch = self.read(&mut scanner, deferred.as_ref());
             scanner.add_batch(batch, priority).expect("few sources");
         }
-        scanner.result.unmatched_addresses = scanner.matcher.unmatched_addresses(&scanner.named);
+        scanner.result.matching.unmatched_addresses = scanner.matcher.unmatched_addresses(&scanner.named);
         scanner.result
     }
 
     fn read(&self, scanner: &mut Scanner<'_>, only: Option<&PartitionSets>) -> Batch {
-        let is_wanted = |record: &&Record| only.is_none_or(|only| by_partition::contains(only, 0, record.offset));
+        let is_wanted = |record: &&Record| only.is_none_or(|only| only.contains(0, record.offset));
         let candidates =
             self.dead_letters.iter().filter(is_wanted).filter_map(|record| scanner.prefilter(record)).collect();
         self.classify(scanner, candidates)
@@ -236,9 +237,9 @@ fn sendable_dead_letter_is_preferred_to_a_lost_one() {
     let mut fixture = failures(&[7, 50, 8]).replay("theirs", "mail", "0", [0, 7, 50]);
     fixture.topic = samples::topic_info("orders", 20..100, &[]);
     fixture.source_records.drain(..20);
-    fixture.history.add(Entry::Start(Start { topics: [("orders".into(), TOPIC_ID)].into(), ..Start::default() }));
+    fixture.history.add(LedgerEntry::Start(Start { topics: [("orders".into(), TOPIC_ID)].into(), ..Start::default() }));
     let result = fixture.scan(&json!({}));
-    assert_eq!((selected(&result).as_str(), result.unavailable[&0].to_string().as_str()), ("1-2", "2"));
+    assert_eq!((selected(&result).as_str(), result.payloads.unavailable[&0].to_string().as_str()), ("1-2", "2"));
 }
 
 #[test]
@@ -276,8 +277,12 @@ fn limit_takes_the_lowest_origins() {
 #[test]
 fn unconfirmed_message_is_selected_only_on_request() {
     let mut fixture = failures(&[7, 8, 7]).replay("first", "orders", "0", [0, 7, 50]);
-    let skipped = by_partition::from_pairs([(0, 0)]);
-    fixture.history.add(Entry::Unconfirmed(Unconfirmed { uid: "first".into(), skipped, ..Unconfirmed::default() }));
+    let skipped = PartitionSets::from_pairs([(0, 0)]);
+    fixture.history.add(LedgerEntry::Unconfirmed(Unconfirmed {
+        uid: "first".into(),
+        skipped,
+        ..Unconfirmed::default()
+    }));
     assert_eq!(fixture.selects(json!({})), "1");
     assert_eq!(fixture.selects(json!({"unconfirmed": true})), "0");
     assert_eq!(fixture.selects(json!({"unconfirmed": true, "remainderOf": "first"})), "0");
@@ -320,7 +325,7 @@ fn replayed_record_is_never_taken_for_a_marker() {
     let dead_letters = vec![dead_letter(0, 7, REJECTED, None), dead_letter(1, 50, DELIVERY_LIMIT, None)];
     let fixture = Fixture { dead_letter_ends: [(0, 1)].into(), ..fixture(dead_letters) };
     let result = fixture.replay("first", "orders", "0", [0, 7, 50]).scan(&json!({}));
-    assert_eq!((selected(&result).as_str(), result.phantoms), ("1", 0));
+    assert_eq!((selected(&result).as_str(), result.skipped.phantoms), ("1", 0));
     assert_eq!(result.samples[0].state, State::Lost);
 }
 
@@ -331,9 +336,9 @@ fn duplicate_of_an_unconfirmed_message_outlives_its_other_dead_letter() {
     let mut fixture = Fixture { topic, ..fixture(vec![dead_letter(1, 7, REJECTED, Some("a"))]) };
     fixture = fixture.replay_in(TopicId::from_u128(77), "first", "orders", "0", [0, 7, 50]);
     let start = fixture.history.started("first").expect("a replay").start().clone();
-    fixture.history.add(Entry::Start(Start { redundant: only(1), ..start }));
+    fixture.history.add(LedgerEntry::Start(Start { redundant: only(1), ..start }));
     assert_eq!(fixture.selects(json!({"unconfirmed": true})), "");
-    fixture.history.add(Entry::Unconfirmed(Unconfirmed {
+    fixture.history.add(LedgerEntry::Unconfirmed(Unconfirmed {
         uid: "first".into(),
         skipped: only(0),
         ..Unconfirmed::default()
@@ -353,7 +358,7 @@ fn source_addresses_without_a_dead_letter_are_reported() {
     for (selection, expected) in rows {
         let expected: Vec<_> =
             expected.into_iter().map(|(filter, at)| (filter, Coordinates::parse(at).expect("an address"))).collect();
-        assert_eq!(failures(&[7, 8]).scan(&selection).unmatched_addresses, expected, "{selection}");
+        assert_eq!(failures(&[7, 8]).scan(&selection).matching.unmatched_addresses, expected, "{selection}");
     }
 }
 
@@ -374,8 +379,12 @@ fn unsearchable_messages_are_counted_by_reason() {
             fixture.topic = samples::deny_read(fixture.topic);
         }
         let result = fixture.scan(selection);
-        let denied = result.read_denied.get("orders").copied().unwrap_or(0);
-        assert_eq!((selected(&result).as_str(), result.unsearchable, denied), expected, "{selection} {is_denied}");
+        let denied = result.skipped.read_denied.get("orders").copied().unwrap_or(0);
+        assert_eq!(
+            (selected(&result).as_str(), result.skipped.unsearchable, denied),
+            expected,
+            "{selection} {is_denied}"
+        );
     }
 }
 
@@ -413,12 +422,12 @@ fn replaced_message_does_not_inherit_attempts() {
 
 #[test]
 fn phantoms_are_recognized_until_retention_passes_them() {
-    let possible_phantoms = by_partition::from_pairs([(0, 0)]);
+    let possible_phantoms = PartitionSets::from_pairs([(0, 0)]);
     for (log, expected) in [(0..100, ("1", 1, PartitionSets::new())), (50..100, ("0-1", 0, possible_phantoms))] {
         let topic = samples::topic_info("orders", log, &[]);
         let dead_letters = vec![dead_letter(0, 7, DELIVERY_LIMIT, None), dead_letter(1, 8, REJECTED, None)];
         let result = Fixture { topic, ..fixture(dead_letters) }.scan(&json!({}));
-        assert_eq!((selected(&result).as_str(), result.phantoms, result.possible_phantoms), expected);
+        assert_eq!((selected(&result).as_str(), result.skipped.phantoms, result.payloads.possible_phantoms), expected);
     }
 }
 
@@ -426,7 +435,7 @@ fn phantoms_are_recognized_until_retention_passes_them() {
 fn recorded_phantom_stays_skipped_after_retention() {
     let dead_letters = || vec![dead_letter(0, 7, DELIVERY_LIMIT, None), dead_letter(1, 8, REJECTED, None)];
     let preview = fixture(dead_letters()).scan(&json!({}));
-    let skipped = PreviewSkips { phantoms: preview.phantom_offsets, ..PreviewSkips::default() };
+    let skipped = PreviewSkips { phantoms: preview.skipped.phantom_offsets, ..PreviewSkips::default() };
     let topic = samples::topic_info("orders", 50..100, &[]);
     let start = Fixture { topic, skipped, ..fixture(dead_letters()) }.scan(&json!({}));
     assert_eq!((selected(&start).as_str(), &start.selected), ("1", &preview.selected));
@@ -434,9 +443,9 @@ fn recorded_phantom_stays_skipped_after_retention() {
 
 #[test]
 fn dead_letter_in_doubt_at_preview_holds_back_its_duplicates() {
-    let in_doubt = by_partition::from_pairs([(0, 0)]);
+    let in_doubt = PartitionSets::from_pairs([(0, 0)]);
     let skipped = PreviewSkips { in_doubt: in_doubt.clone(), ..PreviewSkips::default() };
     let result = Fixture { skipped, ..failures(&[7, 8, 7]) }.scan(&json!({}));
-    assert_eq!((selected(&result).as_str(), result.needs_recovery), ("1", false));
-    assert_eq!(result.in_doubt_offsets, in_doubt);
+    assert_eq!((selected(&result).as_str(), result.skipped.needs_recovery), ("1", false));
+    assert_eq!(result.skipped.in_doubt_offsets, in_doubt);
 }

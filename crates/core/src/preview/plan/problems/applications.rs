@@ -1,12 +1,10 @@
 //! Problems that arise only where an application writes the dead letters and commits offsets.
 
-use super::messages::grant;
-use super::messages::{dead_letters_from, for_target};
+use super::messages::{for_target, grant};
 use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::text::pluralize;
 use crate::api::{CommitOrder, DeadLetterFormat, Problem, ProblemType};
 use crate::api::{Remedy, SpecField};
-use crate::kafka::offset_set::by_partition::count;
 use crate::preview::plan::input::target_topic;
 
 /// The endings of the topics that Kafka Streams creates for an application.
@@ -17,11 +15,10 @@ pub(super) fn no_coordinates(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if target_topic(input.request.spec).is_some() {
         return Vec::new();
     }
-    let dead_letters = dead_letters_from(input, |source| input.observed.format.lacks_coordinates(&source.topic));
     let sources = input.observed.application.iter().flat_map(|application| &application.sources);
     let example = sources.take(3).map(String::as_str).collect::<Vec<_>>().join(", ");
     let example = if example.is_empty() { example } else { format!(" (the group reads {example})") };
-    let found = MessageProblem::new(ProblemType::TargetMissing, &dead_letters, |count| {
+    let found = MessageProblem::new(ProblemType::TargetMissing, &input.observed.scan.without_source, |count| {
         format!(
             "{count} dead <letter does|letters do> not say which topic <its message|their messages> came from{example}"
         )
@@ -34,12 +31,16 @@ pub(super) fn not_committed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if !is_own_group(input) {
         return Vec::new();
     }
-    let found = MessageProblem::new(ProblemType::GroupNotInitialised, &input.observed.scan.not_committed, |count| {
-        format!(
-            "group {} has not committed past {count} message<|s>, so it may receive <it|them> again by itself, and a replay would duplicate <it|them>",
-            input.request.group
-        )
-    });
+    let found = MessageProblem::new(
+        ProblemType::GroupNotInitialised,
+        &input.observed.scan.records.not_committed,
+        |count| {
+            format!(
+                "group {} has not committed past {count} message<|s>, so it may receive <it|them> again by itself, and a replay would duplicate <it|them>",
+                input.request.group
+            )
+        },
+    );
     let wait = Remedy::manual("wait for its next commit, or restart it if it has stopped, then take a new preview");
     Vec::from_iter(found.map(|found| found.with_subtype("NotCommitted").with_remedy(wait).with_exclusion()))
 }
@@ -48,9 +49,9 @@ pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if input.request.spec.allow_inexact_copies {
         return Vec::new();
     }
-    let found = MessageProblem::new(ProblemType::PayloadUnavailable, &input.observed.scan.inexact, |count| {
+    let found = MessageProblem::new(ProblemType::PayloadUnavailable, &input.observed.scan.payloads.inexact, |count| {
         format!(
-            "{count} dead <letter names a source position that holds|letters name source positions that hold> no record, usually because of retention. Only the application's own <copy is|copies are> left, which can lack fields or differ from the original. Inspect <it|them> first"
+            "{count} dead <letter names a source position that no longer holds its|letters name source positions that no longer hold their> record, because of retention or a migration. Only the application's own <copy is|copies are> left, which can lack fields or differ from the original. Inspect <it|them> first"
         )
     });
     let allow = Remedy::set("send the <copy|copies> anyway", [SpecField::AllowInexactCopies.to(true)]);
@@ -60,11 +61,11 @@ pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 /// The warning for copies that would be sent. Unlike a broker's, they have their headers.
 pub(super) fn copies_sent(input: &RuleInput<'_>) -> Vec<Problem> {
     let scan = &input.observed.scan;
-    let (subtype, count, message) = match count(&scan.inexact) {
+    let (subtype, count, message) = match scan.payloads.inexact.count() {
         _ if input.observed.application.is_none() => return Vec::new(),
         0 => (
             "ExactCopy",
-            scan.embedded_only,
+            scan.payloads.embedded_only,
             "<message is|messages are> no longer in <its|their> source topic and would be sent from the dead letter's exact copy",
         ),
         inexact if input.request.spec.allow_inexact_copies => (

@@ -143,7 +143,7 @@ pub(super) fn age_when_sent(input: &RuleInput<'_>) -> SignedDuration {
     if !input.request.spec.target.as_ref().is_some_and(Target::keeps_time) {
         return SignedDuration::ZERO;
     }
-    let oldest = input.observed.scan.oldest_timestamp;
+    let oldest = input.observed.scan.records.oldest_timestamp;
     SignedDuration::from_millis(oldest.map_or(0, |time| (input.request.now.as_millisecond() - time).max(0)))
 }
 
@@ -170,7 +170,6 @@ fn target_partitions(input: &RuleInput<'_>) -> BTreeSet<TopicPartition> {
     };
     let by_key = input.request.spec.target.as_ref().is_some_and(|target| target.partitioning == Partitioning::Key);
     let sources = input.observed.scan.selected_by_source.keys();
-    let sources = sources.filter(|source| !input.observed.format.lacks_coordinates(&source.topic));
     match target_topic(input.request.spec) {
         Some(topic) => partitions(topic).into_iter().collect(),
         None if by_key => sources.flat_map(|source| partitions(&source.topic)).collect(),

@@ -4,7 +4,6 @@ use super::rule::{RuleInput, if_any, problem};
 use crate::api::text::pluralize;
 use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType};
 use crate::api::{Remedy, SpecField};
-use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::partitioner::KeyHash;
 use crate::preview::plan::input::{key_hash, target_topic};
 
@@ -76,24 +75,21 @@ impl<'a> Placement<'a> {
         let spec = input.request.spec;
         let scan = &input.observed.scan;
         let partitions = |topic: &str| Some(input.observed.topics.get(topic)?.found()?.partitions.len());
-        let earlier_layouts = scan.added_partitions.earlier_layouts();
-        let mut hash_mismatches = scan.hash_mismatches;
+        let earlier_layouts = scan.keys.added_partitions.earlier_layouts();
+        let mut hash_mismatches = scan.keys.hash_mismatches;
         // These keys did match the hash when they were written.
         for layout in earlier_layouts.values() {
             hash_mismatches[layout.hash as usize] -= layout.moved;
         }
         let mut flows = Vec::new();
         for (source, dead_letters) in &scan.selected_by_source {
-            if input.observed.format.lacks_coordinates(&source.topic) {
-                continue;
-            }
             let target = target_topic(spec).unwrap_or(&source.topic);
             let Some(target_partitions) = partitions(target) else { continue };
             let earlier_count = earlier_layouts.get(source.topic.as_str()).map(|layout| layout.partitions as usize);
             let earlier_count = earlier_count.filter(|count| (source.partition as usize) < *count);
             let flow = Flow {
-                messages: count(dead_letters),
-                has_keys: scan.keys.may_have_any(source),
+                messages: dead_letters.count(),
+                has_keys: scan.keys.messages.may_have_any(source),
                 source_partition: source.partition as usize,
                 source_partitions: earlier_count.or(partitions(&source.topic)),
                 target,
