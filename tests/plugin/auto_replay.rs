@@ -100,7 +100,10 @@ async fn other_readers_block_but_a_lost_message_does_not() {
 async fn newer_values_and_tombstones_of_a_compacted_topic_are_never_overwritten() {
     let (scenario, user) = set_up("kr-compacted").await;
     let name = &scenario.name;
-    scenario.clients.request("alterConfig", json!({"topic": name, "set": {"cleanup.policy": "compact"}})).await;
+    scenario
+        .clients
+        .request("alterConfigs", json!({"resource": "TOPIC", "name": name, "set": {"cleanup.policy": "compact"}}))
+        .await;
     let scenario = scenario.add_dead_letters(3, json!({})).await;
     let name = &scenario.name;
     let newer = json!([

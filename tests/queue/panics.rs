@@ -1,6 +1,6 @@
 //! A panic is reported on the object whose work caused it.
 
-use crate::support::{Scenario, message, reason, until};
+use crate::support::{Cluster, Scenario, message, reason, until};
 use clap::{Args, Command, FromArgMatches};
 use kube::core::DeserializeGuard;
 use redrive::api::conditions;
@@ -53,7 +53,7 @@ async fn panic_shows_in_the_status_an_event_and_a_metric() {
     scenario.until_replay("try", "the preview", |status| reason(status) == "AwaitingReplay").await;
     scenario.operator.terminate();
     scenario.operator.until_exited().await;
-    let context = context(&scenario.client);
+    let context = context(&Cluster::shared().await.client().await);
 
     let queue = DeserializeGuard(Ok(scenario.until_dlq("Ready", "True").await));
     assert_eq!(supervise(&context, &queue, panic_in_a_task()).await, None);

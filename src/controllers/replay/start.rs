@@ -66,8 +66,15 @@ async fn decide_first_start(
         return Ok(Decision::Finish(Reason::LedgerLost, message.into()));
     }
     let purpose = Purpose::Verify(&referenced.preview);
-    let scan =
-        PreviewScan { context, queue, replay: &qualified_name(object), spec: &spec, purpose, running_replay: None };
+    let scan = PreviewScan {
+        context,
+        queue,
+        replay: &qualified_name(object),
+        spec: &spec,
+        purpose,
+        running_replay: None,
+        is_automatic: object.auto_replay_run().is_some(),
+    };
     let (observed, planned) = match scan.with_recovery().await {
         Err(error) if error.is_terminal() => {
             // The preview succeeded, so the ledger may have lost the replay that `remainderOf` names.

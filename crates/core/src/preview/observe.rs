@@ -46,6 +46,8 @@ pub struct Request<'a> {
     pub settling_group: Option<&'a str>,
     /// `spec.target.topic`. The token includes its ID even for a dismissal, whose scope has no target.
     pub target: Option<&'a str>,
+    /// An automatic replay looks for newer records however long that takes.
+    pub is_automatic: bool,
 }
 
 /// The state of Kafka that a preview is planned from.
@@ -149,7 +151,7 @@ pub async fn observe(
     backlogs: &Backlogs,
     queue: &Queue,
 ) -> Result<PreviewObservation, ScanError> {
-    let Request { mut scope, matcher, bounds, target, settling_group } = request;
+    let Request { mut scope, matcher, bounds, target, settling_group, is_automatic } = request;
     let admin = scope.admin;
     let services = queue.services();
     let cluster = admin.cluster().await?;
@@ -175,11 +177,10 @@ pub async fn observe(
         backlogs.count_within(queue, COUNT_TIMEOUT).await.map(|open| other_messages(&open, &scan))
     };
     let targets = targets(&scope, &scan);
+    let search = if is_automatic { Search::AllCompacted(&targets) } else { Search::Compacted(&targets) };
     let superseded = match skipped {
         Some(skipped) => skipped,
-        None => {
-            scan.keys.messages.superseded(scope.settings, &topics, &past.lineage, Search::Compacted(&targets)).await?
-        }
+        None => scan.keys.messages.superseded(scope.settings, &topics, &past.lineage, search).await?,
     };
     let readers = if targets.is_empty() { Vec::new() } else { admin.readers(&targets).await? };
     let partitions = partitions(&topics, &targets);

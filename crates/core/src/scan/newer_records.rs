@@ -40,6 +40,8 @@ struct Keyed {
 pub enum Search<'a> {
     /// Checks the compacted ones among these topics, within a budget.
     Compacted(&'a BTreeSet<String>),
+    /// Reads the compacted ones among these topics to their ends.
+    AllCompacted(&'a BTreeSet<String>),
     /// Reads every source to its end.
     Full,
 }
@@ -111,7 +113,7 @@ impl KeyedMessages {
         let mut is_complete = true;
         for (partition, messages) in &self.by_partition {
             let Some(topic) = topics.get(&partition.topic) else { continue };
-            if let Search::Compacted(names) = search
+            if let Search::Compacted(names) | Search::AllCompacted(names) = search
                 && !(topic.is_compacted() && names.contains(&partition.topic))
             {
                 continue;

@@ -89,8 +89,15 @@ impl Controller {
     ) -> Result<(PreviewObservation, PreviewPlan), StartError> {
         let replay = &start::qualified_name(object);
         let running = self.runs.running_on(&queue.cluster_id, &queue.dead_letter_topic);
-        let scan =
-            PreviewScan { context: &self.context, queue, replay, spec, purpose, running_replay: running.as_deref() };
+        let scan = PreviewScan {
+            context: &self.context,
+            queue,
+            replay,
+            spec,
+            purpose,
+            running_replay: running.as_deref(),
+            is_automatic: object.auto_replay_run().is_some(),
+        };
         let is_starting = spec.action != ReplayAction::Preview && !spec.suspend && !self.runs.is_stopping();
         // The slot is held until the scan ends.
         if is_starting

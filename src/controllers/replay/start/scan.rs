@@ -37,6 +37,7 @@ pub struct PreviewScan<'a> {
     pub purpose: Purpose<'a>,
     /// The replay that is running on the same dead-letter topic.
     pub running_replay: Option<&'a str>,
+    pub is_automatic: bool,
 }
 
 impl PreviewScan<'_> {
@@ -110,6 +111,7 @@ impl PreviewScan<'_> {
             bounds: earlier.map(|preview| preview.bounds.iter().map(span).collect()),
             target,
             settling_group: spec.target.as_ref().and_then(|target| target.settling_group()),
+            is_automatic: self.is_automatic,
         };
         let mut observed = observe::observe(request, &context.backlogs, queue).await?;
         edit::try_on_selection(context, queue, spec, send, &mut observed).boxed().await?;
@@ -120,6 +122,7 @@ impl PreviewScan<'_> {
             earlier,
             replaces_earlier: matches!(self.purpose, Purpose::Refresh(_)),
             running_replay: self.running_replay,
+            is_automatic: self.is_automatic,
         };
         let mut planned = plan::plan(&input, &observed)?;
         planned.preview.left_out = left_out::record(&observed.scan);

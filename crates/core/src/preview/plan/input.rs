@@ -15,6 +15,8 @@ pub struct PreviewRequest<'a> {
     pub replaces_earlier: bool,
     /// The replay that is running on the same dead-letter topic, if any.
     pub running_replay: Option<&'a str>,
+    /// Whether automatic replay asked for the preview, so that no user reads its warnings.
+    pub is_automatic: bool,
 }
 
 impl PreviewRequest<'_> {

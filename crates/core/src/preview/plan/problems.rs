@@ -50,7 +50,7 @@ const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 17] = [
 ];
 
 /// Rules for problems with the replay as a whole. They run only if at least one message is selected.
-const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 33] = [
+const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 34] = [
     safety::target_is_dead_letter_topic,
     readers::other_readers,
     groups::dead_letters_would_be_lost,
@@ -65,6 +65,7 @@ const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 33] = [
     safety::cluster_not_ready,
     safety::not_fenceable,
     safety::ledger_unwritable,
+    safety::newer_records_unknown,
     warnings::already_replayed,
     warnings::received_since,
     warnings::headers_lost,
@@ -109,7 +110,7 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
     let mut problems = Vec::new();
     for MessageProblem { mut problem, .. } in message_problems {
         if skips {
-            problem.blocking = false;
+            problem = as_skipped(&problem);
         } else if can_skip {
             let description = format!("replay the {sendable} that can be sent");
             problem = problem.with_remedy(Remedy::set(description, [SpecField::OnUnsendable.to("Skip")]));
@@ -121,6 +122,17 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
     }
     problems.extend(replay_problems);
     Evaluation { problems, skipped: if skips { unsendable } else { always_skipped }, sendable }
+}
+
+/// Turns a problem into a warning, without the remedies that would only leave its messages out in another way.
+fn as_skipped(problem: &Problem) -> Problem {
+    let mut warning = Problem::new(problem.type_, problem.messages, problem.cause());
+    for remedy in &problem.remedies {
+        if !remedy.settings.iter().any(|setting| setting.field == SpecField::ExcludeOffsets) {
+            warning = warning.with_remedy(remedy.clone());
+        }
+    }
+    Problem { blocking: false, subtype: problem.subtype.clone(), ..warning }
 }
 
 /// The dead letters that are skipped whatever `onUnsendable` says.

@@ -10,13 +10,24 @@ use serde_json::Value;
 
 /// Plans a preview for a minimal spec with the given fields added.
 fn planned(overrides: &Value, observed: &PreviewObservation) -> PreviewPlan {
+    planned_for(false, overrides, observed)
+}
+
+fn planned_for(is_automatic: bool, overrides: &Value, observed: &PreviewObservation) -> PreviewPlan {
     let mut spec = json!({"dlqRef": {"name": "orders"}});
     overrides.as_object().into_iter().flatten().for_each(|(name, value)| spec[name] = value.clone());
     let spec: api::DLQReplaySpec = serde_json::from_value(spec).expect("a spec");
     let group = "orders";
     let now = Timestamp::UNIX_EPOCH;
-    let request =
-        PreviewRequest { spec: &spec, group, now, earlier: None, replaces_earlier: false, running_replay: None };
+    let request = PreviewRequest {
+        spec: &spec,
+        group,
+        now,
+        earlier: None,
+        replaces_earlier: false,
+        running_replay: None,
+        is_automatic,
+    };
     plan(&request, observed).expect("a plan")
 }
 
@@ -162,4 +173,24 @@ fn batch_limit_applies_if_any_share_group_reads_target() {
     });
     assert_eq!(batch_limit(&other_target, &observed), Some(900));
     assert_eq!([100, 4000].map(max_batch_per_partition), [45, 900]);
+}
+
+#[test]
+fn only_a_user_may_overwrite_a_newer_value() {
+    let changes: [fn(&mut PreviewObservation); 3] = [
+        |observed| observed.superseded.dead_letters = sets(0..1),
+        |observed| observed.superseded.is_incomplete = true,
+        |observed| observed.scan.payloads.embedded_by_topic = [("orders".into(), 1)].into(),
+    ];
+    let is_blocked = |is_automatic, observed: &PreviewObservation| {
+        problem(&planned_for(is_automatic, &json!({}), observed), ProblemType::NewerRecordSameKey)
+            .is_some_and(|found| found.blocking)
+    };
+    for (row, change) in changes.into_iter().enumerate() {
+        let mut observed = samples::observed(&[("orders", 0..5)]);
+        observed.topics.insert("orders".into(), samples::topic_info("orders", 0..100, &[(config::CLEANUP, "compact")]));
+        assert!(!is_blocked(true, &observed), "a compacted topic alone is no reason");
+        change(&mut observed);
+        assert_eq!((is_blocked(true, &observed), is_blocked(false, &observed)), (true, false), "{row}");
+    }
 }

@@ -94,7 +94,11 @@ pub(super) fn internal_topic(input: &RuleInput<'_>) -> Vec<MessageProblem> {
                 "{} is an internal topic of Kafka Streams. Its records are intermediate results, and their input is unknown. Produce the input again yourself, then dismiss the messages",
                 target.topic
             );
-            problems.push(for_target(input, ProblemType::TargetMissing, target, cause).with_subtype("InternalTopic"));
+            problems.push(
+                for_target(input, ProblemType::TargetMissing, target, cause)
+                    .with_subtype("InternalTopic")
+                    .with_exclusion(),
+            );
         }
     }
     problems

@@ -1,27 +1,23 @@
 //! Problems with an edit, or with the lack of one.
 
 use super::rule::{MessageProblem, RuleInput, problem};
-use crate::api::Remedy;
 use crate::api::text::pluralize;
 use crate::api::{Action, Problem, ProblemType};
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{Start, StartedReplay};
 use crate::preview::plan::input::target_topic;
 
-fn unsendable(
-    subtype: &str,
-    dead_letters: &PartitionSets,
-    remedy: &str,
-    cause: impl FnOnce(u64) -> String,
-) -> Vec<MessageProblem> {
+fn unsendable(subtype: &str, dead_letters: &PartitionSets, cause: impl FnOnce(u64) -> String) -> Vec<MessageProblem> {
     let found = MessageProblem::new(ProblemType::PayloadUnavailable, dead_letters, cause);
-    Vec::from_iter(found.map(|found| found.with_subtype(subtype).with_remedy(Remedy::manual(remedy)).with_exclusion()))
+    Vec::from_iter(found.map(|found| found.with_subtype(subtype).with_exclusion()))
 }
 
 pub(super) fn edit_failed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let Some(edit) = &input.observed.scan.edit else { return Vec::new() };
     let found = MessageProblem::new(ProblemType::PayloadUnavailable, &edit.failed, |count| {
-        format!("{count} message<|s> cannot be edited, and <is|are> never sent unedited")
+        format!(
+            "{count} message<|s> cannot be edited, and <is|are> never sent unedited. Correct the edit, or replace <its|each> whole value"
+        )
     });
     let Some(mut found) = found else { return Vec::new() };
     // The cause is added separately, because it may contain the markup of plurals.
@@ -29,8 +25,7 @@ pub(super) fn edit_failed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         let label = if edit.causes.len() > 1 { "One cause" } else { "The cause" };
         found.problem.message += &format!(". {label}: {}", cause.replace("; ", ", "));
     }
-    let correct = Remedy::manual("correct the edit, or replace <its|each> whole value");
-    vec![found.with_subtype("EditFailed").with_remedy(correct).with_exclusion()]
+    vec![found.with_subtype("EditFailed").with_exclusion()]
 }
 
 /// An edit that changes nothing usually has a mistyped path or header name.
@@ -94,9 +89,11 @@ pub(super) fn remainder_has_other_edit(input: &RuleInput<'_>) -> Vec<MessageProb
         return Vec::new();
     };
     let unsent = intersection(&input.observed.scan.selected, &start.selected);
-    let remedy = "state the same edit, or select <it|them> from the whole queue instead of as a remainder";
-    unsendable("EditMismatch", &unsent, remedy, |count| {
-        format!("{} was to send {count} of these messages with an edit, which a remainder does not inherit", start.name)
+    unsendable("EditMismatch", &unsent, |count| {
+        format!(
+            "{} was to send {count} of these messages with an edit, which a remainder does not inherit. State the same edit, or select <it|them> from the whole queue instead of as a remainder",
+            start.name
+        )
     })
 }
 
@@ -111,9 +108,9 @@ pub(super) fn other_version_sent(input: &RuleInput<'_>) -> Vec<MessageProblem> {
             dead_letters.add(&sent_differently(input, &replay));
         }
     }
-    unsendable("OtherVersionSent", &dead_letters, "state the same edit as then", |count| {
+    unsendable("OtherVersionSent", &dead_letters, |count| {
         format!(
-            "{count} <message was|messages were> sent before with a different edit or none, and an original and its edit are never both sent"
+            "{count} <message was|messages were> sent before with a different edit or none, and an original and its edit are never both sent. State the same edit as then"
         )
     })
 }

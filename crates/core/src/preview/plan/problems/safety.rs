@@ -67,3 +67,31 @@ pub(super) fn not_fenceable(input: &RuleInput<'_>) -> Vec<Problem> {
     ));
     vec![Problem { blocking: false, ..warning }]
 }
+
+/// Only a user can decide to send a message that may replace a newer value in a compacted topic.
+pub(super) fn newer_records_unknown(input: &RuleInput<'_>) -> Vec<Problem> {
+    let observed = input.observed;
+    if !input.request.is_automatic || !observed.superseded.dead_letters.is_empty() {
+        return Vec::new();
+    }
+    let mut problems = Vec::new();
+    for target in input.targets {
+        if !observed.topics.get(&target.topic).is_some_and(|topic| topic.is_compacted()) {
+            continue;
+        }
+        // A tombstone removes the original, and later disappears itself.
+        let reason = if observed.scan.payloads.embedded_by_topic.contains_key(&target.topic) {
+            "the originals of some messages are gone, so their keys may have been updated or deleted"
+        } else if observed.superseded.is_incomplete {
+            "not every message could be checked for a newer record with the same key"
+        } else {
+            continue;
+        };
+        let message = format!("{} is compacted, and {reason}", target.topic);
+        problems.push(Problem {
+            blocking: true,
+            ..Problem::new(ProblemType::NewerRecordSameKey, target.messages, message)
+        });
+    }
+    problems
+}

@@ -223,7 +223,7 @@ pub(super) fn timestamps_implausible(input: &RuleInput<'_>) -> Vec<Problem> {
     })
 }
 
-/// Blocks if the user asked to skip superseded messages and not all could be checked.
+/// Blocks an automatic replay, and one that skips superseded messages if not all could be checked.
 pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<Problem> {
     let superseded = &input.observed.superseded;
     let skips = input.request.spec.selection.as_ref().is_some_and(|selection| selection.skip_superseded);
@@ -246,8 +246,11 @@ pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<Problem> {
         }
         let cause =
             format!("{found}. The source topic is compacted, so a replayed record would overwrite the newer value");
-        problem(ProblemType::NewerRecordSameKey, count, pluralize(count, &cause))
-            .with_remedy(Remedy::set("leave out superseded messages", [SpecField::SkipSuperseded.to(true)]))
+        Problem {
+            blocking: input.request.is_automatic,
+            ..problem(ProblemType::NewerRecordSameKey, count, pluralize(count, &cause))
+        }
+        .with_remedy(Remedy::set("leave out superseded messages", [SpecField::SkipSuperseded.to(true)]))
     })
 }
 
