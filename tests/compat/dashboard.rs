@@ -1,18 +1,19 @@
 //! Sends the requests recorded in routes.tsv to the dashboard, and checks their status codes and effects.
 
 use super::plugin::current_plugin;
-use super::{C4CC839, assert_preserved};
-use crate::support::{Cluster, Scenario, free_port, until};
+use super::queue::Queue;
+use super::{C4CC839, CONSUMER_GROUP, R1A606706, Release, assert_preserved};
+use crate::support::{Cluster, free_port, until};
 use serde_json::json;
 use std::process::Stdio;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::process::Child;
 
 /// The DLQReplay that the requests act on.
 const REPLAY: &str = "web";
 
-struct Dashboard {
+pub struct Dashboard {
     port: u16,
     cookie: String,
     log: tempfile::NamedTempFile,
@@ -31,31 +32,45 @@ impl Dashboard {
         Self { port, cookie: String::new(), log, _process: process }
     }
 
-    /// Follows the one-time link that a local dashboard prints, and keeps the session cookie.
-    async fn enter(&mut self) {
+    /// Starts a local dashboard, follows the one-time link that it prints, and keeps the session cookie.
+    pub async fn local(namespace: &str) -> Self {
+        let mut dashboard = Self::start(namespace, &[]).await;
         let link = async || {
-            let log = std::fs::read_to_string(self.log.path()).expect("the log");
+            let log = std::fs::read_to_string(dashboard.log.path()).expect("the log");
             let start = log.find("/enter?key=")?;
             log[start..].split_once(char::is_whitespace).map(|(link, _)| link.to_owned())
         };
         let link = until("the sign-in link", link, Option::is_some).await.expect("a link");
-        let head = self.request("GET", &link, "").await;
+        let head = dashboard.request("GET", &link, "").await;
         let cookie = head.iter().find_map(|line| line.strip_prefix("set-cookie: ")).expect("a session cookie");
-        self.cookie = cookie.split(';').next().expect("its value").into();
+        dashboard.cookie = cookie.split(';').next().expect("its value").into();
+        dashboard
     }
 
-    /// Returns the status line and headers. It skips the body because the event stream never ends.
-    async fn request(&self, method: &str, path: &str, form: &str) -> Vec<String> {
+    async fn send(&self, method: &str, path: &str, form: &str) -> TcpStream {
         let host = format!("127.0.0.1:{}", self.port);
         let request = format!(
             "{method} {path} HTTP/1.1\r\nHost: {host}\r\nOrigin: http://{host}\r\nCookie: {}\r\n\
-             Content-Length: {}\r\n\r\n{form}",
+             Connection: close\r\nContent-Length: {}\r\n\r\n{form}",
             self.cookie,
             form.len()
         );
         let mut stream = TcpStream::connect(&host).await.expect("a connection");
         stream.write_all(request.as_bytes()).await.expect("the request is sent");
-        let mut lines = BufReader::new(stream).lines();
+        stream
+    }
+
+    /// Returns the whole response to a GET request, which must succeed.
+    pub async fn page(&self, path: &str) -> String {
+        let mut response = String::new();
+        self.send("GET", path, "").await.read_to_string(&mut response).await.expect("a response");
+        assert!(response.starts_with("HTTP/1.1 200"), "{path}: {response}");
+        response
+    }
+
+    /// Returns the status line and headers. It skips the body because the event stream never ends.
+    async fn request(&self, method: &str, path: &str, form: &str) -> Vec<String> {
+        let mut lines = BufReader::new(self.send(method, path, form).await).lines();
         let mut head = Vec::new();
         while let Some(line) = lines.next_line().await.expect("a response") {
             if line.is_empty() {
@@ -67,12 +82,14 @@ impl Dashboard {
     }
 }
 
-pub async fn assert_routes_preserved(scenario: &Scenario) {
-    let mut local = Dashboard::start(&scenario.namespace, &[]).await;
-    local.enter().await;
+async fn assert_routes_preserved(release: Release) {
+    let queue = Queue::start(&release.name("compat-routes"), release.queue_kind()).await;
+    queue.fill(60, 60).await;
+    let scenario = &queue.scenario;
+    let local = Dashboard::local(&scenario.namespace).await;
     let shared = Dashboard::start(&scenario.namespace, &["--shared", "--address", "127.0.0.1"]).await;
 
-    scenario.create_replay(REPLAY, json!({"selection": {"includeReplayed": true}, "messagesPerSecond": 1})).await;
+    queue.create_replay(REPLAY, json!({"selection": {"includeReplayed": true}, "messagesPerSecond": 1})).await;
     let token = scenario.until_previewed(REPLAY).await.token;
     let uid = scenario.replay(REPLAY).await.metadata.uid.expect("a UID");
     let fill_in = |text: &str| {
@@ -80,9 +97,13 @@ pub async fn assert_routes_preserved(scenario: &Scenario) {
         text.replace("{uid}", &uid).replace("{token}", &token)
     };
 
-    for row in C4CC839.rows("routes.tsv") {
+    for row in release.rows("routes.tsv") {
         let [mode, method, path, form, status, expected_spec] = &row[..] else { panic!("{row:?} needs six cells") };
         let dashboard = if mode == "shared" { &shared } else { &local };
+        // The rest of a replay can be filtered only if it had started.
+        if form == "do=cancel" {
+            scenario.until_sent(REPLAY, 1).await;
+        }
         if path.contains("/rest?") {
             scenario.until_finished(REPLAY).await;
         }
@@ -93,6 +114,21 @@ pub async fn assert_routes_preserved(scenario: &Scenario) {
         let redirect = head.iter().find_map(|line| line.strip_prefix("hx-redirect: "));
         let replay = redirect.and_then(|address| address.split(['/', '?']).nth(3)).unwrap_or(REPLAY);
         let spec = json!(scenario.replay(replay).await.spec);
-        assert_preserved(&serde_json::from_str(expected_spec).expect("JSON"), &spec, &format!("{path} spec"));
+        assert_preserved(&serde_json::from_str(&fill_in(expected_spec)).expect("JSON"), &spec, &format!("{path} spec"));
     }
+}
+
+#[tokio::test]
+async fn routes_of_c4cc839_are_preserved() {
+    assert_routes_preserved(C4CC839).await;
+}
+
+#[tokio::test]
+async fn routes_of_1a606706_are_preserved() {
+    assert_routes_preserved(R1A606706).await;
+}
+
+#[tokio::test]
+async fn routes_of_a_consumer_group_are_preserved() {
+    assert_routes_preserved(CONSUMER_GROUP).await;
 }

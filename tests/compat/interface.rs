@@ -1,7 +1,7 @@
 //! Manifests, chart values, flags, alerts and runbooks written for a released version keep working.
 
 use super::plugin::current_plugin;
-use super::{C4CC839, RELEASES, assert_preserved};
+use super::{C4CC839, R1A606706, RELEASES, assert_preserved};
 use crate::install::chart::{chart, documents};
 use crate::support::{Cluster, Scenario, accept, message, reason, until};
 use redrive::api::{self, DlqReason, ProblemType, outcome::Reason};
@@ -46,7 +46,7 @@ fn crd_fields_are_backward_compatible() {
 /// A changed name or selector would make `helm upgrade` fail or start a second leader.
 #[tokio::test]
 async fn chart_values_render_the_same_objects() {
-    for (release, file) in RELEASES.into_iter().zip(["deployment.yaml", "rendered.yaml"]) {
+    for (release, file) in RELEASES.into_iter().zip(["deployment.yaml", "rendered.yaml", "rendered.yaml"]) {
         let template = ["template", "dead", &chart(), "-f", &release.path("values.yaml")];
         let rendered = documents(&Cluster::shared().await.helm(&template).await.expect("the values are accepted"));
         for old in documents(&release.read(file)) {
@@ -70,7 +70,7 @@ fn run_with_help(command_line: &str) -> Output {
 
 #[test]
 fn commands_and_flags_are_accepted() {
-    for command_line in C4CC839.read("commands.txt").lines() {
+    for command_line in [C4CC839, R1A606706].map(|release| release.read("commands.txt")).concat().lines() {
         let output = run_with_help(command_line);
         assert!(output.status.success(), "{command_line}: {}", String::from_utf8_lossy(&output.stderr));
     }
@@ -91,7 +91,7 @@ fn operator_flags_keep_their_variables_and_defaults() {
     }
 }
 
-/// These are the names of fe5cb2a. released_api.rs checks those of c4cc839.
+/// These are the names of fe5cb2a. The programs that use `redrive-api` check those of later releases.
 #[test]
 fn reasons_and_annotations_keep_their_names() {
     macro_rules! assert_named {
@@ -118,6 +118,16 @@ fn reasons_and_annotations_keep_their_names() {
         annotations.map(|name| format!("redrive.dev/{name}")),
         [api::ACCEPT_CLUSTER, api::ACCEPT_LEDGER, api::ORPHAN, api::REPLAY_REQUESTED_BY]
     );
+}
+
+/// `redrive-api` does not export these names, and some take a rare failure to provoke. This catches a rename, but not a
+/// name that is used in the wrong place.
+#[test]
+fn operator_contains_released_names() {
+    let operator = std::fs::read(env!("CARGO_BIN_EXE_redrive")).expect("the operator");
+    for row in R1A606706.rows("literals.tsv") {
+        assert!(memchr::memmem::find(&operator, row[1].as_bytes()).is_some(), "the {} {} is gone", row[0], row[1]);
+    }
 }
 
 #[tokio::test]

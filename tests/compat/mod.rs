@@ -2,22 +2,43 @@
 
 mod dashboard;
 mod interface;
+mod mixed_versions;
 mod plugin;
+mod queue;
 #[rustfmt::skip]
 mod released_api;
+#[rustfmt::skip]
+#[path = "fixtures/1a606706/api.rs"]
+mod released_api_1a606706;
 mod stored;
 
+use redrive::api::QueueKind;
 use serde_json::Value;
 
-/// A released version, named after its commit and its fixture directory.
+/// A fixture directory, named after the released commit. Each subdirectory holds a further queue of that release.
 #[derive(Clone, Copy, Debug)]
 struct Release(&'static str);
 
 const FE5CB2A: Release = Release("fe5cb2a");
 const C4CC839: Release = Release("c4cc839");
-const RELEASES: [Release; 2] = [FE5CB2A, C4CC839];
+const R1A606706: Release = Release("1a606706");
+const RELEASES: [Release; 3] = [FE5CB2A, C4CC839, R1A606706];
+
+const AUTOMATIC: Release = Release("1a606706/automatic");
+const CONSUMER_GROUP: Release = Release("1a606706/consumer-group");
+const EDITS: Release = Release("1a606706/edits");
+const EXPIRED: Release = Release("1a606706/expired");
 
 impl Release {
+    fn queue_kind(self) -> QueueKind {
+        if self.0.ends_with("/consumer-group") { QueueKind::ConsumerGroupDLQ } else { QueueKind::ShareGroupDLQ }
+    }
+
+    /// Returns a name for a namespace or topic that is unique to this directory.
+    fn name(self, prefix: &str) -> String {
+        format!("{prefix}-{}", self.0.replace('/', "-"))
+    }
+
     fn path(self, file: &str) -> String {
         format!("{}/tests/compat/fixtures/{}/{file}", env!("CARGO_MANIFEST_DIR"), self.0)
     }

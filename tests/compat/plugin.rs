@@ -1,8 +1,9 @@
-//! Runs the plugin session recorded in plugin.tsv, and compares exit codes and the shape of the JSON output.
+//! Runs the plugin session recorded in plugin.tsv, and compares exit codes, reasons and the shape of the JSON output.
 
-use super::{C4CC839, dashboard};
+use super::queue::Queue;
+use super::{C4CC839, CONSUMER_GROUP, R1A606706, Release};
 use crate::query::run_query;
-use crate::support::{Cluster, Scenario, WAIT_TIMEOUT, accept_except, cache, until};
+use crate::support::{Cluster, Scenario, WAIT_TIMEOUT, cache, until};
 use redrive::api::dlq_query::SentQuestion;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -11,40 +12,44 @@ use std::process::{Output, Stdio};
 use std::time::Instant;
 
 const DEAD_LETTERS: usize = 60;
+/// The plugin's exit code.
+const MESSAGES_RETURNED: i32 = 2;
 
 pub fn current_plugin() -> PathBuf {
     let built = Path::new(env!("CARGO_BIN_EXE_redrive")).with_file_name("kubectl-redrive");
     std::env::var_os("REDRIVE_PLUGIN").map_or(built, PathBuf::from)
 }
 
-/// Creates the queue that the session expects. The consumer rejects only the first replayed record.
-async fn create_queue(name: &str) -> Scenario {
-    let scenario = Scenario::with_one_partition(name, DEAD_LETTERS).await;
-    scenario.start_consumer(accept_except(&DEAD_LETTERS.to_string(), "REJECT")).await;
-    let status = async || json!(scenario.dlqs().get(name).await.expect("the queue").status);
-    until("the backlog count", status, |status| status["backlog"]["notReplayed"] == DEAD_LETTERS).await;
-    scenario
-}
-
-/// Runs plugin commands, and fills in `{queue}`, `{replay}` and `{token}` from the last DLQReplay printed.
-struct Session<'a> {
-    plugin: &'a Path,
-    queue: &'a str,
+/// Runs plugin commands, and fills in `{queue}`, `{replay}` and `{token}` from the last DLQReplay printed as JSON.
+pub struct Session {
+    plugin: PathBuf,
+    queue: String,
     last_replay: Value,
+    dir: tempfile::TempDir,
 }
 
-impl<'a> Session<'a> {
-    fn new(plugin: &'a Path, queue: &'a str) -> Self {
-        Self { plugin, queue, last_replay: Value::Null }
+impl Session {
+    pub fn new(plugin: PathBuf, queue: &str) -> Self {
+        let dir = tempfile::tempdir().expect("a directory");
+        std::fs::write(dir.path().join("value.json"), r#"{"currency":"USD","id":19}"#).expect("a value for `edit`");
+        Self { plugin, queue: queue.into(), last_replay: Value::Null, dir }
     }
 
-    async fn run(&mut self, arguments: &str) -> (Output, Value) {
-        let replay = self.last_replay["metadata"]["name"].as_str().unwrap_or_default();
+    pub fn replay(&self) -> &str {
+        self.last_replay["metadata"]["name"].as_str().unwrap_or_default()
+    }
+
+    pub async fn run(&self, arguments: &str) -> Output {
         let token = self.last_replay["status"]["preview"]["token"].as_str().unwrap_or_default();
-        let arguments = arguments.replace("{queue}", self.queue).replace("{replay}", replay).replace("{token}", token);
-        let mut command = Cluster::shared().await.user_command(self.plugin);
-        command.args(["-n", self.queue, "-o", "json"]).args(arguments.split(' ')).stdin(Stdio::null());
-        let output = command.output().await.expect("the plugin runs");
+        let arguments =
+            arguments.replace("{queue}", &self.queue).replace("{replay}", self.replay()).replace("{token}", token);
+        let mut command = Cluster::shared().await.user_command(&self.plugin);
+        command.args(["-n", &self.queue]).args(arguments.split(' ')).current_dir(&self.dir).stdin(Stdio::null());
+        command.output().await.expect("the plugin runs")
+    }
+
+    pub async fn run_json(&mut self, arguments: &str) -> (Output, Value) {
+        let output = self.run(&format!("-o json {arguments}")).await;
         let printed: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
         if printed["kind"] == "DLQReplay" {
             self.last_replay = printed.clone();
@@ -68,28 +73,60 @@ fn shape(value: &Value, path: &str) -> BTreeSet<String> {
     BTreeSet::from([format!("{path}:{json_type}")])
 }
 
-async fn assert_session_matches(plugin: &Path, scenario: &Scenario) {
-    let shapes: Value = serde_json::from_str(&C4CC839.read("plugin-output.json")).expect("JSON");
-    let mut session = Session::new(plugin, &scenario.name);
-    for row in C4CC839.rows("plugin.tsv") {
-        let (mut output, mut printed) = session.run(&row[0]).await;
-        // The queue list gives up on the cause after three seconds, which a busy machine can exceed.
+/// Lists the reason of a DLQReplay and its problems, each as `Type` or `Type/Subtype`.
+fn reason_and_problems(replay: &Value) -> Vec<String> {
+    let items = |pointer| replay.pointer(pointer).and_then(Value::as_array).into_iter().flatten();
+    let succeeded = items("/status/conditions").filter(|condition| condition["type"] == "Succeeded");
+    let mut names: Vec<_> = succeeded.filter_map(|condition| condition["reason"].as_str()).map(String::from).collect();
+    for problem in items("/status/preview/problems") {
+        let parts: Vec<_> = ["type", "subtype"].iter().filter_map(|field| problem[field].as_str()).collect();
+        names.push(parts.join("/"));
+    }
+    names
+}
+
+/// The queue list gives up on the cause after three seconds, which a busy machine can exceed.
+fn lacks_cause(list: &Value) -> bool {
+    let queue = &list["items"][0];
+    queue.get("queue").is_some_and(Value::is_object) && queue["mainCause"].is_null() && queue["mainException"].is_null()
+}
+
+async fn assert_commands_match(release: Release, queue: &Queue, mut session: Session) {
+    let shapes: Value = serde_json::from_str(&release.read("plugin-output.json")).expect("JSON");
+    for row in release.rows("plugin.tsv") {
+        let (mut output, mut printed) = session.run_json(&row[0]).await;
         let deadline = Instant::now() + WAIT_TIMEOUT;
-        while printed["items"][0].get("mainCause").is_some_and(Value::is_null) && Instant::now() < deadline {
-            (output, printed) = session.run(&row[0]).await;
+        while lacks_cause(&printed) && Instant::now() < deadline {
+            (output, printed) = session.run_json(&row[0]).await;
         }
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), row[1].parse().ok(), "{}: {stderr}", row[0]);
-        let Some(shape_name) = row.get(2) else { continue };
+        if output.status.code() == Some(MESSAGES_RETURNED) {
+            queue.until_committed().await;
+        }
+        let names = reason_and_problems(&printed);
+        for name in row.get(3).into_iter().flat_map(|names| names.split(' ')) {
+            assert!(names.iter().any(|actual| actual == name), "{} reports {names:?}, without {name}", row[0]);
+        }
+        let Some(shape_name) = row.get(2).filter(|name| !name.is_empty()) else { continue };
         let mut expected: BTreeSet<String> = serde_json::from_value(shapes[shape_name].clone()).expect("a shape");
         let actual = shape(&printed, "");
-        // `rest` prints the DLQReplay that it created, which selects by `remainderOf` where the released one listed offsets.
+        // `rest` prints the DLQReplay that it created, which selects by `remainderOf` where that of c4cc839 listed offsets.
         if actual.contains(".spec.selection.remainderOf:string") {
             expected.retain(|path| !path.starts_with(".spec.selection.offsets[]"));
         }
         let missing: Vec<_> = expected.difference(&actual).collect();
         assert!(missing.is_empty(), "{} no longer prints {missing:?}: {printed:#}", row[0]);
     }
+}
+
+/// Runs the session on a new queue, whose consumer fails on the first replayed record.
+async fn assert_session_matches(release: Release, plugin: PathBuf, prefix: &str) -> Scenario {
+    let name = release.name(prefix);
+    let queue = Queue::start(&name, release.queue_kind()).await;
+    queue.fill(DEAD_LETTERS, DEAD_LETTERS).await;
+    queue.with_one_failure(assert_commands_match(release, &queue, Session::new(plugin, &name))).await;
+    let scenario = queue.scenario;
 
     // The session dismisses offsets 10 to 12 and replays every other dead letter once, including the returned one.
     let records = scenario.clients.read(&scenario.name, "read_committed").await;
@@ -99,6 +136,7 @@ async fn assert_session_matches(plugin: &Path, scenario: &Scenario) {
     let mut expected: Vec<_> = offsets.map(|offset| format!("{}-0@{offset}", scenario.dead_letter_topic())).collect();
     expected.sort();
     assert_eq!(replayed, expected);
+    scenario
 }
 
 /// Lists the operator's metric series, the Event reasons and the record headers, each with a prefix for its kind.
@@ -121,27 +159,42 @@ async fn observed_names(scenario: &Scenario) -> BTreeSet<String> {
     names
 }
 
-/// One test covers all of these because each depends on the replays that the session runs.
-#[tokio::test]
-async fn plugin_output_metrics_events_and_dashboard_routes_are_preserved() {
-    let scenario = create_queue("compat-current-plugin").await;
-    assert_session_matches(&current_plugin(), &scenario).await;
+pub async fn until_names_appear(release: Release, scenario: &Scenario) {
+    let expected: BTreeSet<_> = release.read("names.txt").lines().map(String::from).collect();
+    let missing = async || &expected - &observed_names(scenario).await;
+    until("every released metric, Event reason and header", missing, BTreeSet::is_empty).await;
+}
 
-    // The released plugin's `rest` made this query, which the current one leaves to other clients.
+#[tokio::test]
+async fn output_metrics_and_events_of_c4cc839_are_preserved() {
+    let scenario = assert_session_matches(C4CC839, current_plugin(), "compat-current").await;
+
+    // That plugin's `rest` made this query, which the current one leaves to other clients.
     let replays = scenario.replays().list(&Default::default()).await.expect("the DLQReplays").items;
     let started = replays.iter().find(|replay| replay.status.as_ref().is_some_and(|status| !status.sent.is_empty()));
     run_query::<SentQuestion>(&scenario, json!({"replay": started.expect("a replay").metadata.name})).await;
 
-    let expected: BTreeSet<_> = C4CC839.read("names.txt").lines().map(String::from).collect();
-    let missing = async || &expected - &observed_names(&scenario).await;
-    until("every released metric, Event reason and header", missing, BTreeSet::is_empty).await;
-
-    dashboard::assert_routes_preserved(&scenario).await;
+    until_names_appear(C4CC839, &scenario).await;
 }
 
 #[tokio::test]
-async fn released_plugin_works_with_current_operator() {
-    let plugin = cache("released").join("kubectl-redrive");
-    let scenario = create_queue("compat-released-plugin").await;
-    assert_session_matches(&plugin, &scenario).await;
+async fn output_metrics_and_events_of_1a606706_are_preserved() {
+    let scenario = assert_session_matches(R1A606706, current_plugin(), "compat-current").await;
+    until_names_appear(R1A606706, &scenario).await;
+}
+
+#[tokio::test]
+async fn output_metrics_and_events_of_a_consumer_group_are_preserved() {
+    let scenario = assert_session_matches(CONSUMER_GROUP, current_plugin(), "compat-current").await;
+    until_names_appear(CONSUMER_GROUP, &scenario).await;
+}
+
+#[tokio::test]
+async fn released_plugin_works_with_current_operator_for_a_share_group() {
+    assert_session_matches(R1A606706, cache("released").join("kubectl-redrive"), "compat-old").await;
+}
+
+#[tokio::test]
+async fn released_plugin_works_with_current_operator_for_a_consumer_group() {
+    assert_session_matches(CONSUMER_GROUP, cache("released").join("kubectl-redrive"), "compat-old").await;
 }

@@ -1,20 +1,26 @@
 //! Objects and ledger entries that a released version stored are still read completely and with the same meaning.
 
-use super::{C4CC839, FE5CB2A, RELEASES, Release, assert_preserved};
-use crate::query::run_query;
+use super::plugin::until_names_appear;
+use super::queue::{Queue, order};
+use super::{
+    AUTOMATIC, C4CC839, CONSUMER_GROUP, EDITS, EXPIRED, FE5CB2A, R1A606706, RELEASES, Release, assert_preserved,
+};
+use crate::query::{round_trip, run_query};
 use crate::support::{Cluster, Kafka, Operator, Scenario, accept, base64, dead_letter_headers, message, reason, until};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use redrive::api::dlq_query::MessagesQuestion;
-use redrive::api::{DLQQuery, DLQReplay, ShareGroupDLQ};
+use redrive::api::{ConsumerGroupDLQ, DLQQuery, DLQReplay, PartitionRanges, QueueKind, ShareGroupDLQ};
 use redrive::kafka::TopicId;
 use redrive::kafka::admin::Admin;
-use redrive::kafka::offset_set::{PartitionSets, by_partition};
-use redrive::ledger::{HistoryCache, Ledger, LedgerSpec, LedgerSummary};
+use redrive::kafka::offset_set::PartitionSets;
+use redrive::ledger::{History, HistoryCache, Ledger, LedgerSpec, LedgerSummary};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-/// Where a ShareGroupDLQ's status has the IDs of its dead-letter topic, its source topic and the ledger.
+/// Where a queue's status has the IDs of its dead-letter topic, its source topic and the ledger.
 const TOPIC_IDS: [&str; 3] = ["/status/topic/id", "/status/sources/0/id", "/status/broker/ledgerTopicId"];
 const CLUSTER_ID: &str = "/status/broker/clusterId";
 
@@ -40,7 +46,8 @@ fn to_uuid(topic_id: &str) -> String {
 async fn restore(namespace: &str, object: &Value) -> Value {
     let cluster = Cluster::shared().await;
     let mut object = object.clone();
-    object["metadata"] = json!({"name": object["metadata"]["name"], "namespace": namespace});
+    let labels = object["metadata"].get("labels").cloned().unwrap_or(json!({}));
+    object["metadata"] = json!({"name": object["metadata"]["name"], "namespace": namespace, "labels": labels});
     let apply = ["apply", "--server-side", "--validate=strict", "-o", "json", "-f", "-"];
     cluster.kubectl_with_stdin(&apply, &object.to_string()).await.expect("the spec is accepted");
     let apply_status = [&apply[..], &["--subresource=status", "--force-conflicts"]].concat();
@@ -53,6 +60,9 @@ async fn restore_ledger(topic: &str, partitions: i32, rows: &str) -> Ledger {
     let kafka = Kafka::shared().await;
     let spec = LedgerSpec { topic: topic.into(), partitions, replication_factor: None };
     let ledger = Ledger::ensure(&Admin::connect(&kafka.settings()), &spec).await.expect("a ledger");
+    // A producer can get stuck if its first batch arrives before the partition has a leader.
+    let offsets = async || kafka.clients().try_request("offsets", json!({"topic": topic})).await;
+    until("the ledger's leaders", offsets, Result::is_ok).await.expect("the offsets");
     let record = |row: &str| {
         let cells: Vec<_> = row.trim_start_matches("Partition:").split('\t').collect();
         let partition = cells[0].parse::<i32>().expect("a partition") % partitions;
@@ -73,18 +83,30 @@ fn dead_letter_ids(topic: &str, sets: &PartitionSets) -> Vec<String> {
     ids
 }
 
+/// Like [`dead_letter_ids`], for the ranges of each partition in turn.
+fn ids_in(topic: &str, ranges: &[&str]) -> Vec<String> {
+    let ranges = (0..).zip(ranges).map(|(partition, ranges)| json!({"partition": partition, "ranges": ranges}));
+    let ranges: Vec<PartitionRanges> = serde_json::from_value(ranges.collect()).expect("ranges");
+    dead_letter_headers(topic, &[&ranges])
+}
+
 #[tokio::test]
 async fn objects_round_trip_without_loss() {
-    for release in RELEASES {
-        let namespace = format!("released-objects-{}", release.0);
+    for release in RELEASES.into_iter().chain([AUTOMATIC, CONSUMER_GROUP, EDITS, EXPIRED]) {
+        let namespace = release.name("released-objects");
         Cluster::shared().await.create_namespace(&namespace).await;
         for object in parse_objects(&release.read("objects.json")) {
             let stored = restore(&namespace, &object).await;
-            let parsed = match string_at(&object, "/kind") {
+            let mut parsed = match string_at(&object, "/kind") {
                 "DLQReplay" => json!(serde_json::from_value::<DLQReplay>(stored).expect("a DLQReplay")),
                 "DLQQuery" => json!(serde_json::from_value::<DLQQuery>(stored).expect("a DLQQuery")),
+                "ConsumerGroupDLQ" => json!(serde_json::from_value::<ConsumerGroupDLQ>(stored).expect("a queue")),
                 _ => json!(serde_json::from_value::<ShareGroupDLQ>(stored).expect("a ShareGroupDLQ")),
             };
+            // The types omit the default kind, which keeps it out of the spec digest.
+            if let Some(queue) = parsed.pointer_mut("/spec/dlqRef").and_then(Value::as_object_mut) {
+                queue.entry("kind").or_insert(json!("ShareGroupDLQ"));
+            }
             for part in ["spec", "status"] {
                 let path = format!("{} {} {part}", release.0, object["metadata"]["name"]);
                 assert_preserved(&object[part], &parsed[part], &path);
@@ -93,16 +115,22 @@ async fn objects_round_trip_without_loss() {
     }
 }
 
-/// Both fixtures have six replays and dismiss offsets 20 to 24. `handled` is what was replayed or dismissed.
-async fn assert_ledger_matches_statuses(release: Release, topic: &str, handled: PartitionSets) {
+/// Restores the fixture's ledger to a new topic, and reads it.
+async fn read_ledger(release: Release, prefix: &str) -> (Ledger, Arc<History>) {
     let rows = release.read("ledger.tsv");
     let settings = Kafka::shared().await.settings();
     let admin = Admin::connect(&settings);
     let dlq = dead_letter_topic_id(&rows).parse().expect("a topic ID");
-    let ledger = restore_ledger(&format!("released.ledger.{}", release.0), 8, &rows).await;
+    let ledger = restore_ledger(&release.name(prefix), 8, &rows).await;
     let history = HistoryCache::default().read(&ledger, &admin, &settings, dlq).await.expect("the ledger is readable");
-    assert_eq!((history.entries, history.replays().count()), (rows.lines().count(), 6));
+    let starts: BTreeSet<_> = rows.split('\t').filter(|cell| cell.starts_with(&format!("{dlq}/start/"))).collect();
+    assert_eq!((history.entries, history.replays().count()), (rows.lines().count(), starts.len()));
+    (ledger, history)
+}
 
+/// `handled` is what was replayed to its source or dismissed. `owned` is the topic that the operator created, if any.
+async fn assert_ledger_matches_statuses(release: Release, owned: Option<&str>, dismissed: &[&str], handled: &[&str]) {
+    let (ledger, history) = read_ledger(release, "released-ledger").await;
     let ids = |sets: &PartitionSets| dead_letter_ids("dlq", sets);
     let objects = parse_objects(&release.read("objects.json"));
     for replay in history.replays() {
@@ -113,23 +141,25 @@ async fn assert_ledger_matches_statuses(release: Release, topic: &str, handled: 
         assert_eq!(ids(&replay.uncertain_offsets()), dead_letter_headers("dlq", &[&status.uncertain]), "{uid}");
         assert_eq!(replay.end.as_ref().map_or("Suspended", |end| end.reason.as_str()), reason(&status));
     }
-    let dismissed: Vec<_> = history.replays().flat_map(|replay| ids(&replay.dismissed())).collect();
-    assert_eq!(dismissed, ids(&[(0, (20..25).collect())].into()));
+    let mut closed: Vec<_> = history.replays().flat_map(|replay| ids(&replay.dismissed())).collect();
+    assert_eq!(closed, ids_in("dlq", dismissed), "{release:?}");
 
-    let mut closed = PartitionSets::new();
     for replay in history.replays() {
         for (sent, ..) in replay.sent_moves().filter(|(sent, ..)| sent.is_to(None)) {
-            closed.entry(sent.dlq_partition).or_default().union_with(&sent.dlq_offsets);
+            closed.extend(sent.dlq_offsets.iter().map(|offset| format!("dlq-{}@{offset}", sent.dlq_partition)));
         }
-        by_partition::add(&mut closed, &replay.dismissed());
-        replay.start.iter().for_each(|start| by_partition::add(&mut closed, &start.redundant));
+        closed.extend(ids(&replay.start().redundant));
     }
-    assert_eq!(ids(&closed), ids(&handled));
+    closed.sort();
+    closed.dedup();
+    assert_eq!(closed, ids_in("dlq", handled), "{release:?}");
 
+    let settings = Kafka::shared().await.settings();
+    let dlq = dead_letter_topic_id(&release.read("ledger.tsv")).parse().expect("a topic ID");
     let mut done = LedgerSummary::default();
-    done.catch_up(&ledger, &admin, &settings).await.expect("the ledger is readable");
+    done.catch_up(&ledger, &Admin::connect(&settings), &settings).await.expect("the ledger is readable");
     assert!(done.revision(dlq) > 0);
-    assert_eq!(done.owned(dlq).map(|owned| (owned.topic.as_str(), owned.adopted)), Some((topic, false)));
+    assert_eq!(done.owned(dlq).map(|owned| (owned.topic.as_str(), owned.adopted)), owned.map(|topic| (topic, false)));
 }
 
 /// Every ledger key starts with the ID of its dead-letter topic.
@@ -139,41 +169,67 @@ fn dead_letter_topic_id(ledger_rows: &str) -> &str {
 
 #[tokio::test]
 async fn ledger_matches_stored_statuses() {
-    let handled = [(0, (0..60).collect()), (1, (0..42).collect())].into();
-    assert_ledger_matches_statuses(FE5CB2A, "dlq.orders", handled).await;
-    let handled = [(0, (0..25).chain(40..52).collect())].into();
-    assert_ledger_matches_statuses(C4CC839, "dlq.compat-stored", handled).await;
+    assert_ledger_matches_statuses(FE5CB2A, Some("dlq.orders"), &["20-24"], &["0-59", "0-41"]).await;
+    assert_ledger_matches_statuses(C4CC839, Some("dlq.compat-stored"), &["20-24"], &["0-24,40-51"]).await;
+    assert_ledger_matches_statuses(R1A606706, Some("dlq.stored-plain"), &["20-24"], &["0-24,40-51"]).await;
+    assert_ledger_matches_statuses(CONSUMER_GROUP, None, &["20-24"], &["0-26,40-52"]).await;
+    assert_ledger_matches_statuses(EDITS, Some("dlq.stored-edits"), &["20-24"], &["0-16,20-29,35,40-53,100"]).await;
+    assert_ledger_matches_statuses(EXPIRED, Some("dlq.stored-expired"), &[], &["0-9"]).await;
+    assert_ledger_matches_statuses(AUTOMATIC, Some("dlq.stored-automatic"), &[], &["0-9"]).await;
 }
 
-/// Adds accepted records at the offsets that the fixture's replays wrote to, then stops the operator so that it cannot
-/// see a half-restored state. Returns the ShareGroupDLQ, whose status has this run's topic IDs.
-async fn prepare_restore(scenario: &Scenario, partitions: usize) -> Value {
-    scenario.clients.produce(&scenario.name, 200, partitions).await;
-    scenario.start_consumer(accept()).await;
-    let queue = async || json!(scenario.dlqs().get(&scenario.name).await.expect("the queue"));
-    let queue = until("the topic IDs", queue, |queue| TOPIC_IDS.iter().all(|id| queue.pointer(id).is_some())).await;
+#[tokio::test]
+async fn entries_in_format_2_are_read_without_loss() {
+    let mut kinds = BTreeSet::new();
+    for release in [CONSUMER_GROUP, EDITS, EXPIRED] {
+        let (_, history) = read_ledger(release, "released-format-2").await;
+        // Only the latest entry with each key applies.
+        let latest: BTreeMap<_, _> = release.rows("ledger.tsv").into_iter().map(|row| (row[1].clone(), row)).collect();
+        for (key, row) in latest {
+            let record: Value = serde_json::from_str(&row[2]).expect("JSON");
+            if record["v"] != 2 {
+                continue;
+            }
+            let replay = history.started(string_at(&record, "/entry/uid")).expect("the replay");
+            let kind = string_at(&record, "/kind");
+            let read = match kind {
+                "start" => json!(replay.start()),
+                "intent" => json!(replay.intent),
+                "outcome" => json!(replay.outcomes[0]),
+                "uncertain" => json!(replay.uncertain[0]),
+                _ => json!(replay.unconfirmed),
+            };
+            assert_preserved(&record["entry"], &read, &key);
+            kinds.insert(kind.to_owned());
+        }
+    }
+    assert_eq!(Vec::from_iter(kinds), ["intent", "outcome", "start", "uncertain", "unconfirmed"]);
+}
+
+/// Stops the operator, so that it cannot see a half-restored state. Returns the queue, whose status has this run's IDs.
+async fn stop_operator(scenario: &Scenario, queue: impl AsyncFn() -> Value) -> Value {
+    let queue =
+        until("the topic IDs", || queue(), |queue| TOPIC_IDS.iter().all(|id| queue.pointer(id).is_some())).await;
     scenario.operator.terminate();
     scenario.operator.until_exited().await;
     queue
 }
 
-/// Restores the paused replay and the ledger, and starts the current operator.
-async fn restore_paused(scenario: &mut Scenario, objects: &str, ledger_rows: &str) {
+/// Restores the paused replay, and returns its old and its new UID.
+async fn restore_paused(namespace: &str, objects: &str) -> [String; 2] {
     let mut paused = find_replay(objects, "paused");
     // The ledger was copied while its operator was running, so the takeover looks like one after a crash.
     paused["spec"]["onInterruption"] = json!("Resume");
-    let restored = restore(&scenario.namespace, &paused).await;
-    let ledger_rows = ledger_rows.replace(string_at(&paused, "/metadata/uid"), string_at(&restored, "/metadata/uid"));
-    restore_ledger(&scenario.ledger(), 1, &ledger_rows).await;
-    scenario.operator = Operator::start(&scenario.namespace, &[]).await;
+    let restored = restore(namespace, &paused).await;
+    [paused, restored].map(|replay| string_at(&replay, "/metadata/uid").to_owned())
 }
 
 /// Asserts that the replay settles `total` messages, of which the current operator sends exactly `remaining`.
-async fn assert_completes(scenario: &Scenario, replay: &str, total: i64, remaining: PartitionSets) {
+async fn assert_completes(scenario: &Scenario, replay: &str, total: i64, remaining: &[&str]) {
     let (reason, status) = scenario.until_finished(replay).await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(status.progress.map(|progress| (progress.sent, progress.settled)), Some((total, total)));
-    let expected = dead_letter_ids(&scenario.dead_letter_topic(), &remaining);
+    let expected = ids_in(&scenario.dead_letter_topic(), remaining);
     assert_eq!(scenario.replayed(&scenario.name, replay, "read_uncommitted").await, expected);
 }
 
@@ -185,56 +241,112 @@ async fn paused_replay_of_fe5cb2a_resumes() {
     let mut scenario = Scenario::start(name).await.add_dead_letters(120, json!({"topic": {"partitions": 2}})).await;
     scenario.clients.produce(name, 10, 1).await;
     scenario.reject_until(130).await;
-    let queue = prepare_restore(&scenario, 2).await;
+    // These stand in for the records that the fixture's replays wrote.
+    scenario.clients.produce(name, 200, 2).await;
+    scenario.start_consumer(accept()).await;
+    let queue = stop_operator(&scenario, async || json!(scenario.dlqs().get(name).await.expect("the queue"))).await;
 
     let read =
         |file| ["orders", "shop", "default"].iter().fold(FE5CB2A.read(file), |text, old| text.replace(old, name));
     let [dlq_id, source_id, _] = TOPIC_IDS.map(|pointer| to_uuid(string_at(&queue, pointer)));
     let rows = read("ledger.tsv");
     let rows = rows.replace(dead_letter_topic_id(&rows), &dlq_id).replace(OLD_SOURCE_ID, &source_id);
-    restore_paused(&mut scenario, &read("objects.json"), &rows).await;
+    let [old_uid, new_uid] = restore_paused(name, &read("objects.json")).await;
+    restore_ledger(&scenario.ledger(), 1, &rows.replace(&old_uid, &new_uid)).await;
+    scenario.operator = Operator::start(name, &[]).await;
 
     scenario.patch_replay("paused", json!({"suspend": false})).await;
-    assert_completes(&scenario, "paused", 63, [(0, (60..70).collect()), (1, (42..60).collect())].into()).await;
+    assert_completes(&scenario, "paused", 63, &["60-69", "42-59"]).await;
 }
 
-/// Reads a fixture of c4cc839 with this run's cluster and topic IDs, which Kafka chooses at random.
-fn read_with_current_ids(file: &str, queue: &Value) -> String {
-    let old_queue = &parse_objects(&C4CC839.read("objects.json"))[0];
-    let mut text = C4CC839.read(file).replace(string_at(old_queue, CLUSTER_ID), string_at(queue, CLUSTER_ID));
-    for pointer in TOPIC_IDS {
-        let old_id = string_at(old_queue, pointer);
-        let new_id = string_at(queue, pointer);
-        text = text.replace(old_id, new_id).replace(&to_uuid(old_id), &to_uuid(new_id));
+/// A fixture's queue, recreated in Kafka.
+struct Restored {
+    release: Release,
+    queue: Queue,
+    /// Each ID in the fixture, and the one that Kafka or the API server chose for this run.
+    ids: Vec<[String; 2]>,
+}
+
+impl Restored {
+    /// Recreates the dead letters, followed by accepted records at the offsets that the fixture's replays wrote to. The
+    /// operator stays stopped until [`Self::start`].
+    async fn prepare(release: Release) -> Self {
+        let old = parse_objects(&release.read("objects.json")).remove(0);
+        // The name is part of the token and of the spec digest, so it must be the one in the fixture.
+        let queue = Queue::start(string_at(&old, "/metadata/name"), release.queue_kind()).await;
+        if release.queue_kind() == QueueKind::ConsumerGroupDLQ {
+            // For this kind, the operator would create the ledger only at the first replay.
+            restore_ledger(&queue.scenario.ledger(), 1, "").await;
+        }
+        queue.fill(old["status"]["backlog"]["messages"].as_u64().expect("a count") as usize, 200).await;
+        let new = stop_operator(&queue.scenario, async || queue.object().await).await;
+
+        let pair = |pointer| [&old, &new].map(|queue| string_at(queue, pointer).to_owned());
+        let mut ids = vec![pair(CLUSTER_ID), pair("/metadata/uid")];
+        for pointer in TOPIC_IDS {
+            ids.extend([pair(pointer), pair(pointer).map(|id| to_uuid(&id))]);
+        }
+        Self { release, queue, ids }
     }
-    text
+
+    /// Reads a file of the fixture with this run's IDs.
+    fn read(&self, file: &str) -> String {
+        self.ids.iter().fold(self.release.read(file), |text, [old, new]| text.replace(old, new))
+    }
+
+    /// Restores the ledger and starts the current operator, which must count and report as the released one did.
+    async fn start(&mut self) {
+        restore_ledger(&self.queue.scenario.ledger(), 1, &self.read("ledger.tsv")).await;
+        self.queue.scenario.operator = Operator::start(&self.queue.scenario.namespace, &[]).await;
+
+        let objects = parse_objects(&self.read("objects.json"));
+        let counts = |queue: &Value| {
+            let backlog = &queue["status"]["backlog"];
+            ["notReplayed", "unconfirmed"].map(|field| backlog[field].as_i64())
+        };
+        let expected = counts(&objects[0]);
+        let matches = |actual: &[_; 2]| expected.iter().zip(actual).all(|(old, new)| old.is_none() || old == new);
+        until(&format!("the counts {expected:?}"), async || counts(&self.queue.object().await), matches).await;
+
+        for old in objects.iter().filter(|object| is_plain_ledger_query(&object["spec"])) {
+            let query = json!({"metadata": {"generateName": "again-"}, "spec": old["spec"]});
+            let new = json!(round_trip(&self.queue.scenario, &serde_json::from_value(query).expect("a query")).await);
+            let answer = |query| serde_json::from_str(string_at(query, "/status/answer")).expect("JSON");
+            assert_preserved(&answer(old), &answer(&new), string_at(old, "/metadata/name"));
+        }
+    }
 }
 
-/// Computes a token as c4cc839 does, from the exact bytes that it hashes.
+/// Whether this is the spec of a query whose answer comes only from the ledger, and is not encrypted.
+fn is_plain_ledger_query(spec: &Value) -> bool {
+    (spec["activity"].is_object() || spec["sent"].is_object()) && spec["answerTo"].is_null()
+}
+
+/// Computes a token as the releases do, from the exact bytes that they hash.
 fn released_token(preview_fixture: &str) -> String {
     let fixture: Value = serde_json::from_str(preview_fixture).expect("JSON");
     let hash = Sha256::digest(string_at(&fixture, "/tokenInput"));
     format!("pv1-{}", hex::encode(&hash[..16]))
 }
 
-#[tokio::test]
-async fn paused_replay_and_preview_of_c4cc839_continue() {
-    // The name is part of the token and of the spec digest, so it must be the one in the fixture.
-    let name = "compat-stored";
-    let mut scenario = Scenario::with_one_partition(name, 101).await;
-    let queue = prepare_restore(&scenario, 1).await;
+/// Completes the replay `paused`, which has yet to send `remaining`, and then the preview `previewed`.
+async fn assert_paused_replay_and_preview_continue(release: Release, remaining: &str) -> Queue {
+    let mut restored = Restored::prepare(release).await;
+    let name = restored.queue.scenario.name.clone();
 
-    let fixture: Value = serde_json::from_str(&C4CC839.read("preview.json")).expect("JSON");
+    let fixture: Value = serde_json::from_str(&release.read("preview.json")).expect("JSON");
     let old_token = string_at(&fixture, "/token");
-    assert_eq!(released_token(&C4CC839.read("preview.json")), old_token);
-    let token = released_token(&read_with_current_ids("preview.json", &queue));
-    let objects = read_with_current_ids("objects.json", &queue).replace(old_token, &token);
+    assert_eq!(released_token(&release.read("preview.json")), old_token);
+    let token = released_token(&restored.read("preview.json"));
+    let objects = restored.read("objects.json").replace(old_token, &token);
     let previewed = find_replay(&objects, "previewed");
-    restore(name, &previewed).await;
-    restore_paused(&mut scenario, &objects, &read_with_current_ids("ledger.tsv", &queue)).await;
+    restore(&name, &previewed).await;
+    restored.ids.push(restore_paused(&name, &objects).await);
+    restored.start().await;
 
+    let scenario = &restored.queue.scenario;
     scenario.patch_replay("paused", json!({"suspend": false, "messagesPerSecond": 1000})).await;
-    assert_completes(&scenario, "paused", 30, [(0, (52..70).collect())].into()).await;
+    assert_completes(scenario, "paused", 30, &[remaining]).await;
 
     scenario.create_replay("fresh", previewed["spec"].clone()).await;
     assert_eq!(scenario.until_previewed("fresh").await.token, token, "the same data must give the same token");
@@ -242,17 +354,95 @@ async fn paused_replay_and_preview_of_c4cc839_continue() {
     scenario.replays().delete("fresh", &Default::default()).await.expect("the preview is deleted");
 
     scenario.patch_replay("previewed", json!({"action": "Replay", "previewToken": token})).await;
-    assert_completes(&scenario, "previewed", 30, [(0, (70..100).collect())].into()).await;
+    assert_completes(scenario, "previewed", 30, &["70-99"]).await;
     let records = scenario.clients.read(&scenario.ledger(), "read_committed").await;
     let mut entries = records.iter().filter_map(|record| serde_json::from_slice::<Value>(record.value.as_ref()?).ok());
     let start = entries.find(|entry| entry["kind"] == "start" && entry["entry"]["name"] == "previewed");
     assert_eq!(start.expect("a start entry")["entry"]["spec_digest"], fixture["specDigest"]);
-
-    assert_return_is_traced_to_its_origin(&scenario).await;
+    restored.queue
 }
 
-/// The fixture's replay `returned` sent the message at source offset 0 to offset 100, where it failed again. Neither that
-/// record nor its ledger entry names the origin.
+#[tokio::test]
+async fn paused_replay_and_preview_of_c4cc839_continue() {
+    let queue = assert_paused_replay_and_preview_continue(C4CC839, "52-69").await;
+    assert_return_is_traced_to_its_origin(&queue.scenario).await;
+}
+
+#[tokio::test]
+async fn paused_replay_and_preview_of_1a606706_continue() {
+    let queue = assert_paused_replay_and_preview_continue(R1A606706, "52-69").await;
+    assert_return_is_traced_to_its_origin(&queue.scenario).await;
+}
+
+#[tokio::test]
+async fn paused_replay_and_preview_of_a_consumer_group_continue() {
+    assert_paused_replay_and_preview_continue(CONSUMER_GROUP, "53-69").await;
+}
+
+#[tokio::test]
+async fn paused_replay_and_preview_keep_their_edit() {
+    let queue = assert_paused_replay_and_preview_continue(EDITS, "54-69").await;
+    let previewed = find_replay(&EDITS.read("objects.json"), "previewed");
+    let digest = string_at(&previewed, "/status/preview/edit/digest");
+    let mut ids = Vec::new();
+    for record in queue.source_records().await.iter().filter(|record| record.header("redrive.replay").is_some()) {
+        let value: Value = serde_json::from_slice(record.value.as_ref().expect("a value")).expect("JSON");
+        assert_eq!(value["currency"], "CHF");
+        assert_eq!(record.header("fixed").as_deref(), Some("yes"));
+        assert_eq!(record.header("redrive.edited").as_deref(), Some(digest));
+        assert!(record.headers.iter().all(|(name, _)| name != b"app.null"));
+        ids.push(value["id"].clone());
+    }
+    assert_eq!(ids, Vec::from_iter(54..100));
+}
+
+#[tokio::test]
+async fn expired_messages_stay_unconfirmed() {
+    let mut restored = Restored::prepare(EXPIRED).await;
+    restored.start().await;
+    let unconfirmed = json!({"selection": {"unconfirmed": true}});
+    for (name, spec, expected) in [("open", json!({}), 0), ("unconfirmed", unconfirmed, 10)] {
+        restored.queue.create_replay(name, spec).await;
+        assert_eq!(restored.queue.scenario.until_previewed(name).await.messages, expected, "{name}");
+    }
+}
+
+/// The fixture's first run parked offsets 10 and 11.
+#[tokio::test]
+async fn automatic_replay_continues_and_skips_parked_messages() {
+    let mut restored = Restored::prepare(AUTOMATIC).await;
+    let Scenario { name, kafka, clients, .. } = &restored.queue.scenario;
+    let (name, clients) = (name.clone(), clients.clone());
+    let objects = parse_objects(&restored.read("objects.json").replace("KAFKA", &kafka.proxied()));
+    let mut old_queue = objects[0].clone();
+    // The operator has to count again.
+    old_queue["status"].as_object_mut().expect("a status").remove("backlog");
+    old_queue["status"]["autoReplay"]["parked"] = json!(0);
+    restore(&name, &old_queue).await;
+    let old_run = find_replay(&restored.read("objects.json"), string_at(&old_queue, "/status/autoReplay/lastRun/name"));
+    let new_run = restore(&name, &old_run).await;
+    let owners = json!({"metadata": {"ownerReferences": old_run["metadata"]["ownerReferences"]}}).to_string();
+    let patch =
+        ["-n", &name, "patch", "dlqreplay", string_at(&old_run, "/metadata/name"), "--type=merge", "-p", &owners];
+    Cluster::shared().await.kubectl(&patch).await.expect("the owner is accepted");
+    restored.ids.push([&old_run, &new_run].map(|run| string_at(run, "/metadata/uid").to_owned()));
+    restored.start().await;
+
+    let queue = &restored.queue;
+    queue.with_one_failure(clients.request("produce", json!({"topic": name, "records": [order(212, "chf")]}))).await;
+    let status = async || queue.object().await["status"]["autoReplay"].take();
+    let status = until("the second run, and two parked messages", status, |status| {
+        status["lastRun"]["number"] == 2 && status["lastRun"]["endTime"].is_string() && status["parked"] == 2
+    })
+    .await;
+    let run = string_at(&status, "/lastRun/name");
+    assert_completes(&queue.scenario, run, 1, &["12"]).await;
+    assert_eq!(json!(queue.scenario.replay(run).await.metadata.labels)["redrive.dev/auto-replay-run"], "2");
+    until_names_appear(AUTOMATIC, &queue.scenario).await;
+}
+
+/// The fixture's replay `returned` sent the message at source offset 0 to offset 100, where it failed again. In c4cc839,
+/// neither that record nor its ledger entry names the origin.
 async fn assert_return_is_traced_to_its_origin(scenario: &Scenario) {
     let returned = run_query::<MessagesQuestion>(scenario, json!({"selection": {"returned": true}})).await.messages;
     let origins: Vec<_> =
@@ -261,7 +451,7 @@ async fn assert_return_is_traced_to_its_origin(scenario: &Scenario) {
 
     let selection = json!({"offsets": [{"partition": 0, "ranges": "35-36,100"}]});
     scenario.create_replay("traced", json!({"action": "Replay", "selection": selection})).await;
-    assert_completes(scenario, "traced", 3, [(0, [35, 36, 100].into_iter().collect())].into()).await;
+    assert_completes(scenario, "traced", 3, &["35-36,100"]).await;
     let records = scenario.clients.read(&scenario.name, "read_committed").await;
     for (record, origin) in records[records.len() - 3..].iter().zip([0, 35, 36]) {
         let header = record.header("redrive.origin").expect("an origin");

@@ -20,7 +20,9 @@ git archive "$commit" | tar -x -C "$source"
 # Sharing the target directory reuses the dependencies of the test build, and naming a test selects the same features as that build.
 # The `strip` setting also gives the released crates other file names than the current ones, so neither replaces the other.
 settings=()
-for crate in redrive redrive-api redrive-kafka kubectl-redrive; do settings+=(--config "profile.dev.package.$crate.strip=true"); done
+for crate in redrive redrive-api redrive-kafka redrive-ledger redrive-payload kubectl-redrive; do
+  settings+=(--config "profile.dev.package.$crate.strip=true")
+done
 CARGO_INCREMENTAL=0 cargo build --quiet --locked --manifest-path "$source/Cargo.toml" --target-dir "$target" "${settings[@]}" \
   --workspace --bins --test usage
 

@@ -1,0 +1,137 @@
+//! A queue of either kind with the records that the fixtures were recorded on.
+
+use crate::support::apply::merge_patch;
+use crate::support::{Cluster, ConsumedRecord, Kafka, Scenario, accept_except, base64, until};
+use base64::{Engine, prelude::BASE64_STANDARD};
+use redrive::api::QueueKind;
+use serde_json::{Value, json};
+
+/// The queue, its namespace, its group and its source topic share one name. Each topic has one partition.
+pub struct Queue {
+    pub scenario: Scenario,
+    kind: QueueKind,
+}
+
+impl Queue {
+    /// Creates the source topic and starts the current operator.
+    pub async fn start(name: &str, kind: QueueKind) -> Self {
+        let kafka = Kafka::shared().await;
+        kafka.clients().create_topic(name, 1, json!({})).await;
+        Self { scenario: Scenario::start_with_topic(kafka, name, 1).await, kind }
+    }
+
+    /// Declares the queue, and writes `failed` records that become dead letters followed by `good` ones. The consumer
+    /// keeps running, and accepts all later records.
+    pub async fn fill(&self, failed: usize, good: usize) {
+        let Scenario { name, clients, .. } = &self.scenario;
+        let records: Vec<_> = (0..failed + good).map(|id| order(id, if id < failed { "chf" } else { "EUR" })).collect();
+        if self.kind == QueueKind::ShareGroupDLQ {
+            self.scenario.apply_dlq(json!({})).await;
+            self.scenario.until_dlq("Ready", "True").await;
+            clients.request("produce", json!({"topic": name, "records": records})).await;
+            self.scenario.start_consumer(accept_except(&format!("0-{}", failed - 1), "REJECT")).await;
+        } else {
+            clients.request("produce", json!({"topic": name, "records": records})).await;
+            self.start_application().await;
+            self.until_committed().await;
+            clients.create_topic(&self.scenario.dead_letter_topic(), 1, json!({})).await;
+            self.dead_letter(&self.source_records().await[..failed]).await;
+            self.declare_consumer_group().await;
+        }
+        until("the open count", || self.object(), |queue| queue["status"]["backlog"]["notReplayed"] == failed).await;
+    }
+
+    async fn declare_consumer_group(&self) {
+        let Scenario { name, kafka, .. } = &self.scenario;
+        let spec = json!({
+            "kafka": {"bootstrapServers": kafka.proxied()}, "groupId": name,
+            "topic": {"name": self.scenario.dead_letter_topic()}, "format": "Spring",
+        });
+        let queue =
+            json!({"apiVersion": "redrive.dev/v1alpha1", "kind": self.kind, "metadata": {"name": name}, "spec": spec});
+        let apply = ["-n", name, "apply", "--server-side", "-f", "-"];
+        Cluster::shared().await.kubectl_with_stdin(&apply, &queue.to_string()).await.expect("the queue is accepted");
+    }
+
+    async fn start_application(&self) {
+        let Scenario { name, clients, .. } = &self.scenario;
+        clients.request("startConsumer", json!({"name": name, "group": name, "topics": [name]})).await;
+    }
+
+    /// Writes dead letters as Spring does.
+    async fn dead_letter(&self, records: &[ConsumedRecord]) {
+        let Scenario { name, clients, .. } = &self.scenario;
+        let records: Vec<_> = records.iter().map(|record| spring_dead_letter(name, record)).collect();
+        clients.request("produce", json!({"topic": self.scenario.dead_letter_topic(), "records": records})).await;
+    }
+
+    /// Runs `work`, during which the consumer fails on the first new record and on no other.
+    pub async fn with_one_failure<T>(&self, work: impl Future<Output = T>) -> T {
+        let Scenario { name, clients, .. } = &self.scenario;
+        let end =
+            async || clients.request("offsets", json!({"topic": name})).await["0"]["end"].as_i64().expect("an end");
+        let next = end().await;
+        if self.kind == QueueKind::ShareGroupDLQ {
+            clients.change_rules(name, accept_except(&next.to_string(), "REJECT")).await;
+            return work.await;
+        }
+        // An application writes the dead letter before it commits, so the consumer is stopped until then.
+        clients.request("stopConsumer", json!({"name": name})).await;
+        let application = async {
+            until("a new record", &end, |end| *end > next).await;
+            let failed = async || self.source_records().await.into_iter().find(|record| record.offset == next);
+            self.dead_letter(until("its commit", failed, Option::is_some).await.as_slice()).await;
+            self.start_application().await;
+        };
+        tokio::join!(work, application).0
+    }
+
+    /// Waits until a consumer group has committed past every record. Before that, a returned message cannot be replayed.
+    pub async fn until_committed(&self) {
+        let Scenario { name, clients, .. } = &self.scenario;
+        if self.kind == QueueKind::ConsumerGroupDLQ {
+            let last = self.source_records().await.last().map(|record| record.offset);
+            let offsets = || clients.request("consumerOffsets", json!({"group": name}));
+            until("the group's commit", offsets, |offsets| offsets[0]["offset"].as_i64() > last).await;
+        }
+    }
+
+    pub async fn source_records(&self) -> Vec<ConsumedRecord> {
+        self.scenario.clients.read(&self.scenario.name, "read_committed").await
+    }
+
+    pub async fn object(&self) -> Value {
+        let name = &self.scenario.name;
+        let get = ["-n", name, "get", &self.kind.to_string(), name, "-o", "json"];
+        serde_json::from_str(&Cluster::shared().await.kubectl(&get).await.expect("the queue")).expect("JSON")
+    }
+
+    pub async fn create_replay(&self, name: &str, spec: Value) {
+        self.scenario.create_replay(name, merge_patch(&json!({"dlqRef": {"kind": self.kind}}), spec)).await;
+    }
+}
+
+pub fn order(id: usize, currency: &str) -> Value {
+    json!({
+        "key": base64(&format!("k{id}")),
+        "value": base64(&json!({"currency": currency, "id": id}).to_string()),
+        "headers": [["app.id", base64(&format!("id-{id}"))], ["app.null", null]],
+    })
+}
+
+fn spring_dead_letter(name: &str, record: &ConsumedRecord) -> Value {
+    let encode = |bytes: &Option<Vec<u8>>| bytes.as_ref().map(|bytes| BASE64_STANDARD.encode(bytes));
+    let mut headers: Vec<_> =
+        record.headers.iter().map(|(name, value)| json!([String::from_utf8_lossy(name), encode(value)])).collect();
+    let trace = "java.lang.IllegalStateException: unknown currency\n\tat shop.Billing.charge(Billing.java:42)\n";
+    headers.extend([
+        json!(["kafka_dlt-exception-fqcn", base64("java.lang.IllegalStateException")]),
+        json!(["kafka_dlt-exception-message", base64("unknown currency")]),
+        json!(["kafka_dlt-exception-stacktrace", base64(trace)]),
+        json!(["kafka_dlt-original-topic", base64(name)]),
+        json!(["kafka_dlt-original-partition", BASE64_STANDARD.encode(record.partition.to_be_bytes())]),
+        json!(["kafka_dlt-original-offset", BASE64_STANDARD.encode(record.offset.to_be_bytes())]),
+        json!(["kafka_dlt-original-consumer-group", base64(name)]),
+    ]);
+    json!({"key": encode(&record.key), "value": encode(&record.value), "headers": headers})
+}
