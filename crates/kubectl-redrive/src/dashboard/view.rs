@@ -54,10 +54,6 @@ pub fn messages(count: i64) -> String {
     text::counted(count, "message")
 }
 
-pub fn target_topic(spec: &DLQReplaySpec) -> Option<&str> {
-    spec.target.as_ref()?.topic.as_deref()
-}
-
 pub fn tolerance(spec: &DLQReplaySpec) -> String {
     let tolerance = spec.canary.max_returned;
     if tolerance.is_zero() { "No returns".into() } else { format!("Up to {tolerance} may return") }
