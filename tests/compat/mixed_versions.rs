@@ -56,8 +56,7 @@ async fn assert_current_plugin_works(name: &str, kind: QueueKind) {
     expect_exit(session.run_json(blocked).await.0, 4);
     let problems = scenario.until_previewed(session.replay()).await.problems;
     let problem = problems.iter().find(|problem| problem.blocking).expect("a blocking problem");
-    // The message ends with the name of a field, which the plugin may replace with a flag.
-    let explanation = problem.message.strip_suffix("spec.target.topic").expect("the released wording");
+    let explanation = &problem.message;
     for command in [blocked, "status {replay}"] {
         assert_mentions(&expect_exit(session.run(command).await, 4), explanation);
     }

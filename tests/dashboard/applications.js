@@ -90,9 +90,9 @@ async function messageWithoutSourceNeedsATarget() {
   await user.open(`/queues/${NAME}/sink`);
   await user.sees("by time produced", "Produced, UTC", "Newest message produced 3 h ago");
   await user.press("Replay 1…");
-  await user.sees("No coordinates", `The group reads ${SOURCE}.`);
+  await user.sees("No coordinates", `the group reads ${SOURCE}`);
   await user.audit("no-coordinates");
-  await user.type("Send to topic", SOURCE, "Enter");
+  await user.type("Target topic", SOURCE, "Enter");
   await user.sees("so a failure may not show");
   await user.press(`Replay 1 message to ${SOURCE}`);
   await user.sees("Done. No failure seen.");

@@ -284,7 +284,7 @@ async fn deleted_source_is_replayed_elsewhere_once_named() {
     scenario.create_replay("blocked", spec(json!({}))).await;
     let (reason, status) = scenario.until_finished("blocked").await;
     assert_eq!(reason, "Blocked", "{}", message(&status));
-    assert!(message(&status).contains("in spec.selection.sourceTopics"), "{}", message(&status));
+    assert!(message(&status).contains("create a DLQReplay with selection.sourceTopics"), "{}", message(&status));
     scenario.create_replay("named", spec(json!({"sourceTopics": [name]}))).await;
     let (reason, status) = scenario.until_finished("named").await;
     assert_eq!(reason, "SentWithoutCheck", "{}", message(&status));

@@ -859,6 +859,12 @@ spec:
               observedGeneration: -1
             description: The preview, progress and result of the replay.
             properties:
+              cause:
+                description: >-
+                  The message of Succeeded without its advice, or while a step runs, without its
+                  counts. It is set if the two differ.
+                maxLength: 4096
+                type: string
               completionTime:
                 description: When the replay finished, successfully or not.
                 format: date-time
@@ -985,6 +991,55 @@ spec:
                 x-kubernetes-list-map-keys:
                 - partition
                 x-kubernetes-list-type: map
+              nextSteps:
+                description: >-
+                  What to do after the replay has finished or was paused, the recommended step
+                  first.
+                items:
+                  properties:
+                    command:
+                      description: The arguments of kubectl redrive that take the step, without the namespace.
+                      maxLength: 4096
+                      type: string
+                    description:
+                      description: When or why to take the step, in a few words.
+                      maxLength: 256
+                      type: string
+                    messages:
+                      description: Number of messages that the step applies to.
+                      format: int64
+                      maximum: 9007199254740991
+                      minimum: 0
+                      type: integer
+                    recommended:
+                      description: Whether this is the step to take first. Exactly one is.
+                      type: boolean
+                    tolerance:
+                      description: The tolerance to replay with.
+                      maxLength: 16
+                      maximum: 1000000000
+                      minimum: 0
+                      nullable: true
+                      pattern: >-
+                        ^(write a count like 20 or a percentage like
+                        5%){0}([0-9]{1,9}|(100|[0-9]{1,2}(\.[0-9]{1,2})?) ?%)$
+                      x-kubernetes-int-or-string: true
+                    type:
+                      description: Type of the step, such as SendRest or DismissReturned.
+                      maxLength: 64
+                      type: string
+                  required:
+                  - command
+                  - description
+                  - messages
+                  - recommended
+                  - type
+                  type: object
+                  x-kubernetes-map-type: atomic
+                maxItems: 16
+                minItems: 1
+                type: array
+                x-kubernetes-list-type: atomic
               observedGeneration:
                 description: >-
                   The metadata.generation that this status describes, or -1 before the first
@@ -1104,6 +1159,10 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: atomic
+                  criteria:
+                    description: The selection in words, without the target.
+                    maxLength: 1024
+                    type: string
                   destination:
                     description: The target topic. If there are several, the first and the number of others.
                     maxLength: 300
@@ -1444,6 +1503,10 @@ spec:
                         blocking:
                           description: Whether the problem prevents the replay from starting.
                           type: boolean
+                        cause:
+                          description: The message without its remedies. It is set if there are any.
+                          maxLength: 4096
+                          type: string
                         message:
                           description: The cause and how to fix it.
                           maxLength: 4096
@@ -1454,6 +1517,74 @@ spec:
                           maximum: 9007199254740991
                           minimum: 0
                           type: integer
+                        remedies:
+                          description: Ways to resolve the problem, the recommended one first.
+                          items:
+                            properties:
+                              description:
+                                description: >-
+                                  What the settings achieve, or without settings, what to do. It starts with a
+                                  verb.
+                                maxLength: 2048
+                                type: string
+                              settings:
+                                description: The fields of a DLQReplay to set.
+                                items:
+                                  properties:
+                                    field:
+                                      description: Path of the field below spec, such as target.keyHash.
+                                      maxLength: 64
+                                      type: string
+                                    offsets:
+                                      description: The value of a field that lists offsets of the dead-letter topic.
+                                      items:
+                                        properties:
+                                          partition:
+                                            description: Partition of the dead-letter topic.
+                                            format: int32
+                                            maximum: 1000000
+                                            minimum: 0
+                                            type: integer
+                                          ranges:
+                                            description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                                            maxLength: 65536
+                                            minLength: 1
+                                            minimum: 0
+                                            pattern: >-
+                                              ^(write offsets like
+                                              0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                                            x-kubernetes-int-or-string: true
+                                        required:
+                                        - partition
+                                        - ranges
+                                        type: object
+                                      maxItems: 1000
+                                      minItems: 1
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                    values:
+                                      description: The value, or the entries of a list.
+                                      items:
+                                        maxLength: 1024
+                                        type: string
+                                      maxItems: 100
+                                      minItems: 1
+                                      type: array
+                                      x-kubernetes-list-type: atomic
+                                  required:
+                                  - field
+                                  type: object
+                                maxItems: 8
+                                minItems: 1
+                                type: array
+                                x-kubernetes-list-type: atomic
+                            required:
+                            - description
+                            type: object
+                          maxItems: 8
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
                         subtype:
                           description: A more specific name for the problem, such as EditFailed or NotCommitted.
                           maxLength: 64
@@ -1625,6 +1756,12 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: atomic
+                  scope:
+                    description: >-
+                      The part of the summary that says which messages are selected and which are
+                      skipped.
+                    maxLength: 4096
+                    type: string
                   selection:
                     description: "The selection and target in words, such as: every dead letter of the group, back to orders."
                     maxLength: 1024
@@ -1636,6 +1773,14 @@ spec:
                     format: int32
                     maximum: 2147483647
                     minimum: 2
+                    type: integer
+                  sendable:
+                    description: >-
+                      How many of the selected messages a replay would send, once it skips those that
+                      cannot be sent.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
                     type: integer
                   settlement:
                     description: "What it means that a message has settled, if the group of a ConsumerGroupDLQ settles it. Confirmed: the application commits a failed record only after writing its dead letter. NoFailureSeen: it can commit earlier, or without one."
@@ -1752,6 +1897,145 @@ spec:
                 - token
                 type: object
                 x-kubernetes-map-type: atomic
+              problems:
+                description: >-
+                  The problems that blocked the replay when it was started. They can differ from
+                  those of the preview.
+                items:
+                  properties:
+                    blocking:
+                      description: Whether the problem prevents the replay from starting.
+                      type: boolean
+                    cause:
+                      description: The message without its remedies. It is set if there are any.
+                      maxLength: 4096
+                      type: string
+                    message:
+                      description: The cause and how to fix it.
+                      maxLength: 4096
+                      type: string
+                    messages:
+                      description: Number of affected messages.
+                      format: int64
+                      maximum: 9007199254740991
+                      minimum: 0
+                      type: integer
+                    remedies:
+                      description: Ways to resolve the problem, the recommended one first.
+                      items:
+                        properties:
+                          description:
+                            description: >-
+                              What the settings achieve, or without settings, what to do. It starts with a
+                              verb.
+                            maxLength: 2048
+                            type: string
+                          settings:
+                            description: The fields of a DLQReplay to set.
+                            items:
+                              properties:
+                                field:
+                                  description: Path of the field below spec, such as target.keyHash.
+                                  maxLength: 64
+                                  type: string
+                                offsets:
+                                  description: The value of a field that lists offsets of the dead-letter topic.
+                                  items:
+                                    properties:
+                                      partition:
+                                        description: Partition of the dead-letter topic.
+                                        format: int32
+                                        maximum: 1000000
+                                        minimum: 0
+                                        type: integer
+                                      ranges:
+                                        description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                                        maxLength: 65536
+                                        minLength: 1
+                                        minimum: 0
+                                        pattern: >-
+                                          ^(write offsets like
+                                          0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                                        x-kubernetes-int-or-string: true
+                                    required:
+                                    - partition
+                                    - ranges
+                                    type: object
+                                  maxItems: 1000
+                                  minItems: 1
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                                values:
+                                  description: The value, or the entries of a list.
+                                  items:
+                                    maxLength: 1024
+                                    type: string
+                                  maxItems: 100
+                                  minItems: 1
+                                  type: array
+                                  x-kubernetes-list-type: atomic
+                              required:
+                              - field
+                              type: object
+                            maxItems: 8
+                            minItems: 1
+                            type: array
+                            x-kubernetes-list-type: atomic
+                        required:
+                        - description
+                        type: object
+                      maxItems: 8
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    subtype:
+                      description: A more specific name for the problem, such as EditFailed or NotCommitted.
+                      maxLength: 64
+                      type: string
+                    type:
+                      description: Type of the problem.
+                      enum:
+                      - TargetMissing
+                      - NotAuthorized
+                      - PayloadUnavailable
+                      - TooLarge
+                      - KeyRequired
+                      - OtherReaders
+                      - DeadLettersWouldBeLost
+                      - GroupNotInitialised
+                      - NotFenceable
+                      - SourceRecreated
+                      - UnknownSource
+                      - NoSettlingGroup
+                      - TargetIsDeadLetterTopic
+                      - NoLiveConsumers
+                      - AlreadyReplayed
+                      - HeadersLost
+                      - PayloadExpiresSoon
+                      - DuplicateEntries
+                      - StepTimeoutShort
+                      - PartitionsDiffer
+                      - TimestampsImplausible
+                      - NewerRecordSameKey
+                      - AbortedOriginal
+                      - Superseded
+                      - KeyHashDiffers
+                      - OriginalTimestamps
+                      - ClusterNotReady
+                      - ConsumerMayStall
+                      - ExclusionUnused
+                      type: string
+                  required:
+                  - blocking
+                  - message
+                  - messages
+                  - type
+                  type: object
+                  x-kubernetes-map-type: atomic
+                maxItems: 100
+                minItems: 1
+                type: array
+                x-kubernetes-list-type: atomic
               progress:
                 description: Message counts by state.
                 properties:
