@@ -76,7 +76,7 @@ async function inexactCopyNeedsConsent() {
   await user.sees("Inexact copy", "1 first, then", "so every failure shows");
   assert.doesNotMatch(await user.text(), /spec\./);
   await user.audit("inexact-copy");
-  await user.press("Send the copies anyway");
+  await user.press("Send the copy anyway");
   await user.press("Replay 4 messages");
   await user.sees("Done. No messages returned.", "Confirmed:");
   await user.press(`Show all 1 open in cgdlq/${NAME}`);

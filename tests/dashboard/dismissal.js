@@ -108,7 +108,7 @@ async function suspectSourceCanBeTrusted() {
   await user.open(QUEUE);
   await user.press("Replay 1…");
   await user.sees("Source recreated", "1 record is newer than its dead letter");
-  await Promise.all([user.page.waitForEvent("load"), user.press(`${NAME} is the same topic`)]);
+  await Promise.all([user.page.waitForEvent("load"), user.press(`Confirm that ${NAME} was not recreated`)]);
   await user.sees(`Replay 1 message to ${NAME}?`);
   assert.doesNotMatch(await user.text(), /Source recreated/);
   assert.deepEqual((await get(`dlqreplay ${user.name} -n ${NAME}`)).spec.trustSources, [NAME]);

@@ -166,7 +166,7 @@ async fn replay_survives_ctrl_c_and_is_controlled_by_queue_name() {
     let (scenario, user) = set_up("kr-control", 30).await;
     let mut terminal = user.run_on_terminal("replay kr-control --yes --step-timeout 10m");
     terminal.wait_for("10 of 30 sent, 0 settled, none returned.").await;
-    terminal.wait_for("waiting for the group to settle it. Group kr-control has no consumer").await;
+    terminal.wait_for("Group kr-control has no consumer").await;
     terminal.press(CTRL_C);
     let screen = terminal.wait_for_exit(3).await;
     let piped = user.run(&format!("{} --timeout 1s", suggested_command(&screen, "status")), 3).await;

@@ -410,7 +410,8 @@ async fn too_many_source_topics_block_with_a_remedy() {
     let (reason, status) = scenario.until_finished("all").await;
     assert!(reason == "Blocked" && message(&status).contains("more than 1000 source topics"), "{}", message(&status));
     let user = crate::plugin::user::User::in_namespace(&scenario.name).await;
-    user.expect_output("replay sources-many --yes", 5, &["--source-topic"]).await;
+    user.expect_output("replay sources-many --yes", 5, &["Narrow the selection in a new preview, by source topic"])
+        .await;
     scenario.create_replay("own", json!({"selection": {"sourceTopics": [scenario.name]}})).await;
     assert_eq!(scenario.until_previewed("own").await.messages, 2);
 }

@@ -12,7 +12,7 @@ fn sent(status: &DLQReplayStatus) -> i64 {
 fn assert_reports_count_and_remedy(status: &DLQReplayStatus) {
     let text = message(status);
     assert!(text.contains(&format!("{} of 40 sent", sent(status))), "{text}");
-    let remedy = if text.contains("lost with the topic") { "cannot replay them" } else { "create a new DLQReplay" };
+    let remedy = if text.contains("lost with the topic") { "cannot replay them" } else { "start a new replay" };
     assert!(text.contains(remedy), "{text}");
 }
 

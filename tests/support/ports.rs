@@ -9,7 +9,8 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{LazyLock, OnceLock};
 use tokio::net::TcpSocket;
 
-const FIRST_PORT: u16 = 10_000;
+/// Browsers refuse to connect to port 10080.
+const FIRST_PORT: u16 = 10_100;
 const PORTS_PER_RUN: u16 = 2_000;
 const MAX_RUNS: u16 = 10;
 

@@ -1,7 +1,9 @@
 //! Generates the CustomResourceDefinitions and their YAML files.
 
 use super::{DLQQuery, DLQReplay, ShareGroupDLQ, consumer_group_dlq};
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{CustomResourceDefinition, JSONSchemaProps};
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
+    CustomResourceDefinition, JSONSchemaProps, JSONSchemaPropsOrArray,
+};
 use kube::CustomResourceExt;
 use serde_json::Value;
 
@@ -61,6 +63,9 @@ fn forbid_null_int_or_string(field: &mut JSONSchemaProps) {
         field.nullable = None;
     }
     field.properties.iter_mut().flatten().for_each(|(_, inner)| forbid_null_int_or_string(inner));
+    if let Some(JSONSchemaPropsOrArray::Schema(item)) = &mut field.items {
+        forbid_null_int_or_string(item);
+    }
 }
 
 fn yaml(crd: &CustomResourceDefinition) -> Result<String, PrintCrdError> {

@@ -38,17 +38,17 @@ async fn selects_by_payload_text_and_binary_key() {
 async fn empty_selection_names_the_filter_that_excluded_all() {
     let scenario = Scenario::with_dead_letters("typed-miss", 4).await;
     let cases = [
-        (json!({"sourceTopics": ["Typed-Miss"]}), "selection.sourceTopics excluded 4: they came from typed-miss"),
+        (json!({"sourceTopics": ["Typed-Miss"]}), "the source topic filter excluded 4: they came from typed-miss"),
         (
             json!({"messageContains": "v1"}),
-            "\"Offset rejected by client.\". To search the message, use payloadContains",
+            "\"Offset rejected by client.\". To search the message, use the payload search",
         ),
         (json!({"headers": [{"name": "App-Id", "value": "id-1"}]}), "no header of that name; some have \"app.id\""),
         (json!({"headers": [{"name": "app.id", "value": "ID-1"}]}), "the header with a different value"),
         (json!({"excludeOffsets": [{"partition": 5, "ranges": 1}]}), "has no 5@1, so excluding it has no effect"),
-        (json!({"keys": ["6b31"]}), "selection.keyEncoding"),
+        (json!({"keys": ["6b31"]}), "or name its encoding"),
         (json!({"causes": ["DeliveryLimit"]}), "their cause is Rejected"),
-        (json!({"deadLettered": {"until": "2020-01-01T00:00:00Z"}}), "deadLettered excluded 4: they are from 20"),
+        (json!({"deadLettered": {"until": "2020-01-01T00:00:00Z"}}), "the time filter excluded 4: they are from 20"),
     ];
     for (case, (selection, expected)) in cases.into_iter().enumerate() {
         assert_contains(

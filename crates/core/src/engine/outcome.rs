@@ -356,7 +356,7 @@ mod tests {
         let message = error_message(Reason::TargetChanged, &error, &account(), "dlq.orders");
         assert!(message.starts_with("topic orders was deleted or recreated"), "{message}");
         assert!(message.contains("(4 of 10 sent; the other 4 are untouched"), "{message}");
-        assert!(message.contains("then create a new DLQReplay"), "{message}");
+        assert!(message.contains("then start a new replay"), "{message}");
         let message = error_message(Reason::TargetChanged, &error, &account(), "orders");
         assert!(message.contains("(4 of 10 sent; the other 4 are lost with the topic"), "{message}");
     }

@@ -60,13 +60,17 @@ impl Aftermath {
 
 pub fn add(page: &mut Page, cluster: &Cluster, aftermath: &Aftermath) {
     let replay = &aftermath.replay;
-    let (tone, headline) = headline(cluster, replay);
+    let own_headline = headline(replay);
+    // The operator's message for a success already says what it proves.
+    let has_strength = own_headline.is_none() && status::reason(replay) == Some(Reason::AllSettled);
+    let (tone, headline) = own_headline.unwrap_or_else(|| operator_headline(cluster, replay));
     page.colored(tone, headline);
     for problem in replay.status.iter().flat_map(|status| &status.problems) {
         preview::add_problem(page, cluster, &ProblemView::new(problem));
     }
     add_returned(page, replay);
-    if let Some(strength) = status::settlement(replay).filter(|_| status::progress(replay).settled > 0) {
+    if let Some(strength) = status::settlement(replay).filter(|_| status::progress(replay).settled > 0 && !has_strength)
+    {
         page.text(settlement::in_result(strength));
     }
     let later = successor(replay, &aftermath.replays);
@@ -101,12 +105,13 @@ fn add_still_open(page: &mut Page, replay: &DLQReplay) {
     });
 }
 
-fn headline(cluster: &Cluster, replay: &DLQReplay) -> (Tone, String) {
+/// Returns `None` if only the operator knows the cause.
+fn headline(replay: &DLQReplay) -> Option<(Tone, String)> {
     let progress = status::progress(replay);
     let watch = replay.status.as_ref().and_then(|status| status.watch.clone()).unwrap_or_default();
     let is_certain = !watch.group_was_empty && watch.doubt.is_none();
     let sent = counted(progress.sent, "message");
-    match status::reason(replay) {
+    Some(match status::reason(replay) {
         Some(Reason::AllSettled) if is_certain && progress.settled == progress.selected => {
             let is_unproven = status::settlement(replay) == Some(SettlementStrength::NoFailureSeen);
             (Tone::Good, format!("Done: {sent}. {}", if is_unproven { "No failure seen." } else { "None returned." }))
@@ -126,21 +131,21 @@ fn headline(cluster: &Cluster, replay: &DLQReplay) -> (Tone, String) {
         Some(Reason::MessagesReturned) if is_certain => {
             (Tone::Bad, format!("Stopped: {} of {sent} returned.{}", number(progress.returned), details(&progress)))
         }
-        // For the remaining cases only the operator knows the cause.
-        reason => {
-            let needs_attention = matches!(reason, Some(Reason::Unconfirmed | Reason::Expired));
-            let label = if needs_attention { "Needs attention: " } else { "" };
-            let cause = cluster.with_connection_flags(status::cause(replay));
-            let doubt = watch
-                .doubt
-                // The cause of these two reasons quotes the doubt.
-                .filter(|_| !matches!(reason, Some(Reason::Unconfirmed | Reason::Unsettled)))
-                .map(|doubt| format!("\n{}", cluster.with_connection_flags(&doubt)))
-                .unwrap_or_default();
-            let tone = if Exit::for_replay(replay) == Exit::Success { Tone::Plain } else { Tone::Warning };
-            (tone, text::sentence(&format!("{label}{cause}{doubt}")))
-        }
+        _ => return None,
+    })
+}
+
+fn operator_headline(cluster: &Cluster, replay: &DLQReplay) -> (Tone, String) {
+    let reason = status::reason(replay);
+    let label = if matches!(reason, Some(Reason::Unconfirmed | Reason::Expired)) { "Needs attention: " } else { "" };
+    let mut headline = text::sentence(&format!("{label}{}", cluster.with_connection_flags(status::cause(replay))));
+    // The cause of `Unconfirmed` is the doubt itself.
+    if let Some(doubt) = replay.status.as_ref().and_then(|status| status.watch.as_ref()?.doubt.as_ref())
+        && reason != Some(Reason::Unconfirmed)
+    {
+        headline += &format!("\n{}", text::sentence(&cluster.with_connection_flags(doubt)));
     }
+    (if Exit::for_replay(replay) == Exit::Success { Tone::Plain } else { Tone::Warning }, headline)
 }
 
 /// Lists the nonzero counts besides settled and returned, each with a leading space.

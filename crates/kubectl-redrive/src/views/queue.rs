@@ -135,7 +135,7 @@ pub fn subtitle(queue: &QueueView) -> String {
 }
 
 impl QueueView {
-    /// Warns that a replay started now would send later, possibly when nobody is watching.
+    /// Warns that a replay started now would send later, possibly when the user is no longer watching.
     pub fn delay_warning(&self, replays: &[DLQReplay]) -> Option<String> {
         if let Some(cause) = self.not_ready_message() {
             let cause = sentence(cause);

@@ -63,6 +63,9 @@ fn sentences(replay: &DLQReplay, advice: &Advice) -> Vec<String> {
         ));
     }
     sentences.extend(advice.notes.iter().cloned());
+    if replay.status.as_ref().is_some_and(|status| status.watch.as_ref().is_some_and(|watch| watch.doubt.is_some())) {
+        sentences.push("status.watch says what is unknown".into());
+    }
     sentences.extend(advice.finding.map(String::from));
     for step in &advice.steps {
         let mark = if step.recommended && advice.steps.len() > 1 { " (recommended)" } else { "" };

@@ -44,49 +44,53 @@ impl Misses {
     /// Returns one sentence for each filter that rejected a dead letter.
     pub fn explain(&self) -> impl Iterator<Item = String> {
         self.by_filter.iter().filter_map(|(filter, missed)| {
-            let (field, detail) = self.describe(*filter, missed)?;
-            Some(format!("selection.{field} excluded {}{detail}", missed.count))
+            let (name, detail) = self.describe(*filter, missed)?;
+            Some(format!("{name} excluded {}{detail}", missed.count))
         })
     }
 
-    /// Returns the filter's field name and the rest of its sentence.
+    /// Returns the filter's name, in words that suit every surface, and the rest of its sentence.
     fn describe(&self, filter: Filter, missed: &FilterMisses) -> Option<(&'static str, String)> {
         let examples = missed.examples.iter().cloned().collect::<Vec<_>>().join(", ");
         let (first, last) = missed.period.unwrap_or_default();
         let error = |case| {
             format!(
-                ": it searches the error text{case}, such as {examples}. To search the message, use payloadContains"
+                ": it searches the error text{case}, such as {examples}. To search the message, use the payload search"
             )
         };
         let similar = self.similar_header.as_ref().map(|name| format!("; some have {name:?}")).unwrap_or_default();
         Some(match filter {
-            Filter::Offsets => ("offsets", format!(", such as {examples} (partition@offset in the dead-letter topic)")),
-            Filter::SourceOffsets => ("sourceOffsets", format!(", such as {examples}")),
-            Filter::ExcludeSourceOffsets => ("excludeSourceOffsets", String::new()),
-            Filter::Remainder => ("remainderOf", ": that replay sent them or did not select them".into()),
-            Filter::Returned => ("returned", String::new()),
-            Filter::Unconfirmed => ("unconfirmed", ": they are not unconfirmed".into()),
-            Filter::ExcludeOffsets => ("excludeOffsets", String::new()),
-            Filter::Causes => ("causes", format!(": their cause is {examples}")),
-            Filter::MessageContains => ("messageContains", error(" (case-sensitive)")),
-            Filter::ErrorContains => ("errorContains", error("")),
-            Filter::MinDeliveries => ("minDeliveries", format!(": their delivery count is {examples}")),
-            Filter::SourceTopics => ("sourceTopics", format!(": they came from {examples}")),
-            Filter::SourcePartitions => ("sourcePartitions", format!(": they came from partition {examples}")),
-            Filter::DeadLettered => ("deadLettered", format!(": they are from {} to {}", time(first), time(last))),
-            Filter::MaxAttempts => ("maxAttempts", ": they have reached that many attempts".into()),
-            Filter::MinAttempts => ("minAttempts", ": they have had fewer attempts".into()),
+            Filter::Offsets => {
+                ("the offset filter", format!(", such as {examples} (partition@offset in the dead-letter topic)"))
+            }
+            Filter::SourceOffsets => ("the source offset filter", format!(", such as {examples}")),
+            Filter::ExcludeSourceOffsets => ("the list of source offsets to leave out", String::new()),
+            Filter::Remainder => ("the remainder filter", ": that replay sent them or did not select them".into()),
+            Filter::Returned => ("the filter on returned messages", String::new()),
+            Filter::Unconfirmed => ("the filter on unconfirmed messages", ": they are not unconfirmed".into()),
+            Filter::ExcludeOffsets => ("the list of offsets to leave out", String::new()),
+            Filter::Causes => ("the cause filter", format!(": their cause is {examples}")),
+            Filter::MessageContains => ("the error search", error(" (case-sensitive)")),
+            Filter::ErrorContains => ("the error search", error("")),
+            Filter::MinDeliveries => ("the minimum of deliveries", format!(": their delivery count is {examples}")),
+            Filter::SourceTopics => ("the source topic filter", format!(": they came from {examples}")),
+            Filter::SourcePartitions => {
+                ("the source partition filter", format!(": they came from partition {examples}"))
+            }
+            Filter::DeadLettered => ("the time filter", format!(": they are from {} to {}", time(first), time(last))),
+            Filter::MaxAttempts => ("the maximum of attempts", ": they have reached that many attempts".into()),
+            Filter::MinAttempts => ("the minimum of attempts", ": they have had fewer attempts".into()),
             Filter::Keys => (
-                "keys",
+                "the key filter",
                 ": a key must match exactly. Write a binary key as 0x and hex digits, or name its encoding".into(),
             ),
-            Filter::HeaderNames => ("headers", format!(": they have no header of that name{similar}")),
+            Filter::HeaderNames => ("the header filter", format!(": they have no header of that name{similar}")),
             Filter::HeaderValues => {
-                ("headers", ": they have the header with a different value (case-sensitive)".into())
+                ("the header filter", ": they have the header with a different value (case-sensitive)".into())
             }
-            Filter::PayloadContains => ("payloadContains", ": they do not contain the text".into()),
-            Filter::Where => ("where", String::new()),
-            Filter::Contains => ("contains", ": they do not contain the text".into()),
+            Filter::PayloadContains => ("the payload search", ": they do not contain the text".into()),
+            Filter::Where => ("the expression", String::new()),
+            Filter::Contains => ("the payload search", ": they do not contain the text".into()),
             // The filter report has these, even if other messages match.
             Filter::WhereFailed | Filter::Undecodable => return None,
         })
