@@ -16,9 +16,7 @@ pub const DURING_REPLAY: &[&str] = &[
 
 pub const AFTER_REPLAY: &[&str] = &[
     "text: kubectl redrive (-n|messages|show|why|log|version)",
-    "text: kubectl redrive rest ",
     "text: kubectl redrive replay ",
-    "text: kubectl redrive dismiss ",
     "docs/how-to/(selection|why|poison-messages|unconfirmed-messages).md: kubectl redrive ",
     "text: kubectl (-n shop )?(get|describe|explain|edit) ",
     "text: kubectl -n shop annotate .*/orphan=",

@@ -41,7 +41,7 @@ async fn huge_error_headers_are_not_buffered_and_can_be_dropped() {
     let problems = scenario.until_previewed("preview").await.problems;
     let problem = problems.iter().find(|problem| problem.type_ == ProblemType::TooLarge).expect("TooLarge");
     assert!(problem.message.starts_with("100 dead letters have more than 4096 bytes"), "{problem:?}");
-    assert!(problem.message.ends_with("target.errorHeaders: Drop"), "{problem:?}");
+    assert!(problem.message.contains("with target.errorHeaders: Drop;"), "{problem:?}");
 
     for (name, headers, sent) in [("keep", "Keep", 1), ("drop", "Drop", 100)] {
         let target = json!({"topic": "huge-context-to", "errorHeaders": headers});
