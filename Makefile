@@ -49,11 +49,11 @@ test: rust-tools
 	@$(MAKE) --keep-going test-environment released || echo "Part of the test environment is missing. The tests that need it are skipped."
 	@tests/run.sh
 
-# The comparisons with jq need that program, and two of the simulation's modules need a real broker.
+# The comparisons with jq need that program, and two of the simulation's modules need a real broker. `make test` runs more seeds.
 test-unit: rust-tools
 	cargo test --workspace --no-fail-fast --lib --bins --test usage --test memory -- --skip jq
 	cargo test --workspace --doc
-	cargo test --workspace --test redrive -- simulation:: --skip simulation::conformance:: --skip simulation::schemas::
+	REDRIVE_SEEDS=0..4 cargo test --workspace --test redrive -- simulation:: --skip simulation::conformance:: --skip simulation::schemas::
 
 # The upgrade test starts from the released commit, which a shallow clone lacks. PODS=hung_leader runs only the tests with that prefix.
 has_release = $(shell git cat-file -t $$(cat tests/env/released/commit) 2>/dev/null)

@@ -1019,7 +1019,6 @@ spec:
                       maxLength: 16
                       maximum: 1000000000
                       minimum: 0
-                      nullable: true
                       pattern: >-
                         ^(write a count like 20 or a percentage like
                         5%){0}([0-9]{1,9}|(100|[0-9]{1,2}(\.[0-9]{1,2})?) ?%)$
