@@ -36,6 +36,8 @@ async fn produce_from(scenario: &GroupScenario, first: i64, timestamps: &[i64]) 
 /// Returns a dead letter of Spring's recoverer that records the original's timestamp.
 fn timed_dead_letter(scenario: &GroupScenario, offset: i64, timestamp: i64, kind: &str) -> Value {
     let mut dead_letter = spring_dead_letter(RECOVERER, &scenario.base.name, offset, &scenario.group);
+    // As a JSON serializer writes it, so that the key proves nothing.
+    dead_letter["key"] = base64(&format!("\"k{offset}\"")).into();
     dead_letter["headers"].as_array_mut().expect("headers").extend([
         json!(["kafka_dlt-original-timestamp", BASE64_STANDARD.encode(timestamp.to_be_bytes())]),
         json!(["kafka_dlt-original-timestamp-type", base64(kind)]),
@@ -146,4 +148,20 @@ async fn originals_with_the_brokers_timestamps_are_sent_without_a_warning() {
     let preview = scenario.replay("all", json!({}), "AllSettled").await.preview.expect("a preview");
     assert!(preview.problems.iter().all(|problem| !problem.name().starts_with("Positions")), "{:?}", preview.problems);
     assert_eq!(sent(&scenario).await, ["v8", "v12", "v16"]);
+}
+
+#[tokio::test]
+async fn single_neighbor_with_the_same_timestamp_is_told_apart_by_its_key() {
+    let scenario = GroupScenario::start("fw-shifted-key").await;
+    let timestamps = vec![distinct_timestamps()[0]; RECORDS as usize];
+    produce_from(&scenario, SHIFT, &timestamps).await;
+    let mut dead_letter = timed_dead_letter(&scenario, 8, timestamps[8], "CreateTime");
+    dead_letter["key"] = base64("k8").into();
+    write_dead_letters(&scenario, vec![dead_letter], "none").await;
+    scenario.apply_queue(json!({})).await;
+    scenario.until_open(1).await;
+    assert_eq!(shown(&scenario).await, ["copy of v8"]);
+    scenario.replay("refused", json!({}), "Blocked").await;
+    scenario.replay("copy", json!({"allowInexactCopies": true}), "AllSettled").await;
+    assert_eq!(sent(&scenario).await, ["copy of v8"]);
 }

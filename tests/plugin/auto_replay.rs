@@ -108,7 +108,8 @@ async fn newer_values_and_tombstones_of_a_compacted_topic_are_never_overwritten(
     let name = &scenario.name;
     let newer = json!([
         {"partition": 0, "key": base64("k0"), "value": base64("newer")},
-        {"partition": 1, "key": base64("k1"), "value": null},
+        // As after partitions were added, the tombstone is in another partition than the record that failed.
+        {"partition": 0, "key": base64("k1"), "value": null},
     ]);
     scenario.clients.request("produce", json!({"topic": name, "records": newer})).await;
     scenario.start_consumer(crate::support::accept()).await;
@@ -116,6 +117,9 @@ async fn newer_values_and_tombstones_of_a_compacted_topic_are_never_overwritten(
     let status = until_status(&scenario, "a blocked run", |status| status.state == State::Blocked).await;
     assert_eq!(status.blocked_by.as_deref(), Some("NewerRecordSameKey"));
     assert_eq!(super::replaying::times_sent(&scenario, 3).await, [0, 0, 0]);
+
+    let blocked = scenario.replay(status.replay.as_deref().expect("the blocked run")).await.status.expect("a status");
+    assert_eq!(blocked.problems[0].messages, 2);
 
     // Once a user has closed those two, automatic replay sends the third.
     user.run(&format!("dismiss {name} --key k0 --key k1 --yes"), 0).await;

@@ -158,9 +158,10 @@ async fn connect_queue_without_headers_needs_a_target_and_claims_no_more_than_it
     user.expect_output("message sink 0@0", 0, &["does not say where", "(3 h ago) Produced."]).await;
     assert_eq!(user.json("export sink --limit 1", 0).await["failure"]["deadLetteredAt"], Value::Null);
     let blocked = user.run("preview sink", 4).await;
-    assert_contains(&blocked, &["add --to TOPIC"]);
+    assert_contains(&blocked, &["start over with --to TOPIC"]);
     assert_lacks(&blocked, &["redrive start"]);
-    user.expect_output("preview sink --to kr-sink --step-timeout 10s", 4, &["add --step-timeout 150"]).await;
+    user.expect_output("preview sink --to kr-sink --step-timeout 10s", 4, &["start over with --step-timeout 150"])
+        .await;
 
     // The first message fails again, which the group's consumer cannot do by itself.
     scenario.clients.request("stopConsumer", json!({"name": app.name})).await;

@@ -61,9 +61,25 @@ async fn first_of_twenty_returns() {
 
     // A later dismissal makes the queue's name mean two objects.
     user.run("dismiss end-first --yes", 0).await;
-    for command in ["status end-first", "rest end-first --yes"] {
-        user.expect_output(command, 0, &["The latest replay of end-first is", "came after it"]).await;
-    }
+    user.expect_output("status end-first", 0, &["This is the dismissal", "For the latest replay of end-first:"]).await;
+    user.expect_output("rest end-first --yes", 0, &["the latest replay of end-first, and not the later dismissal"])
+        .await;
+}
+
+#[tokio::test]
+async fn messages_that_returned_earlier_are_not_blamed_on_a_later_replay() {
+    let (scenario, user) = set_up("end-again", 15).await;
+    scenario.start_consumer(reject()).await;
+    user.run("replay end-again --yes", 2).await;
+    until("the returns", || scenario.dead_letters(), |records| records.len() == 25).await;
+    start(&scenario, json!({"initialStepSize": 1})).await;
+    recommended(&scenario, &user, "MessagesReturned", NextStepType::InspectReturned).await;
+    let printed = user.run("status try", 2).await;
+    let others = printed.lines().find_map(|line| line.split_once("kubectl redrive rest try --")).expect("a step").1;
+    scenario.clients.change_rules(&scenario.name, accept()).await;
+    user.expect_output(&format!("rest try --{others} --yes"), 0, &["Done: 14 messages."]).await;
+    user.expect_output(&format!("{} --yes", suggested_command(&printed, "dismiss")), 0, &["1 of 1 dismissed."]).await;
+    user.expect_output("show end-again", 0, &["Nothing is open"]).await;
 }
 
 #[tokio::test]

@@ -15,6 +15,8 @@ pub struct DeadLetter {
     pub source: Source,
     /// The original record's timestamp, if the writer of the dead letter recorded it.
     pub original_timestamp: Option<i64>,
+    /// A hash of the original's key, if the copy is not exact but its key is text that serializing again leaves as it is.
+    pub text_key: Option<u64>,
     pub cause: Cause,
     /// The broker's error message, truncated, or the class of the application's exception. It holds no payload data. Empty if there is none.
     pub message: Cow<'static, str>,

@@ -6,7 +6,7 @@
 #[cfg(test)]
 mod tests;
 
-use super::replay_status::{self as status, progress, reason};
+use super::replay_status::{self as status, ReturnedFilter, progress, reason};
 use super::successor::{Successor, left_over};
 use super::{Action, DLQReplay, Diagnosis, Setting, Tolerance, Watch};
 use crate::outcome::Reason;
@@ -243,6 +243,9 @@ impl Adviser<'_> {
     fn remainder(&mut self) {
         let Leftovers { unsent, returned, returned_as_new, .. } = self.left;
         let count = unsent + returned + returned_as_new;
+        if reason(self.replay) == Some(Reason::Blocked) && !is_remainder_known(self.replay) {
+            return self.note(1, "Once that is fixed, start a new replay");
+        }
         if count == 0 {
             return;
         }
@@ -294,7 +297,7 @@ impl Adviser<'_> {
     /// Sends the returned messages together with the unsent ones, which keeps them in order.
     fn send_rest(&mut self) {
         let count = self.left.unsent + self.returned_here();
-        if count > 0 {
+        if count > 0 && self.advice.steps.iter().all(|step| step.type_ != NextStepType::SendRest) {
             self.step(NextStepType::SendRest, "After the fix", count, format!("rest {}", self.name));
         }
     }
@@ -307,7 +310,11 @@ impl Adviser<'_> {
         if self.left.returned == 0 && tolerance.is_none() {
             return self.step(NextStepType::SendRest, self.when_to_continue(), self.left.unsent, command);
         }
-        command += " --skip-returned";
+        match status::returned_filter(self.replay) {
+            Some(ReturnedFilter::Returned) => command += " --skip-returned",
+            Some(ReturnedFilter::Addresses(addresses)) => command += &format!(" --exclude {addresses}"),
+            None => return self.send_rest(),
+        }
         if let Some(tolerance) = tolerance {
             command += &format!(" --tolerate {tolerance}");
         }
@@ -324,6 +331,7 @@ impl Adviser<'_> {
             Some(Reason::DLQGone) => "Once the queue is recreated",
             Some(Reason::Interrupted | Reason::Cancelled | Reason::SettledLate) => "Send the rest",
             Some(Reason::SelectionChanged) => "Preview again",
+            Some(Reason::Blocked) => "After the fix, or with the remedy added",
             _ => "After the fix",
         }
     }
@@ -338,24 +346,28 @@ impl Adviser<'_> {
     }
 
     fn list_returned(&mut self) {
-        if self.returned_here() == 0 {
-            return self.inspect_returned();
-        }
+        let Some(selection) = self.returned_selection() else { return self.inspect_returned() };
         self.note(self.left.returned, "The returned <message stays|messages stay> open");
-        let command = format!("messages {} --returned --remainder-of {}", self.queue, self.name);
+        let command = format!("messages {selection}");
         self.step(NextStepType::InspectReturned, "List <it|them>", self.left.returned, command);
     }
 
     fn edit_or_dismiss_returned(&mut self) {
         let count = self.returned_here();
-        if count == 0 {
-            return;
-        }
+        let Some(selection) = self.returned_selection() else { return };
         if let Some(first) = status::returned_addresses(self.replay).first() {
             self.step(NextStepType::EditReturned, "Repair <it|one>", count, format!("edit {} {first}", self.queue));
         }
-        let command = format!("dismiss {} --returned --remainder-of {}", self.queue, self.name);
+        let command = format!("dismiss {selection}");
         self.step(NextStepType::DismissReturned, "Dismiss <it|them>", count, command);
+    }
+
+    /// Returns the queue and the flags that select exactly the messages that returned from this replay.
+    fn returned_selection(&self) -> Option<String> {
+        Some(match status::returned_filter(self.replay).filter(|_| self.returned_here() > 0)? {
+            ReturnedFilter::Returned => format!("{} --returned --remainder-of {}", self.queue, self.name),
+            ReturnedFilter::Addresses(addresses) => format!("{} --message {addresses}", self.queue),
+        })
     }
 
     /// A message that fails on another topic may become another group's dead letter, which this queue cannot select.

@@ -99,3 +99,24 @@ pub fn unsettled_addresses(replay: &DLQReplay) -> String {
     let Some(status) = &replay.status else { return String::new() };
     super::addresses(&[&status.unsettled[..], &status.uncertain, &status.expired].concat())
 }
+
+/// How to select the messages that returned from a replay among those that it left.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ReturnedFilter {
+    /// By `selection.returned`.
+    Returned,
+    /// By the addresses of their dead letters.
+    Addresses(String),
+}
+
+/// `selection.returned` also matches messages that returned from an earlier replay and that this one never sent. Returns `None` if
+/// there may be such messages, and the status does not list all of this replay's.
+pub fn returned_filter(replay: &DLQReplay) -> Option<ReturnedFilter> {
+    let earlier = preview(replay).and_then(|preview| preview.already_replayed.as_ref());
+    let progress = progress(replay);
+    if earlier.is_none_or(|earlier| earlier.messages == 0) || progress.remaining + progress.skipped == 0 {
+        return Some(ReturnedFilter::Returned);
+    }
+    let addresses = returned_addresses(replay);
+    (addresses.len() as i64 == progress.returned).then(|| ReturnedFilter::Addresses(addresses.join(",")))
+}

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Successor<'r> {
-    /// The latest replay or dismissal that took any of the messages.
+    /// The replay or dismissal that took the last of the messages, or else the latest that took any.
     pub replay: &'r DLQReplay,
     /// How many messages no later replay has taken, because of their filters.
     pub left: i64,
@@ -19,10 +19,13 @@ pub fn successor<'r>(earlier: &DLQReplay, all: impl IntoIterator<Item = &'r DLQR
         return None;
     }
     let later: Vec<_> = all.into_iter().filter(|other| takes_from(other, earlier)).collect();
-    let replay = later.iter().copied().max_by_key(|other| start_time(other))?;
-    if later.iter().any(|other| is_unfiltered(other)) {
+    // Once one replay has taken everything, those after it are about other messages.
+    if let Some(replay) =
+        later.iter().copied().filter(|other| is_unfiltered(other)).min_by_key(|other| start_time(other))
+    {
         return Some(Successor { replay, left: 0 });
     }
+    let replay = later.iter().copied().max_by_key(|other| start_time(other))?;
     // Selections can overlap, so only the messages that were handled add up.
     let handled: i64 = later.iter().map(|other| handled(other)).sum();
     let largest = later.iter().map(|other| progress(other).selected).max().unwrap_or(0);

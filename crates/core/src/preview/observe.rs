@@ -177,10 +177,9 @@ pub async fn observe(
         backlogs.count_within(queue, COUNT_TIMEOUT).await.map(|open| other_messages(&open, &scan))
     };
     let targets = targets(&scope, &scan);
-    let search = if is_automatic { Search::AllCompacted(&targets) } else { Search::Compacted(&targets) };
     let superseded = match skipped {
         Some(skipped) => skipped,
-        None => scan.keys.messages.superseded(scope.settings, &topics, &past.lineage, search).await?,
+        None => find_superseded(&scope, &scan, &topics, &past.lineage, &targets, is_automatic).await?,
     };
     let readers = if targets.is_empty() { Vec::new() } else { admin.readers(&targets).await? };
     let partitions = partitions(&topics, &targets);
@@ -235,6 +234,28 @@ async fn scan<'a>(
     }
     scanner.scan(spans).await?;
     Ok((scanner, skipped))
+}
+
+async fn find_superseded(
+    scope: &Scope<'_>,
+    scan: &ScanResult,
+    topics: &BTreeMap<String, TopicInfo>,
+    lineage: &Lineage,
+    targets: &BTreeSet<String>,
+    is_automatic: bool,
+) -> Result<Superseded, ScanError> {
+    let messages = &scan.keys.messages;
+    if !is_automatic {
+        return messages.superseded(scope.settings, topics, lineage, Search::Compacted(targets)).await;
+    }
+    let mut superseded = messages.superseded(scope.settings, topics, lineage, Search::AllCompacted(targets)).await?;
+    let since = scan.records.oldest_timestamp.unwrap_or(0).max(0);
+    for (name, topic) in topics.iter().filter(|(name, _)| targets.contains(*name)) {
+        if topic.is_compacted() && topic.is_readable() && topic.log_ranges.len() > 1 {
+            messages.add_moved_keys(scope, (name, topic), since, &mut superseded).await?;
+        }
+    }
+    Ok(superseded)
 }
 
 fn other_messages(open: &OpenMessages, scan: &ScanResult) -> OtherMessages {

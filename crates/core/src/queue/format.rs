@@ -12,6 +12,7 @@ use crate::api::{ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, DeadLette
 use crate::kafka::Isolation;
 use crate::kafka::record::{Headers, Record};
 use crate::ledger::dead_letter::DeadLetter;
+use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
 
 /// No log is this long. A larger offset would overflow in the arithmetic on positions.
@@ -114,4 +115,16 @@ impl Format {
 
 fn check_offset(header: &str, offset: i64) -> Result<i64, ParseDeadLetterError> {
     if offset > MAX_OFFSET { Err(ParseDeadLetterError::OffsetTooLarge(header.into())) } else { Ok(offset) }
+}
+
+/// Hashes a key that is plain text, such as `order-17`. A serializer may write JSON or a binary key differently, but not that.
+pub fn text_key(record: &Record) -> Option<u64> {
+    let key = record.key.as_deref()?;
+    if key.is_empty() || !key.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:/@".contains(byte)) {
+        return None;
+    }
+    // A UUID or a hex number may be written in another case.
+    let mut hasher = DefaultHasher::new();
+    key.iter().for_each(|byte| hasher.write_u8(byte.to_ascii_lowercase()));
+    Some(hasher.finish())
 }

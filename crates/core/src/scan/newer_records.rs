@@ -6,12 +6,15 @@
 use super::message::Message;
 use super::resolve::KeyDigest;
 use super::scope::ScanError;
+use super::scope::Scope;
 use super::topics::TopicInfo;
+use crate::kafka::admin::OffsetSpec;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
 use crate::ledger::{Lineage, Link, Position};
+use crate::time::Millis;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// Limits the records that an unrequested check reads, so that a preview finishes in seconds.
@@ -40,7 +43,7 @@ struct Keyed {
 pub enum Search<'a> {
     /// Checks the compacted ones among these topics, within a budget.
     Compacted(&'a BTreeSet<String>),
-    /// Reads the compacted ones among these topics to their ends.
+    /// Reads the compacted ones among these topics to their ends, including open transactions.
     AllCompacted(&'a BTreeSet<String>),
     /// Reads every source to its end.
     Full,
@@ -53,6 +56,23 @@ pub struct Superseded {
     pub examples: Vec<Coordinates>,
     /// Whether some messages were not checked, because there are too many or their topic cannot be read.
     pub is_incomplete: bool,
+}
+
+impl Search<'_> {
+    /// An open transaction may yet commit. Kafka cannot show one without also showing aborted records, which then count too.
+    fn isolation(self) -> Isolation {
+        if matches!(self, Self::AllCompacted(_)) { Isolation::ReadUncommitted } else { Isolation::ReadCommitted }
+    }
+}
+
+impl Superseded {
+    fn add(&mut self, partition: &TopicPartition, message: &Keyed) {
+        self.dead_letters.insert(message.dead_letter.0, message.dead_letter.1);
+        let example = Coordinates::new(&partition.topic, partition.partition, message.offset);
+        if self.examples.len() < MAX_EXAMPLES && !self.examples.contains(&example) {
+            self.examples.push(example);
+        }
+    }
 }
 
 impl KeyedMessages {
@@ -87,7 +107,7 @@ impl KeyedMessages {
             let id = topics.get(&partition.topic).and_then(TopicInfo::found).map(|topic| topic.id).unwrap_or_default();
             let mut newest = NewestRecords::new(messages);
             let mut reader =
-                Reader::open(settings, &partition.topic, vec![span], Isolation::ReadCommitted, Order::ByPartition);
+                Reader::open(settings, &partition.topic, vec![span], search.isolation(), Order::ByPartition);
             while let Some(batch) = reader.next_batch().await {
                 for record in batch? {
                     let Some(key) = KeyDigest::from_record(&record) else { continue };
@@ -98,13 +118,51 @@ impl KeyedMessages {
                 }
             }
             for message in messages.iter().filter(|message| newest.supersedes(message)) {
-                superseded.dead_letters.insert(message.dead_letter.0, message.dead_letter.1);
-                if superseded.examples.len() < MAX_EXAMPLES {
-                    superseded.examples.push(Coordinates::new(&partition.topic, partition.partition, message.offset));
-                }
+                superseded.add(partition, message);
             }
         }
         Ok(superseded)
+    }
+
+    /// Adds the messages whose key was written to another partition of `topic` at or after `since`, as happens once partitions
+    /// have been added.
+    pub async fn add_moved_keys(
+        &self,
+        scope: &Scope<'_>,
+        (name, topic): (&str, &TopicInfo),
+        since: Millis,
+        superseded: &mut Superseded,
+    ) -> Result<(), ScanError> {
+        let mut by_key = HashMap::<_, Vec<_>>::new();
+        for (partition, messages) in self.by_partition.iter().filter(|(partition, _)| partition.topic == name) {
+            messages.iter().for_each(|message| by_key.entry(message.key).or_default().push((partition, message)));
+        }
+        let partitions = topic.log_ranges.keys().map(|partition| TopicPartition::new(name, *partition)).collect();
+        let starts = scope.admin.offsets(&partitions, OffsetSpec::AtTime(since), Isolation::ReadUncommitted).await?;
+        let mut spans = Vec::new();
+        for (partition, log) in &topic.log_ranges {
+            match starts.get(&TopicPartition::new(name, *partition)) {
+                Some(Ok(from)) if (0..log.end).contains(from) => {
+                    spans.push(Span { partition: *partition, from: *from, until: log.end })
+                }
+                Some(Ok(_)) => {}
+                _ => superseded.is_incomplete = true,
+            }
+        }
+        let mut reader = Reader::open(scope.settings, name, spans, Isolation::ReadUncommitted, Order::ByPartition);
+        while let Some(batch) = reader.next_batch().await {
+            for record in batch? {
+                let Some(messages) = KeyDigest::from_record(&record).and_then(|key| by_key.get_mut(&key)) else {
+                    continue;
+                };
+                for (partition, message) in
+                    messages.extract_if(.., |(partition, _)| partition.partition != record.partition)
+                {
+                    superseded.add(partition, message);
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Returns the spans to search, from the oldest message of each partition to the log end, and whether they are all of them.
@@ -122,8 +180,8 @@ impl KeyedMessages {
                 is_complete = false;
             } else if let Some(log) = topic.log_ranges.get(&partition.partition) {
                 let oldest = messages.iter().map(|message| message.offset).min().unwrap_or(log.stable);
-                let span =
-                    Span { partition: partition.partition, from: (oldest + 1).max(log.start), until: log.stable };
+                let until = if search.isolation() == Isolation::ReadCommitted { log.stable } else { log.end };
+                let span = Span { partition: partition.partition, from: (oldest + 1).max(log.start), until };
                 spans.extend((span.from < span.until).then_some((partition, span)));
             }
         }

@@ -8,6 +8,7 @@
 use super::timeline::Age;
 use crate::kafka::record::Record;
 use crate::ledger::dead_letter::DeadLetter;
+use crate::queue::format::text_key;
 use crate::time::Millis;
 use sha2::{Digest, Sha256};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -39,6 +40,7 @@ pub struct RecordInfo {
     /// `None` if there is no embedded payload to compare it with.
     pub fingerprint: Option<Fingerprint>,
     pub key: Option<KeyDigest>,
+    pub text_key: Option<u64>,
 }
 
 /// A hash of a record key, because keeping the keys would take too much memory.
@@ -63,6 +65,7 @@ impl RecordInfo {
             size: record.framed_size(),
             fingerprint: with_fingerprint.then(|| fingerprint(record)),
             key: KeyDigest::from_record(record),
+            text_key: text_key(record),
         }
     }
 }
@@ -82,6 +85,8 @@ pub enum PayloadSource {
 pub struct PositionClaim {
     /// The original's timestamp, if the dead letter records it.
     pub timestamp: Option<Millis>,
+    /// See [`DeadLetter::text_key`].
+    pub text_key: Option<u64>,
     /// The fingerprint of the embedded payload, if there is one.
     pub embedded: Option<Fingerprint>,
     /// Whether the embedded payload is the original's byte for byte.
@@ -98,15 +103,21 @@ pub enum IsOriginal {
 
 impl PositionClaim {
     pub fn new(dead_letter: &DeadLetter, embedded: Option<Fingerprint>) -> Self {
-        Self { timestamp: dead_letter.original_timestamp, embedded, is_exact: dead_letter.is_exact }
+        Self {
+            timestamp: dead_letter.original_timestamp,
+            text_key: dead_letter.text_key,
+            embedded,
+            is_exact: dead_letter.is_exact,
+        }
     }
 
     /// Previews, queries, the open count and replays all decide with this function.
     ///
     /// Only equal bytes prove the claim, because neighbors can share a key and a timestamp. Different bytes contradict it only
-    /// if the copy is exact, because serializing it again can change both the key and the value.
+    /// if the copy is exact, because serializing it again can change the value, and any key that is not plain text.
     pub fn check(&self, record: &RecordInfo) -> IsOriginal {
-        if self.timestamp.is_some_and(|timestamp| timestamp != record.timestamp) {
+        let has_other_key = self.text_key.zip(record.text_key).is_some_and(|(claimed, found)| claimed != found);
+        if has_other_key || self.timestamp.is_some_and(|timestamp| timestamp != record.timestamp) {
             return IsOriginal::No;
         }
         match (self.embedded, record.fingerprint) {
@@ -210,6 +221,7 @@ mod tests {
 
     fn exact(embedded: Option<&str>) -> PositionClaim {
         PositionClaim {
+            text_key: None,
             timestamp: None,
             embedded: embedded.and_then(|value| record(0, value).fingerprint),
             is_exact: true,

@@ -297,6 +297,7 @@ mod tests {
             group: "orders".into(),
             source: Source::Known(Coordinates::new("orders", 1, 70)),
             original_timestamp: None,
+            text_key: None,
             cause: dead_letter::Cause::Rejected,
             message: "Offset rejected by client.".into(),
             deliveries: Some(2),

@@ -89,6 +89,7 @@ mod tests {
             group: "billing".into(),
             source: Source::Known(Coordinates::new("orders", source_partition, offset)),
             original_timestamp: None,
+            text_key: None,
             cause: Cause::Other,
             message: "".into(),
             deliveries: None,

@@ -32,9 +32,11 @@ impl Cluster {
         )?;
         let (Some(remainder), Some(unconfirmed)) = answers else { return Ok((None, None)) };
         let returned: u64 = remainder.groups.iter().map(|group| group.returned).sum();
+        // A message that returned from an earlier replay, and that this one never sent, is unsent.
+        let returned = returned.cast_signed().min(at_end.returned);
         let left = Leftovers {
-            unsent: (remainder.messages - returned).cast_signed(),
-            returned: returned.cast_signed(),
+            unsent: remainder.messages.cast_signed() - returned,
+            returned,
             returned_as_new: 0,
             unconfirmed: unconfirmed.messages.cast_signed(),
         };

@@ -2,7 +2,7 @@
 
 use super::actions;
 use super::params::Params;
-use crate::api::status;
+use crate::api::status::{self, ReturnedFilter};
 use crate::views::text::{counted, number, pluralize};
 use kube::ResourceExt;
 use redrive_api::{Action, DLQReplay, NextStep, NextStepType, Tolerance};
@@ -56,7 +56,12 @@ pub fn render(step: &NextStep, replay: &DLQReplay, queue_path: &str) -> Option<C
 fn card(step: &NextStep, replay: &DLQReplay) -> Option<(&'static str, &'static str, String, Control)> {
     let messages = counted(step.messages, "message");
     let all = Params::default();
-    let returned = all.with("returned", "on");
+    let (returned, others) = match status::returned_filter(replay) {
+        Some(ReturnedFilter::Addresses(addresses)) => {
+            (all.with("message", &addresses), all.with("exclude", &addresses))
+        }
+        _ => (all.with("returned", "on"), all.with("skip-returned", "on")),
+    };
     let unconfirmed = all.with("unconfirmed", "on");
     let verb = if replay.spec.action == Action::Dismiss { "Dismiss" } else { "Replay" };
     Some(match step.type_ {
@@ -77,7 +82,7 @@ fn card(step: &NextStep, replay: &DLQReplay) -> Option<(&'static str, &'static s
             "others",
             "Send the others",
             format!("Replay the {messages} that <was|were> not sent. Returned ones stay open."),
-            Control::Preview(verb, all.with("skip-returned", "on")),
+            Control::Preview(verb, others),
         ),
         NextStepType::InspectReturned | NextStepType::InspectNew => (
             "inspect",
@@ -137,6 +142,9 @@ pub fn returned_filters(replay: &DLQReplay) -> Params {
     match replay.status.as_ref().and_then(|status| status.returned.first()) {
         // They returned to another queue, so this one has only their earlier dead letters.
         Some(first) if addresses.is_empty() => all.with("open", format!("{}@{}", first.partition, first.offset)),
+        _ if matches!(status::returned_filter(replay), Some(ReturnedFilter::Addresses(_))) => {
+            all.with("message", addresses.join(","))
+        }
         _ => all.with("remainder-of", replay.name_any()).with("returned", "on"),
     }
 }

@@ -67,12 +67,16 @@ pub async fn find_among(
         && let Some(replay) = started.iter().find(|earlier| earlier.spec.action == Action::Replay)
     {
         // `rest` looks only at replays, so the queue's name can mean either object.
-        Stream::Err.show(Page::new().text(format!(
-            "Using {}. The latest replay of {name} is {}, and the dismissal {} came after it.",
-            latest.name_any(),
-            replay.name_any(),
-            dismissal.name_any()
-        )))?;
+        let (replay, dismissal) = (replay.name_any(), dismissal.name_any());
+        let note = if latest.spec.action == Action::Dismiss {
+            format!(
+                "This is the dismissal {dismissal}. For the latest replay of {name}:   {}",
+                cluster.command(&format!("status {replay}"))
+            )
+        } else {
+            format!("This continues {replay}, the latest replay of {name}, and not the later dismissal {dismissal}.")
+        };
+        Stream::Err.show(Page::new().text(note))?;
     }
     Ok((*latest).clone())
 }

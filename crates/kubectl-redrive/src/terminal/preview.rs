@@ -22,7 +22,11 @@ pub fn with_start_command(cluster: &Cluster, replay: &DLQReplay, listed: &[Messa
     if let Some(preview) = startable(replay)
         && !preview.problems.iter().any(Problem::needs_new_preview)
     {
-        let label = if status::is_blocked(preview) { "After fixing that" } else { "To send exactly these messages" };
+        let label = if status::is_blocked(preview) {
+            "After the fix, or with the flags to add"
+        } else {
+            "To send exactly these messages"
+        };
         let start = cluster.command(&format!("start {} --token {}", replay.name_any(), preview.token));
         page.text(format!("{label}:\n  {start}"));
     }
@@ -133,7 +137,9 @@ pub fn add_problem(page: &mut Page, cluster: &Cluster, view: &ProblemView<'_>) {
     page.colored(tone, format!("{label}: {}", cluster.with_connection_flags(&view.text)));
     for remedy in &view.remedies {
         let flags: Vec<_> = remedy.settings.iter().map(Setting::as_flags).collect();
-        page.verbatim(format!("  To {}: add {}", remedy.description, flags.join(" ")));
+        // `start` and `rest` do not take the flags that need a new preview.
+        let how = if remedy.keeps_preview() { "add" } else { "start over with" };
+        page.verbatim(format!("  To {}: {how} {}", remedy.description, flags.join(" ")));
     }
 }
 

@@ -32,7 +32,15 @@ impl<'a> ProblemView<'a> {
 
 /// Leaves out the warning that both surfaces build from `preview.received`, with a way to dismiss those messages.
 pub fn of_preview(preview: &Preview) -> impl Iterator<Item = ProblemView<'_>> {
-    preview.problems.iter().filter(|problem| problem.subtype.as_deref() != Some(RECEIVED_SINCE)).map(ProblemView::new)
+    preview.problems.iter().filter(|problem| problem.subtype.as_deref() != Some(RECEIVED_SINCE)).map(|problem| {
+        let mut view = ProblemView::new(problem);
+        if problem.messages >= preview.messages {
+            // Excluding them would leave nothing.
+            view.remedies
+                .retain(|remedy| remedy.settings.iter().all(|setting| setting.field != SpecField::ExcludeOffsets));
+        }
+        view
+    })
 }
 
 #[cfg(test)]

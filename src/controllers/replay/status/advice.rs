@@ -98,7 +98,14 @@ fn without_plugin(replay: &DLQReplay, step: &NextStep) -> Option<String> {
         NextStepType::SendRest if is_in_ledger => {
             format!(", or create a DLQReplay with the same {same} and selection.remainderOf set to {name}")
         }
-        NextStepType::SendRest => ", or create a new DLQReplay".into(),
+        NextStepType::SendRest => {
+            ", or create a new DLQReplay, because the spec of this one can no longer change".into()
+        }
+        NextStepType::SendOthers | NextStepType::DismissReturned
+            if replay_status::returned_filter(replay) != Some(replay_status::ReturnedFilter::Returned) =>
+        {
+            return None;
+        }
         NextStepType::SendOthers => {
             " (in a DLQReplay: selection.remainderOf with selection.returned false, and canary.maxReturned)".into()
         }

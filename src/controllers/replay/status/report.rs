@@ -283,6 +283,7 @@ mod tests {
             group: "orders".into(),
             source: Source::Known(Coordinates::new("t".repeat(249), 0, offset)),
             original_timestamp: None,
+            text_key: None,
             cause: dead_letter::Cause::Other,
             message: message.to_owned().into(),
             deliveries: Some(5),

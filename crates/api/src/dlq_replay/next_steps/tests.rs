@@ -99,3 +99,17 @@ fn nothing_is_advised_once_the_messages_are_closed() {
 fn step_of_a_newer_operator_still_parses() {
     assert_eq!(serde_json::from_value::<NextStepType>(json!("Future")).unwrap(), Unknown);
 }
+
+#[test]
+fn messages_that_returned_only_from_an_earlier_replay_are_not_dismissed_or_skipped() {
+    let time = "2026-01-01T00:00:00Z";
+    let preview = json!({"token": "t", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 50, "entries": 50, "alreadyReplayed": {"messages": 20}});
+    let mut replay = ended(Reason::MessagesReturned, returns(1, 0, 1, 49));
+    replay.status.as_mut().unwrap().preview = serde_json::from_value(preview).unwrap();
+    let commands: Vec<_> = advice(&replay).steps.into_iter().map(|step| step.command).collect();
+    assert_eq!(commands[2..], ["rest try --exclude 0@200 --tolerate 5%", "edit q 0@200", "dismiss q --message 0@200"]);
+
+    // The status lists only one of these two.
+    replay.status.as_mut().unwrap().progress = Some(returns(2, 0, 2, 48));
+    assert_eq!(types(&replay), [InspectReturned, SendRest]);
+}

@@ -115,6 +115,7 @@ mod tests {
         ParsedDeadLetter {
             dead_letter: Arc::new(dead_letter),
             claim: PositionClaim {
+                text_key: None,
                 timestamp: None,
                 embedded: embedded.map(|value| fingerprint(&record(value))),
                 is_exact: true,

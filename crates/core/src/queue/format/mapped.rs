@@ -3,6 +3,7 @@
 #[cfg(test)]
 mod tests;
 
+use super::text_key;
 use super::{Exception, ParseDeadLetterError, check_offset};
 use crate::api::text::is_topic_name;
 use crate::api::{
@@ -96,13 +97,16 @@ impl MappedFormat {
             Some(position) => Source::Known(position),
             None => Source::Unknown { dead_letter: Coordinates::new(&self.topic, record.partition, record.offset) },
         };
+        let original_timestamp = self.original_timestamp(&headers);
         Ok(DeadLetter {
             partition: record.partition,
             offset: record.offset,
             timestamp: record.timestamp,
             group: self.owner(&headers),
             source,
-            original_timestamp: self.original_timestamp(&headers),
+            original_timestamp,
+            // Only the frameworks that record a timestamp are known to keep the key.
+            text_key: original_timestamp.and_then(|_| text_key(record)),
             cause: Cause::Other,
             message: self.find_exception(&headers).class.to_owned().into(),
             deliveries: None,

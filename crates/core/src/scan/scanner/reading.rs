@@ -113,6 +113,7 @@ mod tests {
             group: "billing".into(),
             source: Source::Known(Coordinates::new("orders", 0, origin)),
             original_timestamp: None,
+            text_key: None,
             cause: Cause::Rejected,
             message: "".into(),
             deliveries: None,

@@ -32,7 +32,7 @@ fn blocked(replay: &str, cause: &str) -> String {
     let remedy = if cause == ProblemType::OtherReaders.to_string() {
         "If the groups that its status names may receive the messages again, add them to spec.autoReplay.allowOtherReaders"
     } else if cause == ProblemType::NewerRecordSameKey.to_string() {
-        "It would overwrite newer values in a compacted topic. Replay the other messages yourself, skipping superseded ones, then dismiss those"
+        "It could overwrite newer values in a compacted topic. Its status says which messages. Dismiss those whose key has changed, and the others follow"
     } else {
         "Fix what its status reports, or replay or dismiss the affected messages yourself"
     };

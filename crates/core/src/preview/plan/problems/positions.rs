@@ -2,7 +2,7 @@
 
 use super::rule::{MessageProblem, RuleInput, if_any, problem};
 use crate::api::text::pluralize;
-use crate::api::{Problem, ProblemType, Remedy, SpecField};
+use crate::api::{Problem, ProblemType};
 
 /// Only a warning, because the rules for copies and for messages without one decide whether the replay is blocked.
 pub(super) fn positions_differ(input: &RuleInput<'_>) -> Vec<Problem> {
@@ -22,11 +22,8 @@ pub(super) fn positions_suspect(input: &RuleInput<'_>) -> Vec<MessageProblem> {
                 "{count} dead <letter|letters> may name <a healthy record|healthy records> of {topic}: <its position|their positions> cannot be proven, and others from the same partition and period are wrong, as after a migration"
             )
         });
-        let trust = Remedy::set(
-            format!("confirm that the offsets of {topic} did not shift"),
-            [SpecField::TrustSources.to(topic)],
-        );
-        problems.extend(found.map(|found| found.with_subtype("PositionsSuspect").with_exclusion().with_remedy(trust)));
+        // `trustSources` overrides this too, but it is not offered, because other positions are known to be wrong.
+        problems.extend(found.map(|found| found.with_subtype("PositionsSuspect").with_exclusion()));
     }
     problems
 }

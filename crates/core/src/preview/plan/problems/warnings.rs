@@ -246,11 +246,12 @@ pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<Problem> {
         }
         let cause =
             format!("{found}. The source topic is compacted, so a replayed record would overwrite the newer value");
-        Problem {
-            blocking: input.request.is_automatic,
-            ..problem(ProblemType::NewerRecordSameKey, count, pluralize(count, &cause))
+        let found = problem(ProblemType::NewerRecordSameKey, count, pluralize(count, &cause));
+        if input.request.is_automatic {
+            return Problem { blocking: true, ..found }
+                .with_remedy(Remedy::manual("dismiss <it|them>, unless the older value is the right one"));
         }
-        .with_remedy(Remedy::set("leave out superseded messages", [SpecField::SkipSuperseded.to(true)]))
+        found.with_remedy(Remedy::set("leave out superseded messages", [SpecField::SkipSuperseded.to(true)]))
     })
 }
 
