@@ -75,13 +75,13 @@ fn card(step: &NextStep, replay: &DLQReplay) -> Option<(&'static str, &'static s
         NextStepType::SendRest => (
             "rest",
             "Send the rest",
-            format!("{}: replay the {messages} that <is|are> left, in source order.", step.description),
+            format!("Once a working consumer is running, replay the {messages} that <is|are> left, in source order."),
             Control::Preview(verb, all),
         ),
         NextStepType::SendOthers => (
             "others",
             "Send the others",
-            format!("Replay the {messages} that <was|were> not sent. Returned ones stay open."),
+            format!("Replay the {messages} that <was|were> not sent. Those that returned from this replay stay open."),
             Control::Preview(verb, others),
         ),
         NextStepType::InspectReturned | NextStepType::InspectNew => (

@@ -46,7 +46,7 @@ fn describe_filters(selection: &Selection, kind: QueueKind) -> String {
             if returned { "that returned from a replay" } else { "that did not return from a replay" }.into()
         }),
         selection.unconfirmed.then(|| "that are unconfirmed".into()),
-        selection.skip_superseded.then(|| "without a newer record of their key".into()),
+        selection.skip_superseded.then(|| "without a newer record of their key in their partition".into()),
         any_of("with cause", &selection.causes),
         any_of("from topic", &selection.source_topics),
         any_of("from partition", &selection.source_partitions),
