@@ -21,6 +21,7 @@
 pub mod backlog;
 pub mod cache;
 pub mod engine;
+pub mod evidence;
 pub mod leadership;
 pub mod preview;
 pub mod query;
