@@ -142,7 +142,7 @@ async function unconfirmedMessageCanBeDismissedAfterCrash() {
   await user.sees(" 1 open including 1 unconfirmed");
   await user.audit("interrupted");
   await user.press("Show them, to send or dismiss");
-  await user.sees("0@11", "1 of 1", "may never have been processed");
+  await user.sees("0@11", "1 of 1", "may or may not have been processed");
   await user.open(`/replays/${NAME}/cut`);
   await user.sees("Check the unconfirmed message", "check in your application", "Only this replay's messages are open");
   await user.audit("unconfirmed");

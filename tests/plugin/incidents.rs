@@ -129,7 +129,7 @@ async fn newer_and_lost_messages_are_counted() {
 async fn messages_received_through_another_group_are_offered_for_dismissal() {
     let (_scenario, other) = with_received_messages("kr-received").await;
     let user = User::in_namespace("kr-received").await;
-    let preview = user.run(&format!("preview {other} --allow-reader kr-received"), 0).await;
+    let preview = user.run(&format!("preview {other} --unconfirmed --allow-reader kr-received"), 0).await;
     assert_contains(&preview, &["has received 2 of these messages", "kr-received/mail"]);
     user.expect_output(&format!("{} --yes", suggested_command(&preview, "dismiss")), 0, &["2 of 2 dismissed."]).await;
     let preview = user.run(&format!("preview {other} --allow-reader kr-received"), 0).await;

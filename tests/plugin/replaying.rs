@@ -346,7 +346,7 @@ async fn uncertain_messages_are_reported_until_sent_or_dismissed() {
     let queue = user.run("show kr-crash", 0).await;
     assert_contains(&queue, &["9 open in kr-crash.", "9 open messages are unconfirmed"]);
     let sent = user.run(&format!("{} --yes", suggested_command(&queue, "replay")), 0).await;
-    assert_contains(&sent, &["9 messages were sent without confirmation", "Done: 9 messages."]);
+    assert_contains(&sent, &["9 messages were possibly processed already", "Done: 9 messages."]);
     assert!(!sent.contains("SECOND TIME"), "{sent}");
     assert_eq!(user.json("show kr-crash", 0).await["uncertain"], Value::Null);
     user.expect_output("preview kr-crash --include-replayed --message 0@0", 0, &["A SECOND TIME"]).await;

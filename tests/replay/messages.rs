@@ -163,14 +163,39 @@ pub async fn with_received_messages(name: &str) -> (Scenario, String) {
 }
 
 #[tokio::test]
-async fn preview_reports_messages_received_through_another_group() {
+async fn messages_received_through_another_group_are_unconfirmed() {
     let name = "messages-received";
     let (scenario, other) = with_received_messages(name).await;
     scenario.create_replay("ship", json!({"dlqRef": {"name": other}})).await;
     let preview = scenario.until_previewed("ship").await;
+    assert_eq!((preview.messages, preview.other_unconfirmed), (1, Some(2)), "only the one that failed again is needed");
+    scenario.create_replay("again", json!({"dlqRef": {"name": other}, "selection": {"unconfirmed": true}})).await;
+    let preview = scenario.until_previewed("again").await;
     let received = preview.received.expect("received messages");
-    assert_eq!((preview.messages, received.messages, received.offsets[0].ranges.as_str()), (3, 2, "0,2"));
+    assert_eq!((preview.messages, received.messages, received.offsets[0].ranges.as_str()), (2, 2, "0,2"));
     assert_eq!(received.replay, format!("{name}/mail"));
+}
+
+#[tokio::test]
+async fn rewound_messages_are_unconfirmed_unless_they_fail_again() {
+    let name = "messages-rewound";
+    let scenario = Scenario::with_one_partition(name, 4).await;
+    until_caught_up(&scenario, name).await;
+    until("the source's ID", || recorded_sources(&scenario), |sources| !sources.is_empty()).await;
+    scenario.create_replay("before", json!({})).await;
+    assert_eq!(scenario.until_previewed("before").await.messages, 4);
+    scenario
+        .clients
+        .request("alterShareOffsets", json!({"group": name, "topic": name, "partition": 0, "offset": 1}))
+        .await;
+    // The group has yet to receive them by itself.
+    run(&scenario, "early", json!({"selection": {"unconfirmed": true}}), "Blocked").await;
+
+    scenario.start_consumer(crate::support::accept_except("2", "REJECT")).await;
+    until_dead_letters(&scenario, name, 5).await;
+    let preview = run(&scenario, "needed", json!({}), "AllSettled").await.preview.expect("a preview");
+    assert_eq!(sent_values(&scenario, "needed").await, ["v0", "v2"]);
+    assert_eq!(preview.other_unconfirmed, Some(2));
 }
 
 /// Recreates the source topic of a queue with two dead letters, and lets three new messages fail.

@@ -15,11 +15,13 @@ use self::counter::Counter;
 pub use self::deadline::{Deadline, UNLIMITED_RETENTION};
 use crate::api::AutoReplaySelection;
 use crate::cache::IdleCache;
+use crate::kafka::TopicId;
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::PositionSet;
 use crate::queue::Queue;
 use crate::queue::format::Format;
 use crate::scan::identity::MessageSet;
+use crate::scan::redeliveries::RedeliveryTracker;
 use crate::scan::scope::ScanError;
 use crate::task;
 use crate::time::Millis;
@@ -81,6 +83,8 @@ fn key(queue: &Queue) -> Key {
 pub struct Backlogs {
     ledger_topic: Arc<str>,
     counters: IdleCache<Key, Arc<Mutex<Counter>>>,
+    /// By namespace, dead-letter topic, group and format.
+    trackers: IdleCache<(String, TopicId, String, Format), Arc<RedeliveryTracker>>,
     readers: Arc<Semaphore>,
 }
 
@@ -89,6 +93,7 @@ impl Backlogs {
         Self {
             ledger_topic: ledger_topic.into(),
             counters: IdleCache::default(),
+            trackers: IdleCache::default(),
             readers: Arc::new(Semaphore::new(MAX_READERS)),
         }
     }
@@ -97,11 +102,17 @@ impl Backlogs {
     pub async fn count(&self, queue: &Queue) -> Result<Arc<OpenMessages>, ScanError> {
         let counter = self.counters.get_or_insert_with(key(queue), Arc::default);
         let mut counter = counter.lock().await;
-        counter.refresh(queue, &self.ledger_topic, &self.readers).await
+        counter.refresh(queue, self).await
+    }
+
+    pub fn tracker(&self, queue: &Queue, dlq_id: TopicId) -> Arc<RedeliveryTracker> {
+        let key = (queue.connector.namespace.clone(), dlq_id, queue.group.clone(), queue.format.clone());
+        self.trackers.get_or_insert_with(key, Arc::default)
     }
 
     /// Keeps what has been counted in memory, so that the next count does not start over.
-    pub fn keep_alive(&self, queue: &Queue) {
+    pub fn keep_alive(&self, queue: &Queue, dlq_id: TopicId) {
+        self.tracker(queue, dlq_id);
         self.counters.get(&key(queue));
     }
 

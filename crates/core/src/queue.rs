@@ -17,8 +17,10 @@ use self::settlement::SettlementRule;
 use crate::api::{ACCEPT_LEDGER, AutoReplaySelection, QueueResource, SourceStatus};
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
+use crate::kafka::parse_topic_id;
 use crate::kafka::settings::Settings;
 use crate::ledger::Ledger;
+use crate::ledger::{Completeness, LedgerError};
 use crate::schemas::Payloads;
 use crate::time::Millis;
 use std::sync::Arc;
@@ -91,6 +93,25 @@ impl Queue {
 
     pub fn services(&self) -> &Services {
         &self.connector.services
+    }
+
+    /// Returns the ledger, and creates it if the queue never had one. Returns `None` after a loss, which an entry could hide.
+    pub async fn intact_ledger(&self) -> Result<Option<Ledger>, LedgerError> {
+        let spec = &self.services().ledger;
+        let ledger = match &self.recorded_ledger_id {
+            Some(id) => {
+                Ledger::find(&self.admin, &spec.topic).await?.filter(|ledger| parse_topic_id(id) == Some(ledger.id))
+            }
+            None => Some(Ledger::ensure(&self.admin, spec).await?),
+        };
+        match ledger {
+            Some(ledger)
+                if self.expects_ledger_entries && ledger.completeness(&self.admin).await? == Completeness::Empty =>
+            {
+                Ok(None)
+            }
+            ledger => Ok(ledger),
+        }
     }
 
     /// Binds the queue to a ledger and to one incarnation of its dead-letter topic.

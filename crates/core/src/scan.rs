@@ -8,8 +8,8 @@ pub mod message;
 pub mod newer_records;
 pub mod past;
 pub mod prepare;
-pub mod received;
 pub mod record_summary;
+pub mod redeliveries;
 pub mod resolve;
 pub mod result;
 #[cfg(test)]

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// The newest format. Each entry is written in the oldest format that holds it, so that a rollback stays possible for longer.
-pub const VERSION: u32 = 2;
+pub const VERSION: u32 = 3;
 
 /// Why a ledger record can't be decoded. Reading stops at the first error, because an owner that can't read the whole ledger doesn't
 /// know what was sent.
@@ -61,6 +61,7 @@ pub fn encode(entry: &LedgerEntry) -> Vec<u8> {
         LedgerEntry::Release(release) => envelope(header, release),
         LedgerEntry::End(end) => envelope(header, end),
         LedgerEntry::Owned(owned) => envelope(header, owned),
+        LedgerEntry::Rewinds(rewinds) => envelope(header, rewinds),
     }
 }
 
@@ -69,6 +70,7 @@ pub fn encode(entry: &LedgerEntry) -> Vec<u8> {
 fn version_of(entry: &LedgerEntry) -> u32 {
     let is_reordered = |moves: &[Move]| moves.iter().any(|sent| !sent.dlq_order.is_empty());
     let needs_format_2 = match entry {
+        LedgerEntry::Rewinds(_) => return 3,
         LedgerEntry::Outcome(outcome) => is_reordered(&outcome.moves),
         LedgerEntry::Uncertain(uncertain) => is_reordered(&uncertain.moves),
         LedgerEntry::Intent(intent) => intent.settled.as_ref().is_some_and(|settled| !settled.returned.is_empty()),
@@ -166,6 +168,7 @@ fn decode_kind(kind: &str, value: &[u8]) -> Result<LedgerEntry, DecodeError> {
         "release" => LedgerEntry::Release(body(value)?),
         "end" => LedgerEntry::End(body(value)?),
         "owned" => LedgerEntry::Owned(body(value)?),
+        "rewinds" => LedgerEntry::Rewinds(body(value)?),
         _ => return Err(DecodeError::UnknownKind(kind.into())),
     })
 }

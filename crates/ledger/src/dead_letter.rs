@@ -17,6 +17,8 @@ pub struct DeadLetter {
     pub original_timestamp: Option<i64>,
     /// A hash of the original's key, if the copy is not exact but its key is text that serializing again leaves as it is.
     pub text_key: Option<u64>,
+    /// A hash of the key of an application's dead letter, unless that is null.
+    pub key_hash: Option<u64>,
     pub cause: Cause,
     /// The broker's error message, truncated, or the class of the application's exception. It holds no payload data. Empty if there is none.
     pub message: Cow<'static, str>,

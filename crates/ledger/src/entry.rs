@@ -2,6 +2,7 @@
 
 use super::moves::{Move, Origins};
 use super::position::Partition;
+use crate::Rewinds;
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive_kafka::{TopicId, TopicPartition};
 use serde::{Deserialize, Serialize};
@@ -20,6 +21,7 @@ pub enum LedgerEntry {
     Release(Release),
     End(End),
     Owned(Owned),
+    Rewinds(Rewinds),
 }
 
 /// An operator replica has taken over sending for this dead-letter topic.
@@ -325,6 +327,7 @@ impl LedgerEntry {
         let kind = self.kind();
         match self {
             Self::Claim(_) | Self::Owned(_) => format!("{dlq}/{kind}"),
+            Self::Rewinds(Rewinds { group, .. }) => format!("{dlq}/{kind}/{group}"),
             Self::Start(Start { uid, .. })
             | Self::Intent(Intent { uid, .. })
             | Self::Unconfirmed(Unconfirmed { uid, .. })
@@ -339,7 +342,7 @@ impl LedgerEntry {
     /// Returns the UID of the entry's replay, or `None` for an entry about the topic itself.
     pub fn uid(&self) -> Option<&str> {
         match self {
-            Self::Claim(_) | Self::Owned(_) => None,
+            Self::Claim(_) | Self::Owned(_) | Self::Rewinds(_) => None,
             Self::Start(Start { uid, .. })
             | Self::Intent(Intent { uid, .. })
             | Self::Outcome(Outcome { uid, .. })
@@ -364,6 +367,7 @@ impl LedgerEntry {
             Self::Release(_) => "release",
             Self::End(_) => "end",
             Self::Owned(_) => "owned",
+            Self::Rewinds(_) => "rewinds",
         }
     }
 }

@@ -6,6 +6,7 @@ pub(super) use self::finished::FinishedReplays;
 use super::archive::{BlockId, Checkpoint};
 use super::entry::{Claim, LedgerEntry};
 use super::replay_history::{ReplayHistory, StartedReplay, merged};
+use crate::Rewinds;
 use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::PartitionSets;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +19,8 @@ pub struct History {
     pub claim: Option<Claim>,
     /// The number of entries read, including superseded ones.
     pub entries: usize,
+    /// By group.
+    pub rewinds: BTreeMap<String, Rewinds>,
     /// The position of the latest claim among the entries. Its owner has recovered every send that began before it.
     claim_position: usize,
     /// Keyed by the DLQReplay's UID. A new entry clones the history while a reader holds it, so clones share the other replays.
@@ -38,6 +41,8 @@ impl History {
         } else if let LedgerEntry::Claim(claim) = entry {
             self.claim_position = self.entries;
             self.claim = Some(winning_claim(self.claim.take(), claim));
+        } else if let LedgerEntry::Rewinds(entry) = entry {
+            self.rewinds.insert(entry.group.clone(), entry);
         }
     }
 

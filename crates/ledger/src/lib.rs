@@ -37,6 +37,7 @@ mod moves;
 mod position;
 mod replay_history;
 mod replay_ref;
+mod rewinds;
 mod summary;
 #[cfg(test)]
 mod tests;
@@ -52,11 +53,12 @@ pub use entry::{
 pub use error::LedgerError;
 pub use history::History;
 pub use index::{Action, ActionKind, ReplayIndex};
-pub use lineage::{Lineage, Link};
+pub use lineage::{Delivery, Lineage, Link, Recipient};
 pub use moves::{Move, Origins};
 pub use position::{Origin, Partition, PartitionMap, Position, PositionSet};
 pub use replay_history::{ReplayHistory, StartedReplay};
 pub use replay_ref::ReplayRef;
+pub use rewinds::{Rewind, Rewinds};
 pub use summary::LedgerSummary;
 pub use topic::{Completeness, Ledger, LedgerSpec, MAX_ENTRY_BYTES};
 

@@ -13,6 +13,7 @@ use super::replay_ref::ReplayRef;
 use redrive_kafka::offset_set::OffsetSet;
 use redrive_kafka::{Coordinates, TopicId};
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Every record that a replay wrote. Clones share what does not change, but each decodes its own blocks.
@@ -31,14 +32,46 @@ struct State {
     by_target: PartitionMap<Arc<BlockMap>>,
     /// The number of moves added, which shows whether anything has changed.
     revision: u64,
+    /// The number of committed moves to each topic, by their writer.
+    writers: BTreeMap<String, BTreeMap<Writer, u64>>,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Finished {
     /// The key is each replay's UID.
     archive: Archive<ReplayWrites>,
-    /// The origins of the committed moves, by group.
-    origins: BTreeMap<String, Arc<PositionSet>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Writer {
+    dlq_id: TopicId,
+    group: String,
+    is_to_source: bool,
+}
+
+impl Writer {
+    fn new(replay: &ReplayRef, sent: &Move) -> Self {
+        Self { dlq_id: replay.dlq_id, group: replay.group.clone(), is_to_source: sent.is_to(None) }
+    }
+
+    /// Whether this is the queue's own replay to the source, which its history already accounts for.
+    fn is_own(&self, recipient: &Recipient<'_>) -> bool {
+        self.is_to_source && self.dlq_id == recipient.dlq_id && self.group == recipient.group
+    }
+}
+
+/// A queue, and the topics that its group reads.
+pub struct Recipient<'a> {
+    pub dlq_id: TopicId,
+    pub group: &'a str,
+    pub topics: BTreeSet<&'a str>,
+}
+
+/// Records that reached a group through another queue's replay, or through a replay to another topic.
+#[derive(Clone, Debug)]
+pub struct Delivery {
+    pub replay: Arc<ReplayRef>,
+    pub sent: Move,
 }
 
 /// A replayed record, and the ledger's entry for it.
@@ -129,23 +162,25 @@ impl Lineage {
             .any(|(at, offsets)| by_target.get(at).is_some_and(|target| !target.offsets().is_disjoint(offsets)))
     }
 
-    /// Returns the origins of the committed moves of every group except `group`.
-    pub fn origins_sent_by_others(&self, group: &str) -> PositionSet {
-        let recent = self.state.recent.sent_by_others(group).map(|(_, sent)| sent.origins_or_sources());
-        let others = self.state.finished.origins.iter().filter(|(other, _)| *other != group);
-        let mut origins = PositionSet::default();
-        for (partition, offsets) in others.flat_map(|(_, origins)| origins.iter()).chain(recent) {
-            origins.add(partition, offsets);
-        }
-        origins
+    /// Returns a number that rises with [`Self::deliveries`], without decoding a block.
+    pub fn delivery_count(&self, recipient: &Recipient<'_>) -> u64 {
+        let writers = recipient.topics.iter().filter_map(|topic| self.state.writers.get(*topic)).flatten();
+        writers.filter(|(writer, _)| !writer.is_own(recipient)).map(|(_, moves)| moves).sum()
     }
 
-    /// Visits the committed moves of every group except `group`. This decodes every block.
-    pub fn visit_sent_by_others(&self, group: &str, mut visit: impl FnMut(&ReplayRef, &Move)) {
-        let mut visit_table =
-            |table: &WriteTable| table.sent_by_others(group).for_each(|(replay, sent)| visit(replay, sent));
-        self.state.finished.archive.blocks().for_each(|block| visit_table(&self.table(block)));
-        visit_table(&self.state.recent);
+    /// Returns the committed deliveries in ledger order. This decodes every block.
+    pub fn deliveries(&self, recipient: &Recipient<'_>) -> Vec<Delivery> {
+        let mut deliveries = BTreeMap::new();
+        let archived = self.state.finished.archive.blocks().map(|block| self.table(block));
+        for table in archived.chain([Arc::new(self.state.recent.clone())]) {
+            for (replay, Write { sent, sequence, .. }) in table.committed() {
+                if recipient.topics.contains(sent.target.topic.as_str()) && !Writer::new(replay, sent).is_own(recipient)
+                {
+                    deliveries.insert(*sequence, Delivery { replay: replay.clone(), sent: sent.clone() });
+                }
+            }
+        }
+        deliveries.into_values().collect()
     }
 }
 
@@ -154,6 +189,14 @@ impl State {
         self.restore(uid);
         for sent in moves {
             self.revision += 1;
+            if is_committed && let Some(replay) = self.recent.replay(uid) {
+                *self
+                    .writers
+                    .entry(sent.target.topic.clone())
+                    .or_default()
+                    .entry(Writer::new(replay, sent))
+                    .or_default() += 1;
+            }
             Arc::make_mut(self.by_target.get_or_default(sent.target_partition())).add_unarchived(&sent.target_offsets);
             self.recent.add_write(Write { uid: uid.into(), is_committed, sequence: self.revision, sent: sent.clone() });
         }
@@ -163,19 +206,14 @@ impl State {
         let Some(replay) = self.recent.remove(uid) else { return };
         let finished = Arc::make_mut(&mut self.finished);
         let Some(block) = finished.archive.add(&replay, &[uid]) else { return self.recent.insert(replay) };
-        let origins = Arc::make_mut(finished.origins.entry(replay.replay.group).or_default());
-        for Write { sent, is_committed, .. } in &replay.writes {
+        for Write { sent, .. } in &replay.writes {
             Arc::make_mut(self.by_target.get_or_default(sent.target_partition())).add(block, &sent.target_offsets);
-            if *is_committed {
-                let (partition, offsets) = sent.origins_or_sources();
-                origins.add(partition, offsets);
-            }
         }
     }
 
     /// Takes a replay out of the archive, for an entry that follows its end.
     fn restore(&mut self, uid: &str) {
-        if self.recent.has_replay(uid) || self.finished.archive.blocks_with(uid).next().is_none() {
+        if self.recent.replay(uid).is_some() || self.finished.archive.blocks_with(uid).next().is_none() {
             return;
         }
         let archive = &mut Arc::make_mut(&mut self.finished).archive;

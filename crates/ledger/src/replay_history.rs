@@ -61,7 +61,7 @@ impl ReplayHistory {
 
     pub(super) fn add(&mut self, entry: LedgerEntry, position: usize) {
         match entry {
-            LedgerEntry::Claim(_) | LedgerEntry::Owned(_) => {}
+            LedgerEntry::Claim(_) | LedgerEntry::Owned(_) | LedgerEntry::Rewinds(_) => {}
             LedgerEntry::Start(start) => self.add_start(start, position),
             LedgerEntry::Intent(intent) => self.add_intent(intent, position),
             LedgerEntry::Outcome(outcome) => self.add_outcome(outcome, position),

@@ -11,13 +11,15 @@ use redrive_kafka::{Coordinates, Isolation, Span, TopicId};
 use std::collections::{BTreeMap, HashMap};
 
 /// The kinds of entry that can close or reopen a message, and `owned`.
-const KINDS: [&str; 6] = ["start", "outcome", "uncertain", "unconfirmed", "dismissed", "owned"];
+const KINDS: [&str; 7] = ["start", "outcome", "uncertain", "unconfirmed", "dismissed", "rewinds", "owned"];
 
 #[derive(Clone, Debug, Default)]
 pub struct LedgerSummary {
     /// The next offset to read, by ledger partition.
     read_until: BTreeMap<i32, i64>,
     revisions: HashMap<TopicId, i64>,
+    /// The ledger offset after the last outcome that wrote to each topic.
+    writes: HashMap<String, i64>,
     owned: HashMap<TopicId, Owned>,
 }
 
@@ -47,6 +49,11 @@ impl LedgerSummary {
         self.revisions.get(&dlq).copied().unwrap_or(0)
     }
 
+    /// Like [`Self::revision`], but it also rises when any queue's replay writes to one of the `sources`, which reaches the group.
+    pub fn revision_with<'s>(&self, dlq: TopicId, sources: impl Iterator<Item = &'s String>) -> i64 {
+        self.revision(dlq) + sources.filter_map(|topic| self.writes.get(topic)).sum::<i64>()
+    }
+
     /// Returns the ownership entry if Redrive manages this dead-letter topic.
     pub fn owned(&self, dlq: TopicId) -> Option<&Owned> {
         self.owned.get(&dlq)
@@ -66,7 +73,13 @@ impl LedgerSummary {
                 let entry = codec::decode_kinds(&KINDS, record.key.as_deref(), record.value.as_deref());
                 match entry.map_err(|source| LedgerError::DecodeFailed { at: position(), source })? {
                     Some((dlq, LedgerEntry::Owned(owned))) => self.set_owned(dlq, owned),
-                    Some((dlq, _)) => {
+                    Some((dlq, entry)) => {
+                        if let LedgerEntry::Outcome(outcome) = entry {
+                            for sent in outcome.moves {
+                                let latest = self.writes.entry(sent.target.topic).or_default();
+                                *latest = (record.offset + 1).max(*latest);
+                            }
+                        }
                         self.revisions.insert(dlq, record.offset + 1);
                     }
                     None => {}

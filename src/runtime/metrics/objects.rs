@@ -23,7 +23,7 @@ type AutoReplayValue = fn(&AutoReplayStatus) -> Option<i64>;
 const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 7] = [
     ("backlog_messages", "Dead letters in the topic of a queue.", |backlog| Some(backlog.messages)),
     ("open_messages", "Messages that are neither replayed nor dismissed.", |backlog| backlog.not_replayed),
-    ("unconfirmed_messages", "Open messages that were sent but may never have been processed.", |backlog| {
+    ("unconfirmed_messages", "Open messages that may or may not have been processed.", |backlog| {
         backlog.not_replayed.map(|_| backlog.unconfirmed.unwrap_or(0))
     }),
     ("lost_messages", "Open messages whose original is gone and whose dead letter has no payload.", |backlog| {

@@ -81,6 +81,9 @@ pub struct Message {
     /// Why the state is `Uncertain`. `None` in that state means that a replay is sending the message right now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unconfirmed: Option<UnconfirmedCause>,
+    /// How the group may have received the message again. Older clients know no further causes, so theirs is `Ambiguous`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub redelivery: Option<RedeliveryCause>,
     pub origin: Origin,
     /// `None` if the key is null or no longer available.
     pub key: Option<Content>,
@@ -123,6 +126,20 @@ pub enum MessageState {
     Dismissed,
     /// The message is unconfirmed, or is being sent. Older clients know no further states, so the cause is a separate field.
     Uncertain,
+}
+
+/// How a group may have received a message again since it failed.
+#[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RedeliveryCause {
+    /// The group's offsets moved back over it, or a consumer restarted below it.
+    Rewound,
+    /// Another queue's replay, or a replay to another topic, wrote it to a topic that the group reads.
+    Replayed,
+    /// A later dead letter has its key and the headers of its failure, but another value.
+    Resent,
+    /// A cause that only a newer operator knows.
+    #[serde(other)]
+    Other,
 }
 
 /// Why a message may or may not have been processed.

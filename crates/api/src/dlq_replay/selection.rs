@@ -80,7 +80,7 @@ pub struct Selection {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub returned: Option<bool>,
 
-    /// Select only unconfirmed messages: they were sent, but may never have been processed. They count as open, and a default
+    /// Select only unconfirmed messages, which may or may not have been processed. They count as open, and a default
     /// selection leaves them out, because consumers may receive them a second time.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unconfirmed: bool,

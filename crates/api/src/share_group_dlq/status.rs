@@ -214,7 +214,7 @@ pub struct Backlog {
     #[schemars(range(min = 0))]
     pub not_replayed: Option<i64>,
 
-    /// Open messages that were sent but may never have been processed. Omitted if there are none.
+    /// Open messages that may or may not have been processed. Omitted if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub unconfirmed: Option<i64>,

@@ -18,6 +18,8 @@ pub struct Chunk {
     pub unconfirmed: MessageSet,
     pub lost: MessageSet,
     pub dead_letters: OffsetSet,
+    /// A duplicate is open again if the dead letter that stands for it is deleted.
+    pub has_duplicates: bool,
     pub unconfirmed_dead_letters: OffsetSet,
     /// The records without which an open message can't be sent unchanged.
     pub needed_originals: PositionSet,
@@ -42,6 +44,7 @@ impl Chunk {
             unconfirmed: MessageSet::default(),
             lost: MessageSet::default(),
             dead_letters: OffsetSet::new(),
+            has_duplicates: false,
             unconfirmed_dead_letters: OffsetSet::new(),
             needed_originals: PositionSet::default(),
             failed: PositionSet::default(),
@@ -69,6 +72,7 @@ impl Chunk {
         if !message.resolution.replaced {
             self.note_failed_record(dead_letter.source.record());
         }
+        self.has_duplicates |= message.state == State::Duplicate;
         match message.state {
             // A replay to another topic can be sending a message that is closed.
             State::InDoubt if message.action.as_ref().is_some_and(|action| !state_after(action.kind).is_open()) => {
@@ -104,6 +108,7 @@ impl Chunk {
         let oldest = |a: Option<Millis>, b: Option<Millis>| a.into_iter().chain(b).min();
         self.span.until = next.span.until;
         self.scanned_at = self.scanned_at.min(next.scanned_at);
+        self.has_duplicates |= next.has_duplicates;
         self.pending.add(&next.pending);
         self.unconfirmed.add(&next.unconfirmed);
         self.lost.add(&next.lost);
@@ -127,6 +132,7 @@ impl Chunk {
                 failed,
                 first_unreadable,
                 newest_failure: self.newest_failure,
+                has_duplicates: self.has_duplicates,
                 ..Self::new(self.span, self.scanned_at)
             };
         }

@@ -1,5 +1,6 @@
 //! Keeps the chunks of one queue up to date, and adds them up.
 
+use super::Backlogs;
 use super::OpenMessages;
 use super::attempts::AttemptTally;
 use super::changes::{self, LedgerChanges, Revisions};
@@ -22,7 +23,6 @@ use crate::scan::topics::{LogRange, TopicInfo, look_up, readable};
 use crate::time::now;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use tokio::sync::Semaphore;
 
 /// A chunk covers at most this many offsets, and starts at a multiple of it or at the log start.
 const CHUNK_OFFSETS: i64 = 50_000;
@@ -38,6 +38,7 @@ pub struct Counter {
     basis: Basis,
     revisions: Revisions,
     lineage_revision: u64,
+    redelivery_revision: u64,
     /// By partition and first offset. A range without a chunk has yet to be read.
     chunks: BTreeMap<(i32, i64), Chunk>,
     original_times: OriginalTimes,
@@ -53,12 +54,7 @@ struct Basis {
 }
 
 impl Counter {
-    pub async fn refresh(
-        &mut self,
-        queue: &Queue,
-        ledger_topic: &str,
-        readers: &Semaphore,
-    ) -> Result<Arc<OpenMessages>, ScanError> {
+    pub async fn refresh(&mut self, queue: &Queue, backlogs: &Backlogs) -> Result<Arc<OpenMessages>, ScanError> {
         let scope = Scope::new(queue);
         let admin = &queue.admin;
         let name = &queue.dead_letter_topic;
@@ -78,12 +74,16 @@ impl Counter {
         }
         let source_names = self.source_names(queue);
         let read_past = async {
-            let ledger = Ledger::find(admin, ledger_topic).await?;
+            let ledger = Ledger::find(admin, &backlogs.ledger_topic).await?;
             let past = Past::read(&scope, dlq_id, ledger.as_ref(), &queue.connector.services.histories).await?;
             Ok((ledger.map(|ledger| ledger.id), past))
         };
-        let (sources, (ledger_id, past)) = tokio::try_join!(look_up(admin, &source_names), read_past)?;
+        let (sources, (ledger_id, mut past)) = tokio::try_join!(look_up(admin, &source_names), read_past)?;
         topics.extend(sources);
+        past.redeliveries = {
+            let _permit = backlogs.readers.acquire().await;
+            backlogs.tracker(queue, dlq_id).read(queue, &past, &log).await?
+        };
 
         self.set_basis(Basis { dlq_id, ledger_id, sources: source_basis(queue, &topics) });
         self.drop_outdated(&past, &queue.group, &log, &topics);
@@ -98,7 +98,7 @@ impl Counter {
                 break;
             }
             self.check_size(MAX_BYTES)?;
-            let _permit = readers.acquire().await;
+            let _permit = backlogs.readers.acquire().await;
             read(&mut classifier, spans, auto_replay.as_ref())
                 .await?
                 .into_values()
@@ -147,6 +147,9 @@ impl Counter {
         log: &BTreeMap<i32, LogRange>,
         topics: &BTreeMap<String, TopicInfo>,
     ) {
+        if std::mem::replace(&mut self.redelivery_revision, past.redeliveries.revision) != past.redeliveries.revision {
+            self.chunks.retain(|_, chunk| chunk.dead_letters.is_empty() && !chunk.has_duplicates);
+        }
         let lineage = (past.lineage.revision() != self.lineage_revision).then_some(&*past.lineage);
         let changes = LedgerChanges::new(&past.history, group, &self.revisions, lineage);
         let now = now();

@@ -9,6 +9,7 @@ pub mod samples;
 pub use self::application::Application;
 pub use self::required_headers::RequiredHeaders;
 use crate::backlog::{Backlogs, OpenMessages};
+use crate::kafka::admin::ShareOffsets;
 use crate::kafka::admin::{Admin, AdminError, BrokerError, Configs, Topic};
 use crate::kafka::config;
 use crate::kafka::share_groups::{GroupKind, Reader as GroupReader, ShareGroup};
@@ -20,7 +21,6 @@ use crate::queue::internal_topics::{RequiredTopic, UncreatableTopic, uncreatable
 use crate::queue::loss::{BrokerState, Loss, losses_with_broker_state, read_broker_state};
 use crate::scan::newer_records::{Search, Superseded};
 use crate::scan::past::Past;
-use crate::scan::received::Received;
 use crate::scan::result::ScanResult;
 use crate::scan::scanner::Scanner;
 use crate::scan::scope::{ScanError, Scope};
@@ -67,7 +67,6 @@ pub struct PreviewObservation {
     pub scan: ScanResult,
     /// `None` if the queue's open messages could not be counted in time.
     pub others: Option<OtherMessages>,
-    pub received: Option<Received>,
     /// The messages whose key has a newer record. They are selected unless the selection has `skipSuperseded`.
     pub superseded: Superseded,
     /// The topics that dead letters name, and the target.
@@ -159,18 +158,17 @@ pub async fn observe(
     let ledger = Ledger::find(admin, &services.ledger.topic).await?;
     // The log comes first, so that the ledger explains every returned message in it.
     let log = dead_letter_log(&scope, &dead_letter_topic).await?;
-    let past = Past::read(&scope, dead_letter_topic.id, ledger.as_ref(), &services.histories).await?;
+    let mut past = Past::read(&scope, dead_letter_topic.id, ledger.as_ref(), &services.histories).await?;
     keep_unsent_skips(&mut scope, &past.history);
     let bounds = bounds.unwrap_or_else(|| full_spans(&log));
     let spans = clip(&bounds, &log);
     let scans_all = matcher.selects_all() && scope.target().is_none() && spans == clip(&full_spans(&log), &log);
     let commits = scope.settlement.commits().is_some();
-    let committed = if commits { scope.group_offsets().await? } else { Default::default() };
-    let scope = Scope { committed: commits.then_some(&committed), ..scope };
+    let committed = add_redeliveries(&mut past, backlogs, queue, &log).await?;
+    let scope = Scope { committed: Some(&committed), ..scope };
     let (scanner, skipped) = scan(&scope, matcher, &past, spans, target).await?;
     let topics = scanner.classifier.topics;
     let scan = scanner.result;
-    let received = scanner.deliveries.received(&scope, &past.lineage, &topics).await?;
     let others = if scans_all && scan.skipped.unconfirmed + scan.skipped.in_doubt == 0 {
         Some(OtherMessages { newest_failure: scan.newest_failure, ..OtherMessages::default() })
     } else {
@@ -205,11 +203,25 @@ pub async fn observe(
         lineage: past.lineage,
         scan,
         others,
-        received,
         superseded,
         topics,
         readers,
     })
+}
+
+/// Samples the group, so that a rewind since the last poll counts too. Returns the offsets that the group has passed.
+async fn add_redeliveries(
+    past: &mut Past,
+    backlogs: &Backlogs,
+    queue: &Queue,
+    log: &BTreeMap<i32, LogRange>,
+) -> Result<ShareOffsets, ScanError> {
+    let tracker = backlogs.tracker(queue, past.dlq_id);
+    // The sample is compared with the failures, so those are read first.
+    tracker.read(queue, past, log).await?;
+    let passed = tracker.sample(queue).await?;
+    past.redeliveries = tracker.read(queue, past, log).await?;
+    Ok(passed)
 }
 
 /// Returns the finished scanner, and the messages that `skipSuperseded` left out if it is set.

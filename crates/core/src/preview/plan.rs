@@ -22,7 +22,7 @@ use crate::kafka::admin::Configs;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Span, TopicId};
 use crate::scan::message::Message;
-use crate::scan::received::Received;
+use crate::scan::result::Received;
 use crate::scan::result::{EarlierReplay, ScanResult};
 use crate::scan::select;
 use crate::signed;
@@ -92,7 +92,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Resu
         other_open: observed.others.map(|others| signed(others.open)),
         other_unconfirmed: observed.others.map(|others| signed(others.unconfirmed)).filter(|count| *count > 0),
         last_failure_time: last_failure_time(observed),
-        received: observed.received.as_ref().map(received),
+        received: observed.scan.earlier.received.as_ref().map(received),
         filters: observed.scan.matching.filters.clone().map(without_unchecked_paths),
         edit: observed.scan.edit.as_ref().map(edit::preview),
         breakdown: breakdown(&observed.scan),

@@ -26,6 +26,8 @@ use std::time::Duration;
 
 /// The count runs alongside the query, and normally takes a few requests.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(2);
+/// After a restart, a large topic takes longer to read than a query may wait. Previews always wait for it.
+const REDELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub struct Snapshot<'a> {
     pub scope: Scope<'a>,
@@ -63,7 +65,10 @@ impl<'a> Snapshot<'a> {
             let ledger = Ledger::find(admin, &queue.services().ledger.topic).await?;
             Past::read(&scope, topic.id, ledger.as_ref(), &queue.services().histories).await
         };
-        let (log, sources, past) = tokio::try_join!(dead_letter_log(&scope, &topic), source_topics(queue), past)?;
+        let (log, sources, mut past) = tokio::try_join!(dead_letter_log(&scope, &topic), source_topics(queue), past)?;
+        let tracker = backlogs.tracker(queue, topic.id);
+        let read = tokio::time::timeout(REDELIVERY_TIMEOUT, tracker.read(queue, &past, &log)).await;
+        past.redeliveries = read.unwrap_or_else(|_| Ok(tracker.latest()))?;
         let has_original_timestamps = has_original_timestamps(&scope).await?;
         Ok(Self {
             scope,

@@ -156,6 +156,7 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
         returns: message.returns(),
         state: state(message.state),
         unconfirmed: if let State::Unconfirmed(cause) = message.state { Some(cause) } else { None },
+        redelivery: message.redelivery.as_ref().map(|redelivery| redelivery.cause),
         origin: match message.resolution.payload {
             PayloadSource::Original => Origin::Source,
             PayloadSource::Embedded => Origin::Copy,

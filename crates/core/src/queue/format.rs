@@ -9,6 +9,7 @@ mod mapped;
 pub use self::exception::Exception;
 use self::mapped::MappedFormat;
 use crate::api::{ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, DeadLetterTime};
+use crate::kafka::Coordinates;
 use crate::kafka::Isolation;
 use crate::kafka::record::{Headers, Record};
 use crate::ledger::dead_letter::DeadLetter;
@@ -58,6 +59,20 @@ impl Format {
             Some(mapped) => mapped.parse(record),
             None => broker::parse(record),
         }
+    }
+
+    /// Returns the positions of the group's failures that the record's headers name, newest first. There are several if a dead
+    /// letter was resent with its headers and failed again.
+    pub fn named_failures(&self, record: &Record) -> Vec<Coordinates> {
+        self.0.as_ref().map(|mapped| mapped.named_failures(record)).unwrap_or_default()
+    }
+
+    /// Whether the record has the headers of more than one failure. This is much cheaper than parsing them.
+    pub fn has_repeated_headers(&self, record: &Record) -> bool {
+        let offset = self.0.as_ref().and_then(|mapped| mapped.mapping.offset.as_ref());
+        offset.is_some_and(|offset| {
+            record.headers.iter().filter(|header| header.key == offset.header.as_bytes()).count() > 1
+        })
     }
 
     /// Whether the writer of the dead letter added this header.
@@ -126,5 +141,11 @@ pub fn text_key(record: &Record) -> Option<u64> {
     // A UUID or a hex number may be written in another case.
     let mut hasher = DefaultHasher::new();
     key.iter().for_each(|byte| hasher.write_u8(byte.to_ascii_lowercase()));
+    Some(hasher.finish())
+}
+
+fn key_hash(record: &Record) -> Option<u64> {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(record.key.as_deref()?);
     Some(hasher.finish())
 }

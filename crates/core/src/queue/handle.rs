@@ -7,8 +7,10 @@ use crate::api::Kafka;
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
+use crate::ledger::LedgerEntry;
 use crate::ledger::{History, HistoryCache, Ledger, LedgerError, LedgerSpec, Lineage};
 use crate::schemas::{Payloads, SchemaStore};
+use crate::time::now;
 use parking_lot::Mutex;
 use std::sync::Arc;
 
@@ -45,6 +47,13 @@ impl QueueHandle {
 
     pub async fn lineage(&self) -> Result<Arc<Lineage>, LedgerError> {
         self.connector.services.histories.lineage(&self.ledger, &self.admin, &self.settings).await
+    }
+
+    /// Writes an entry outside any transaction, which does not fence a running replay.
+    pub async fn append(&self, entry: LedgerEntry) -> Result<(), LedgerError> {
+        let written = self.admin.append(entry.append(&self.ledger, self.dead_letter_topic_id, now())).await;
+        written.map_err(|source| LedgerError::WriteFailed { topic: self.ledger.topic.clone(), source })?;
+        Ok(())
     }
 
     /// Switches to the latest connection settings. Returns whether they changed.

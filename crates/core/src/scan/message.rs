@@ -3,6 +3,7 @@
 
 use super::resolve::{Fingerprint, PayloadSource, Resolution};
 use crate::api::dlq_query::UnconfirmedCause;
+use crate::evidence::need::Redelivery;
 use crate::kafka::TopicId;
 use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::{Action, ActionKind, Origin, Position, ReplayRef};
@@ -20,7 +21,7 @@ pub enum State {
     Unconfirmed(UnconfirmedCause),
     Sent,
     Dismissed,
-    /// A replay found that another dead letter stands for the same message, which has been handled since.
+    /// Another dead letter stands for the same message. It has been handled, or is a resent copy of this one.
     Duplicate,
     /// The offset holds no record. A lock that times out on a transaction marker produces such a dead letter.
     NotAMessage,
@@ -107,6 +108,8 @@ pub struct Message {
     pub replayed: Option<Box<Replayed>>,
     /// The action that the state comes from.
     pub action: Option<Action>,
+    /// Set if the message is unconfirmed because the group may have received it again.
+    pub redelivery: Option<Box<Redelivery>>,
 }
 
 /// How a record that failed came to be written by a replay.

@@ -3,6 +3,7 @@
 use super::message::state_after;
 use super::scope::{ScanError, Scope};
 use super::timeline::{self, Timeline};
+use crate::evidence::need::Redeliveries;
 use crate::kafka::{TopicId, parse_topic_id};
 use crate::ledger::{Action, History, HistoryCache, Ledger, Lineage, ReplayIndex};
 use crate::time::now;
@@ -14,6 +15,8 @@ pub struct Past {
     pub dlq_id: TopicId,
     pub history: Arc<History>,
     pub lineage: Arc<Lineage>,
+    /// The caller sets this from the queue's tracker.
+    pub redeliveries: Arc<Redeliveries>,
     /// The actions of the scope's group on the scope's target.
     pub index: ReplayIndex,
     /// By topic name.
@@ -54,7 +57,7 @@ impl Past {
             timelines.entry(topic.clone()).or_default().trust();
         }
         let index = ReplayIndex::new(&history, dlq_id, scope.group, scope.target());
-        Self { dlq_id, history, lineage, index, timelines }
+        Self { dlq_id, history, lineage, redeliveries: Arc::default(), index, timelines }
     }
 
     /// Returns the action that sent or dismissed this exact dead letter. Nothing else needs to be looked up about it.

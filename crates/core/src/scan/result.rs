@@ -181,6 +181,15 @@ pub struct EarlierReplays {
     pub dismissed: u64,
     /// Selected messages that were replayed or dismissed before, by the UID of the last replay that handled them.
     pub replayed_by: BTreeMap<String, PartitionSets>,
+    pub received: Option<Received>,
+}
+
+/// The selected messages that another replay has delivered to the group.
+#[derive(Clone, Debug, Default)]
+pub struct Received {
+    pub dead_letters: PartitionSets,
+    /// `namespace/name` of one of those replays.
+    pub replay: String,
 }
 
 /// Where the selected messages can be read from.
@@ -403,6 +412,11 @@ impl EarlierReplays {
             State::Dismissed => self.dismissed += 1,
             State::Unconfirmed(_) => self.unconfirmed += 1,
             _ => self.returned += u64::from(message.returns() > 0),
+        }
+        if let Some(replay) = message.redelivery.as_ref().and_then(|redelivery| redelivery.replay.as_ref()) {
+            let received = self.received.get_or_insert_default();
+            received.replay.clone_from(replay);
+            insert(&mut received.dead_letters, &message.dead_letter);
         }
         if let Some(earlier) = EarlierReplay::of(message) {
             insert(self.replayed_by.entry(earlier.replay.uid.clone()).or_default(), &message.dead_letter);

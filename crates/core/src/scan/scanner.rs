@@ -21,7 +21,6 @@ use super::classifier::{Classifier, Fetch, MAX_SOURCE_PARTITIONS, MAX_SOURCE_TOP
 use super::identity::MessageSet;
 use super::message::{Message, State};
 use super::past::Past;
-use super::received::Deliveries;
 use super::record_summary::{RecordSummary, SummaryOptions};
 use super::resolve::{IsOriginal, PayloadSource, fingerprint};
 use super::result::ScanResult;
@@ -54,7 +53,6 @@ pub struct Scanner<'a> {
     /// The source records that the selection names and that have a dead letter.
     named: PositionSet,
     shifts: Shifts,
-    pub deliveries: Deliveries,
     pub result: ScanResult,
 }
 
@@ -96,7 +94,6 @@ impl<'a> Scanner<'a> {
             deferred: Default::default(),
             named: PositionSet::default(),
             shifts: Shifts::default(),
-            deliveries: Deliveries::new(&past.lineage, scope.group),
             result: ScanResult::default(),
         })
     }
@@ -290,7 +287,6 @@ impl<'a> Scanner<'a> {
             } else if self.result.seen.contains(&message) {
                 self.result.add_duplicate(&message);
             } else if self.limit.as_mut().is_none_or(|limit| limit.take(&message)) {
-                self.deliveries.note_selected(&message);
                 self.note_if_unproven(&message);
                 if limits.topic != message.dead_letter.source.record().topic {
                     limits = self.source_limits(&message.dead_letter.source.record().topic);

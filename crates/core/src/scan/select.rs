@@ -298,6 +298,7 @@ mod tests {
             source: Source::Known(Coordinates::new("orders", 1, 70)),
             original_timestamp: None,
             text_key: None,
+            key_hash: None,
             cause: dead_letter::Cause::Rejected,
             message: "Offset rejected by client.".into(),
             deliveries: Some(2),

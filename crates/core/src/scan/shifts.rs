@@ -90,6 +90,7 @@ mod tests {
             source: Source::Known(Coordinates::new("orders", source_partition, offset)),
             original_timestamp: None,
             text_key: None,
+            key_hash: None,
             cause: Cause::Other,
             message: "".into(),
             deliveries: None,

@@ -71,7 +71,7 @@ pub struct Filters {
     /// Only the unsent and returned messages of this replay
     #[arg(long, value_name = "REPLAY", value_parser = super::replay_name, hide_short_help = true)]
     pub remainder_of: Option<String>,
-    /// Only messages that were sent but may never have been processed
+    /// Only messages that may or may not have been processed
     #[arg(long)]
     pub unconfirmed: bool,
     /// Skip messages whose key has a newer record in the source partition

@@ -72,7 +72,7 @@ pub async fn dismiss_received(context: RequestContext) -> ActionResult {
         return Err(Failure::new("This preview lists no messages that the group has received. Refresh the preview."));
     }
     let spec = DLQReplaySpec {
-        selection: Some(Selection { offsets: received.offsets, ..Selection::default() }),
+        selection: Some(Selection { offsets: received.offsets, unconfirmed: true, ..Selection::default() }),
         reason: Some(format!("Received through the replay {}", received.replay)),
         ..context.cluster.preview_spec(&replay.spec.dlq_ref).await?
     };

@@ -50,7 +50,7 @@ impl EditSession<'_> {
         message.ensure_open()?;
         if message.is_unconfirmed() && !self.args.unconfirmed {
             let row = &message.answer.message;
-            let cause = uncertain::cause(row.unconfirmed, self.queue.kind);
+            let cause = uncertain::cause(row, self.queue.kind);
             let remedy = "If it was not processed, add --unconfirmed.";
             return Err(Failure::new(format!("{} is unconfirmed. {cause} {remedy}", position(row))));
         }

@@ -98,7 +98,7 @@ fn add_received(page: &mut Page, cluster: &Cluster, queue: &QueueId, received: &
     );
     page.colored(Tone::Warning, warning);
     if !offsets.is_empty() {
-        let dismiss = format!("dismiss {queue} --message {}", addresses(offsets));
+        let dismiss = format!("dismiss {queue} --unconfirmed --message {}", addresses(offsets));
         hints::add(page, cluster, &[("  Dismiss them instead", dismiss)]);
     }
 }
@@ -110,7 +110,9 @@ pub fn add_others(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
     if let Some(others) = preview.other_open {
         page.text(open::others(others));
     }
-    if let Some(unconfirmed @ 1..) = preview.other_unconfirmed {
+    if preview.messages == 0 {
+        hints::add_unconfirmed(page, cluster, &queue, preview.other_unconfirmed.unwrap_or(0));
+    } else if let Some(unconfirmed @ 1..) = preview.other_unconfirmed {
         let list = cluster.command(&format!("messages {queue} --unconfirmed"));
         page.text(format!("Unconfirmed among them: {}.   {list}", number(unconfirmed)));
     }

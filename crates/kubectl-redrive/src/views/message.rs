@@ -53,8 +53,7 @@ impl MessageDetails {
             exception: has_exception.then(|| application::text(message.error_message.as_ref())),
             trace: root_cause_first(&application::text(answer.trace.as_ref())),
             notes: notes(answer, has_exception, is_source_known),
-            unconfirmed: (message.state == MessageState::Uncertain)
-                .then(|| uncertain::cause(message.unconfirmed, kind)),
+            unconfirmed: (message.state == MessageState::Uncertain).then(|| uncertain::cause(message, kind)),
             origin: if is_copy && has_exception { application::copy_note(fidelity) } else { origin(message.origin) },
             is_original: message.origin == Origin::Source || (is_copy && fidelity == Some(CopyFidelity::Exact)),
             history: history(answer, kind, is_source_known.then_some(&source.topic)),

@@ -1,8 +1,9 @@
-//! Reports unconfirmed messages, which were sent but may never have been processed. They count as open, but lists and
+//! Reports unconfirmed messages, which may or may not have been processed. They count as open, but lists and
 //! replays skip them by default, so they have to be reported separately.
 
 use super::text::counted;
 use redrive_api::QueueKind;
+use redrive_api::dlq_query::{Message, RedeliveryCause};
 use redrive_api::dlq_query::{Uncertain, UnconfirmedCause};
 
 /// Added to the advice for a consumer group, where sending a message again is the greater risk.
@@ -16,14 +17,17 @@ pub fn warning(uncertain: &Uncertain) -> String {
 pub fn describe(count: i64) -> String {
     let (verb, them) = if count == 1 { ("is", "it") } else { ("are", "them") };
     format!(
-        "{} {verb} unconfirmed: sent, but possibly never processed. Lists and replays skip {them} by default.",
+        "{} {verb} unconfirmed: the group may or may not have processed {them}. Lists and replays skip {them} by default.",
         counted(count, "open message")
     )
 }
 
 /// Explains the state `Uncertain` of one message.
-pub fn cause(cause: Option<UnconfirmedCause>, kind: QueueKind) -> &'static str {
-    match cause {
+pub fn cause(message: &Message, kind: QueueKind) -> &'static str {
+    if let Some(cause) = message.redelivery {
+        return redelivery(cause);
+    }
+    match message.unconfirmed {
         None => "A replay is sending this message, or was interrupted while sending it.",
         Some(UnconfirmedCause::Interrupted) if kind == QueueKind::ConsumerGroupDLQ => {
             "A replay was interrupted while sending this message. If it was written, it probably did arrive, because most consumers read uncommitted records."
@@ -38,5 +42,20 @@ pub fn cause(cause: Option<UnconfirmedCause>, kind: QueueKind) -> &'static str {
         Some(UnconfirmedCause::Ambiguous) => {
             "This may be the same message as another dead letter. A recreated source topic or retention has removed the evidence."
         }
+    }
+}
+
+fn redelivery(cause: RedeliveryCause) -> &'static str {
+    match cause {
+        RedeliveryCause::Rewound => {
+            "The group was rewound or restarted below this message, so it receives it again by itself. It has not failed again."
+        }
+        RedeliveryCause::Replayed => {
+            "Another replay wrote this message to a topic that the group reads. It has not failed again."
+        }
+        RedeliveryCause::Resent => {
+            "A later message has this one's key and dead-letter headers, but another value. If that is a correction, dismiss this one."
+        }
+        RedeliveryCause::Other => "The group may have received this message again since it failed.",
     }
 }

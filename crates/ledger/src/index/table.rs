@@ -24,6 +24,7 @@ pub type ArchivedAction<'a> = dyn Fn(i32, i64, usize) -> Option<Action> + 'a;
 
 #[derive(Debug, Default)]
 pub struct ActionTable {
+    group: String,
     by_dead_letter: BTreeMap<i32, Actions>,
     /// Holds each message under its origin, and under the record that failed, which is all that older versions recorded.
     by_position: PartitionMap<Actions>,
@@ -63,10 +64,9 @@ impl ActionTable {
         scope: &Scope,
         archived: &ArchivedAction<'_>,
     ) -> Self {
-        let replays = replays.filter(|replay| replay.is_for_group(&scope.group));
         let mut replays: Vec<_> = replays.filter_map(StartedReplay::new).collect();
         replays.sort_by_key(|replay| replay.start_position);
-        let mut table = Self::default();
+        let mut table = Self { group: scope.group.clone(), ..Self::default() };
         for replay in &replays {
             table.add(replay, scope, archived);
         }
@@ -89,6 +89,11 @@ impl ActionTable {
 
         sent().for_each(|sent| self.add_move(sent, &action(ActionKind::Sent)));
         self.add_dismissals(replay, &action(ActionKind::Dismissed));
+        // These are otherwise closed through their message.
+        if start.group != scope.group && target.is_none() {
+            let kind = if start.dismisses { ActionKind::Dismissed } else { ActionKind::Sent };
+            self.add_dead_letters(&start.redundant, &action(kind));
+        }
         let interrupted = self.without_sent(replay.uncertain_offsets(), replay, archived);
         for (aborted, ..) in replay.uncertain_moves().filter(|(aborted, ..)| counts(aborted)) {
             self.add_part(aborted, &interrupted, &action(ActionKind::Interrupted));
@@ -165,8 +170,12 @@ impl ActionTable {
         }
     }
 
+    /// Two groups can fail on one record, so only the group's own actions apply to the message. An action on the dead letter
+    /// itself applies whichever group the queue named at the time.
     fn add_positions(&mut self, partition: Partition<'_>, offsets: &OffsetSet, action: &Action) {
-        self.by_position.get_or_default(partition).add(offsets, action);
+        if action.replay.group == self.group {
+            self.by_position.get_or_default(partition).add(offsets, action);
+        }
     }
 
     /// Returns the actions on this exact dead letter, the latest first.

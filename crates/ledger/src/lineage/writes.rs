@@ -41,8 +41,8 @@ impl FromIterator<ReplayWrites> for WriteTable {
 }
 
 impl WriteTable {
-    pub fn has_replay(&self, uid: &str) -> bool {
-        self.replays.contains_key(uid)
+    pub fn replay(&self, uid: &str) -> Option<&Arc<ReplayRef>> {
+        self.replays.get(uid)
     }
 
     pub fn add_replay(&mut self, replay: ReplayRef) {
@@ -84,10 +84,8 @@ impl WriteTable {
         Some(Link { replay: self.replays.get(&write.uid)?.clone(), write: write.clone(), offset: record.offset })
     }
 
-    /// Returns the committed moves of every group except `group`.
-    pub fn sent_by_others(&self, group: &str) -> impl Iterator<Item = (&ReplayRef, &Move)> {
+    pub fn committed(&self) -> impl Iterator<Item = (&Arc<ReplayRef>, &Write)> {
         let writes = self.by_target.iter().flat_map(|(_, writes)| writes).filter(|write| write.is_committed);
-        let moves = writes.filter_map(|write| Some((self.replays.get(&write.uid)?.as_ref(), &write.sent)));
-        moves.filter(move |(replay, _)| replay.group != group)
+        writes.filter_map(|write| Some((self.replays.get(&write.uid)?, write.as_ref())))
     }
 }

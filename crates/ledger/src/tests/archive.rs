@@ -158,8 +158,11 @@ proptest! {
             };
             let links: Vec<_> = (0..OFFSETS + 200).map(link).collect();
             let mut by_others = BTreeMap::new();
-            lineage.visit_sent_by_others("mail", |replay, sent| assert!(by_others.insert(replay.uid.clone(), sent.clone()).is_none()));
-            (links, by_others, lineage.origins_sent_by_others("mail"))
+            let mail = crate::Recipient { dlq_id: DLQ, group: "mail", topics: ["orders"].into() };
+            for delivery in lineage.deliveries(&mail) {
+                assert!(by_others.insert(delivery.replay.uid.clone(), delivery.sent).is_none());
+            }
+            (links, by_others, lineage.delivery_count(&mail))
         };
         prop_assert_eq!(describe(lineage(&entries)), describe(lineage(&without_ends(&entries))));
     }

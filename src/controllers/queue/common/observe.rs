@@ -4,6 +4,7 @@ mod arrivals;
 pub mod backlog;
 pub mod count_inputs;
 mod count_state;
+mod group_poll;
 pub mod ledger_cache;
 mod ledger_poll;
 pub mod open_counts;
@@ -21,6 +22,7 @@ use crate::kafka::settings::Settings;
 use redrive_core::queue::Queue;
 use redrive_core::schemas::SchemaHealth;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use tokio::sync::mpsc;
 
 /// Counts the open messages of all queues. Clones share their state.
@@ -40,7 +42,7 @@ impl CountService {
 
     /// Notices new dead letters and ledger entries between resyncs. Runs until it is dropped.
     pub async fn poll(&self, context: &Context) {
-        tokio::join!(self.arrivals.poll(context), self.poll_ledgers(context));
+        tokio::join!(self.arrivals.poll(context), self.poll_ledgers(context), self.poll_groups(context));
     }
 
     /// Returns `None` if the topic is missing or the ledger is unreadable. The status then only omits the open count.
@@ -56,7 +58,8 @@ impl CountService {
             return None;
         };
         let admin = context.clusters.admin(settings);
-        let view = self.ledgers.view(settings, &admin, &context.config.ledger_topic, topic.id).await;
+        let sources = object.queue_status().map_or(&[][..], |status| &status.sources);
+        let view = self.ledgers.view(settings, &admin, &context.config.ledger_topic, topic.id, sources).await;
         if let Err(error) = &view {
             tracing::warn!(topic = topic.name, %error, "cannot count the open dead letters");
             context.metrics.failed(object.queue_kind().singular(), "ReadLedger");
@@ -100,7 +103,10 @@ impl CountService {
                 source_ids: kafka.source_ids.clone(),
                 needed_sources: BTreeMap::new(),
             };
-            self.open_counts.get(context, name, queue, topic.id, inputs).await
+            let count = self.open_counts.get(context, name.clone(), queue.clone(), topic.id, inputs).await;
+            let has_open = !matches!(&count, OpenCount::Counted { summary, .. } if summary.count == 0);
+            self.open_counts.set_sampled(&name, topic.id, has_open.then(|| Arc::new(queue)));
+            count
         };
         Box::pin(count).await
     }

@@ -284,6 +284,7 @@ mod tests {
             source: Source::Known(Coordinates::new("t".repeat(249), 0, offset)),
             original_timestamp: None,
             text_key: None,
+            key_hash: None,
             cause: dead_letter::Cause::Other,
             message: message.to_owned().into(),
             deliveries: Some(5),

@@ -39,7 +39,6 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> PreviewObservation {
         lineage: Default::default(),
         scan,
         others: None,
-        received: None,
         superseded: Default::default(),
         topics,
         required_headers: BTreeMap::new(),

@@ -14,9 +14,12 @@ use crate::kafka::Coordinates;
 use crate::kafka::record::{Header, Record};
 use crate::ledger::dead_letter::{Cause, DeadLetter, Source};
 use crate::time::Millis;
+use std::collections::BTreeSet;
 
 /// Limits the name of another owner, which a warning quotes.
 const MAX_OWNER_BYTES: usize = 249;
+/// Limits the sets of headers that are parsed in one record.
+const MAX_NAMED_FAILURES: usize = 8;
 
 /// Spring and Cloud Stream record the original's timestamp beside its offset. The offset header selects a row, so that a custom
 /// mapping of their headers gets the timestamp too.
@@ -98,6 +101,8 @@ impl MappedFormat {
             None => Source::Unknown { dead_letter: Coordinates::new(&self.topic, record.partition, record.offset) },
         };
         let original_timestamp = self.original_timestamp(&headers);
+        // A custom writer may choose its own key.
+        let keeps_key = original_timestamp.is_some() || self.name == DeadLetterFormat::SmallRye;
         Ok(DeadLetter {
             partition: record.partition,
             offset: record.offset,
@@ -105,14 +110,27 @@ impl MappedFormat {
             group: self.owner(&headers),
             source,
             original_timestamp,
-            // Only the frameworks that record a timestamp are known to keep the key.
-            text_key: original_timestamp.and_then(|_| text_key(record)),
+            text_key: if keeps_key { text_key(record) } else { None },
+            key_hash: super::key_hash(record),
             cause: Cause::Other,
             message: self.find_exception(&headers).class.to_owned().into(),
             deliveries: None,
             has_payload: record.key.is_some() || record.value.is_some(),
             is_exact: self.mapping.copy == CopyFidelity::Exact,
         })
+    }
+
+    pub fn named_failures(&self, record: &Record) -> Vec<Coordinates> {
+        let mut headers = self.headers(record);
+        let mut failures = Vec::new();
+        for _ in 0..MAX_NAMED_FAILURES {
+            let Ok(Some(position)) = self.position(&headers) else { break };
+            if self.owner(&headers) == self.group {
+                failures.push(position);
+            }
+            headers.remove_newest();
+        }
+        failures
     }
 
     pub fn exception<'r>(&self, record: &'r Record) -> Exception<'r> {
@@ -217,6 +235,12 @@ struct NewestFirst<'r>(Vec<Header<'r>>);
 impl<'r> NewestFirst<'r> {
     fn get(&self, name: &str) -> Option<&'r [u8]> {
         self.0.iter().find(|header| header.key == name.as_bytes())?.value
+    }
+
+    /// Removes the newest header of each name, which leaves those of the previous failure in front.
+    fn remove_newest(&mut self) {
+        let mut names = BTreeSet::new();
+        self.0.retain(|header| !names.insert(header.key));
     }
 
     fn count(&self, name: &str) -> usize {

@@ -1,6 +1,8 @@
 //! Derives the facts about one dead letter from the ledger, its source topic and the record at its coordinates. Pure.
 
 use super::{Fetch, Originals};
+use crate::api::dlq_query::UnconfirmedCause;
+use crate::evidence::need::Need;
 use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::{Cause, DeadLetter};
 use crate::ledger::{Action, Link, Position};
@@ -52,7 +54,10 @@ impl<'a> Rules<'a> {
         let source = dead_letter.source.record();
         let age = self.age(&dead_letter);
         let record = originals.get(source);
-        let needs_fingerprint = record.is_some() || age != Age::Current || fetch == Fetch::All;
+        let needs_fingerprint = record.is_some()
+            || age != Age::Current
+            || fetch == Fetch::All
+            || self.past.redeliveries.compares_content(&dead_letter);
         let embedded = if dead_letter.has_payload && needs_fingerprint { embedded() } else { None };
         let resolution = if fetch == Fetch::Needed && age == Age::Current && !self.fetches(&dead_letter, fetch) {
             self.assume_resolution(&dead_letter)
@@ -84,6 +89,7 @@ impl<'a> Rules<'a> {
             embedded,
             replayed,
             action: None,
+            redelivery: None,
         }
     }
 
@@ -112,6 +118,16 @@ impl<'a> Rules<'a> {
         message.state = classify(facts);
         message.is_payload_gone = facts.is_payload_gone;
         message.action = if facts.has_returned_since { None } else { action };
+        if message.state == State::Pending {
+            match self.past.redeliveries.need(message) {
+                Need::Yes => {}
+                Need::No => message.state = State::Duplicate,
+                Need::Unknown(redelivery) => {
+                    message.state = State::Unconfirmed(UnconfirmedCause::Ambiguous);
+                    message.redelivery = Some(Box::new(redelivery));
+                }
+            }
+        }
     }
 
     /// Whether the source offset is within the log and holds no record, in a topic where only a marker can cause that.

@@ -66,7 +66,7 @@ impl Scanner<'_> {
         let mut findings = Findings {
             context_too_large: content.context_bytes > MAX_CONTEXT_BYTES,
             implausible: is_implausible(dead_letter.timestamp, rules.now) || is_too_early(dead_letter.timestamp),
-            not_committed: message.is_source_current && is_source_known && self.is_uncommitted(source),
+            not_committed: self.is_uncommitted(message),
             inexact: message.has_only_inexact_copy() || (!is_source_known && !dead_letter.is_exact),
             misplaced: rules.is_misplaced(message) && rules.age(dead_letter) != Age::Earlier,
             ..Findings::default()
@@ -105,10 +105,16 @@ impl Scanner<'_> {
     }
 
     /// Whether the group may still receive the record by itself. One that retention has deleted is out of its reach.
-    fn is_uncommitted(&self, source: &Coordinates) -> bool {
-        let Some(committed) = self.classifier.scope.committed else { return false };
-        let position = committed.get(&source.topic_partition()).and_then(|offset| offset.start);
-        position.is_none_or(|position| position <= source.offset) && self.classifier.rules().can_be_read(source)
+    fn is_uncommitted(&self, message: &Message) -> bool {
+        let scope = self.classifier.scope;
+        let Some(committed) = scope.committed else { return false };
+        let record = match (&message.redelivery, message.dead_letter.source.position()) {
+            (Some(redelivery), _) => &redelivery.record,
+            (None, Some(source)) if message.is_source_current && scope.settlement.commits().is_some() => source,
+            _ => return false,
+        };
+        let position = committed.get(&record.topic_partition()).and_then(|offset| offset.start);
+        position.is_none_or(|position| position <= record.offset) && self.classifier.rules().can_be_read(record)
     }
 
     pub(super) fn forwarded_context_bytes(&self, record: &Record) -> usize {

@@ -34,7 +34,6 @@ impl Scanner<'_> {
         };
         let past = self.classifier.past;
         self.result.newest_failure = self.result.newest_failure.max(Some(dead_letter.timestamp));
-        self.deliveries.note_failure(&past.lineage, &dead_letter);
         self.note_if_named(dead_letter.source.record());
         let may_be_replayed = past.lineage.links_of_any_id(dead_letter.source.record()).next().is_some();
         let error_miss = || self.matcher.error_miss(&dead_letter, self.classifier.scope.format.error_texts(record));

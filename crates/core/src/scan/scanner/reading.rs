@@ -114,6 +114,7 @@ mod tests {
             source: Source::Known(Coordinates::new("orders", 0, origin)),
             original_timestamp: None,
             text_key: None,
+            key_hash: None,
             cause: Cause::Rejected,
             message: "".into(),
             deliveries: None,

@@ -1,5 +1,6 @@
 //! Counts a group's members and finds the topics they read, for each group type that brokers can describe.
 
+use crate::TopicPartition;
 use bytes::Bytes;
 use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup as Consumer;
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup as Classic, DescribedGroupMember};
@@ -22,6 +23,8 @@ pub(super) struct Members {
     pub count: usize,
     /// The topics that members subscribe to or are assigned.
     pub topics: BTreeSet<String>,
+    /// The ID of the member that each partition is assigned to. Empty for a share group.
+    pub owners: BTreeMap<TopicPartition, String>,
 }
 
 /// Omits groups that no longer exist. Kafka also denies a group if the principal may not describe a topic that a member
@@ -32,6 +35,21 @@ impl Admin {
     /// Counts a group's members, which is 0 if it does not exist. Returns `None` for unsupported types, such as streams
     /// groups.
     pub async fn group_size(&self, group: &str, kind: GroupKind) -> Result<Option<usize>, AdminError> {
+        Ok(self.members(group, kind).await?.map(|members| members.count))
+    }
+
+    /// Returns the ID of the member that reads each partition. Kafka reports none during a rebalance, for a streams group,
+    /// or if a member also reads a topic that ACLs hide.
+    pub async fn partition_owners(&self, group: &str) -> Result<BTreeMap<TopicPartition, String>, AdminError> {
+        let listed = self.groups().await?.into_iter().find(|listed| listed.id == group);
+        let members = self.members(group, listed.map_or(GroupKind::Other, |listed| listed.kind)).await;
+        match members {
+            Err(error) if error.is_not_authorized() => Ok(BTreeMap::new()),
+            members => Ok(members?.unwrap_or_default().owners),
+        }
+    }
+
+    async fn members(&self, group: &str, kind: GroupKind) -> Result<Option<Members>, AdminError> {
         let groups = BTreeSet::from([group.to_owned()]);
         let deadline = self.deadline();
         let mut members = match kind {
@@ -40,10 +58,7 @@ impl Admin {
             GroupKind::Classic => self.classic_members(&groups, deadline).await?,
             GroupKind::Streams | GroupKind::Other => return Ok(None),
         };
-        match members.remove(group) {
-            Some(members) => Ok(Some(members?.count)),
-            None => Ok(Some(0)),
-        }
+        Ok(Some(members.remove(group).transpose()?.unwrap_or_default()))
     }
 
     pub(super) async fn share_members(
@@ -69,7 +84,11 @@ impl Admin {
             let subscribed = group.members.iter().flat_map(|member| member.subscribed_topic_names.iter());
             let assigned = group.members.iter().flat_map(|member| &member.assignment.topic_partitions);
             let topics = subscribed.chain(assigned.map(|topic| &topic.topic_name));
-            Members { count: group.members.len(), topics: topics.map(|name| name.to_string()).collect() }
+            Members {
+                count: group.members.len(),
+                topics: topics.map(|name| name.to_string()).collect(),
+                owners: consumer_owners(&group),
+            }
         };
         Ok(existing_groups(self.request_groups(groups, deadline, request, split).await?, read))
     }
@@ -100,31 +119,55 @@ pub(super) fn read_share(group: Share) -> Members {
     let subscribed = group.members.iter().flat_map(|member| member.subscribed_topic_names.iter());
     let assigned = group.members.iter().flat_map(|member| &member.assignment.topic_partitions);
     let topics = subscribed.chain(assigned.map(|topic| &topic.topic_name));
-    Members { count: group.members.len(), topics: topics.map(|name| name.to_string()).collect() }
+    Members {
+        count: group.members.len(),
+        topics: topics.map(|name| name.to_string()).collect(),
+        owners: BTreeMap::new(),
+    }
+}
+
+fn consumer_owners(group: &Consumer) -> BTreeMap<TopicPartition, String> {
+    let mut owners = BTreeMap::new();
+    for member in &group.members {
+        for topic in &member.assignment.topic_partitions {
+            for partition in &topic.partitions {
+                owners.insert(TopicPartition::new(topic.topic_name.as_str(), *partition), member.member_id.to_string());
+            }
+        }
+    }
+    owners
 }
 
 fn read_classic(group: Classic) -> Members {
-    let mut members = Members { count: group.members.len(), topics: BTreeSet::new() };
-    if group.protocol_type.as_str() == CONSUMER_PROTOCOL {
-        members.topics.extend(group.members.iter().flat_map(topics_of_member));
+    let mut members = Members { count: group.members.len(), ..Members::default() };
+    if group.protocol_type.as_str() != CONSUMER_PROTOCOL {
+        return members;
+    }
+    for member in &group.members {
+        members.topics.extend(read_metadata(member, &member.member_metadata, read_subscription));
+        for (topic, partitions) in read_metadata(member, &member.member_assignment, read_assignment) {
+            for partition in partitions {
+                members.owners.insert(TopicPartition::new(&topic, partition), member.member_id.to_string());
+            }
+            members.topics.insert(topic);
+        }
     }
     members
 }
 
 /// Clients encode a classic member's metadata themselves, so malformed metadata is ignored.
-fn topics_of_member(member: &DescribedGroupMember) -> Vec<String> {
-    let read = |what, bytes: &Bytes, read: fn(&mut FieldReader) -> Result<Vec<String>, FieldError>| {
-        if bytes.is_empty() {
-            return Vec::new();
-        }
-        read(&mut FieldReader(&mut CheckedBuf::new(bytes.clone()))).unwrap_or_else(|error| {
-            tracing::debug!(member = %member.member_id, %error, "cannot read the {what} of a group member");
-            Vec::new()
-        })
-    };
-    let mut topics = read("subscription", &member.member_metadata, read_subscription);
-    topics.extend(read("assignment", &member.member_assignment, read_assignment));
-    topics
+fn read_metadata<T>(
+    member: &DescribedGroupMember,
+    bytes: &Bytes,
+    read: fn(&mut FieldReader) -> Result<Vec<T>, FieldError>,
+) -> Vec<T> {
+    if bytes.is_empty() {
+        return Vec::new();
+    }
+    read(&mut FieldReader(&mut CheckedBuf::new(bytes.clone()))).unwrap_or_else(|error| {
+        tracing::debug!(member = %member.member_id, %error, "cannot read the metadata of a group member");
+        Vec::new()
+    })
 }
 
 /// Decodes the start of a ConsumerProtocolSubscription: its version and topics.
@@ -134,12 +177,11 @@ fn read_subscription(fields: &mut FieldReader) -> Result<Vec<String>, FieldError
 }
 
 /// Decodes the start of a ConsumerProtocolAssignment: its version and partitions by topic.
-fn read_assignment(fields: &mut FieldReader) -> Result<Vec<String>, FieldError> {
+fn read_assignment(fields: &mut FieldReader) -> Result<Vec<(String, Vec<i32>)>, FieldError> {
     let _version = fields.i16()?;
     fields.legacy_array(|fields| {
         let topic = fields.legacy_string()?;
-        let _partitions = fields.legacy_array(FieldReader::i32)?;
-        Ok(topic)
+        Ok((topic, fields.legacy_array(FieldReader::i32)?))
     })
 }
 
@@ -163,7 +205,7 @@ mod tests {
     #[test]
     fn classic_topics_include_subscription_and_assignment() {
         let members = classic("consumer", SUBSCRIPTION, ASSIGNMENT);
-        assert_eq!(members, Members { count: 1, topics: ["a", "b", "c"].map(String::from).into() });
+        assert_eq!((members.count, members.topics), (1, ["a", "b", "c"].map(String::from).into()));
     }
 
     #[test]

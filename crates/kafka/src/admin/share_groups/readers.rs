@@ -156,10 +156,10 @@ mod tests {
             [GroupKind::Share, GroupKind::Classic, GroupKind::Consumer, GroupKind::Consumer, GroupKind::Classic];
         let groups = ["a", "b", "c", "d", "e"].into_iter().zip(kinds).map(|(id, kind)| listed(id, kind)).collect();
         let members = BTreeMap::from([
-            ("a".into(), Members { count: 2, topics: set(&["t", "x"]) }),
-            ("c".into(), Members { count: 1, topics: set(&["x"]) }),
-            ("d".into(), Members { count: 3, topics: set(&["x"]) }),
-            ("e".into(), Members { count: 4, topics: set(&[]) }),
+            ("a".into(), Members { owners: BTreeMap::new(), count: 2, topics: set(&["t", "x"]) }),
+            ("c".into(), Members { owners: BTreeMap::new(), count: 1, topics: set(&["x"]) }),
+            ("d".into(), Members { owners: BTreeMap::new(), count: 3, topics: set(&["x"]) }),
+            ("e".into(), Members { owners: BTreeMap::new(), count: 4, topics: set(&[]) }),
         ]);
         let offset_topics = [("a", set(&["u"])), ("b", set(&["u", "y"])), ("d", set(&["t"])), ("e", set(&["t"]))];
         let offset_topics = BTreeMap::from(offset_topics.map(|(group, topics)| (group.to_owned(), topics)));

@@ -1,6 +1,7 @@
 //! Caches each cluster's ledger, which shows which queues need a new count and which topics Redrive owns.
 
 use super::snapshot::Ownership;
+use crate::api::SourceStatus;
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
@@ -65,12 +66,17 @@ impl LedgerCache {
         admin: &Admin,
         ledger: &str,
         dlq: TopicId,
+        sources: &[SourceStatus],
     ) -> Result<LedgerView, Arc<LedgerError>> {
         let slot = self.slot(settings);
         let mut entry = slot.lock().await;
         Box::pin(entry.refresh(settings, admin, ledger)).await?;
         let ledger_id = entry.ledger.as_ref().map(|ledger| ledger.id);
-        Ok(LedgerView { ledger_id, revision: entry.summary.revision(dlq), ownership: entry.ownership(dlq) })
+        Ok(LedgerView {
+            ledger_id,
+            revision: entry.summary.revision_with(dlq, sources.iter().map(|source| &source.topic)),
+            ownership: entry.ownership(dlq),
+        })
     }
 
     /// Calls `inspect` with the current summary of the whole ledger.

@@ -7,6 +7,7 @@ use crate::api::QueueKind;
 use crate::controllers::context::Context;
 use crate::kafka::TopicId;
 use crate::kafka::settings::Settings;
+use crate::ledger::LedgerSummary;
 use futures::FutureExt;
 use parking_lot::Mutex;
 use redrive_core::backlog::Backlogs;
@@ -60,11 +61,23 @@ struct QueueCount {
     ledger_revision: i64,
     /// The cluster ID and the settings with which the ledger was last read. `None` suspends polling.
     ledger_access: Option<(String, Settings)>,
+    sources: Vec<String>,
+    /// Set while the queue has open messages, which a rewind could deliver again.
+    sampled: Option<Arc<Queue>>,
 }
 
 impl QueueCount {
     fn new(name: QueueName, dlq_id: TopicId) -> Self {
-        Self { name, dlq_id, state: CountState::default(), running: None, ledger_revision: 0, ledger_access: None }
+        Self {
+            name,
+            dlq_id,
+            state: CountState::default(),
+            running: None,
+            ledger_revision: 0,
+            ledger_access: None,
+            sources: Vec::new(),
+            sampled: None,
+        }
     }
 
     /// A panic of the count resumes here, so that the queue's reconcile reports it.
@@ -108,9 +121,10 @@ impl OpenCounts {
         dlq_id: TopicId,
         mut inputs: CountInputs,
     ) -> OpenCount {
-        context.backlogs.keep_alive(&queue);
+        context.backlogs.keep_alive(&queue, dlq_id);
         let needed_sources = self.with_entry(&name, dlq_id, |entry| {
             entry.ledger_revision = inputs.ledger_revision;
+            entry.sources = queue.sources.iter().map(|source| source.topic.clone()).collect();
             entry.ledger_access = Some((queue.cluster_id.clone(), queue.settings.clone()));
             entry.state.needed_sources()
         });
@@ -148,6 +162,25 @@ impl OpenCounts {
         self.entries.lock().remove(&(kind, namespace.to_owned(), name.to_owned()));
     }
 
+    pub fn set_sampled(&self, name: &QueueName, dlq_id: TopicId, queue: Option<Arc<Queue>>) {
+        self.with_entry(name, dlq_id, |entry| entry.sampled = queue);
+    }
+
+    /// Returns the queues whose groups are sampled, by cluster ID.
+    pub fn groups_to_poll(&self) -> HashMap<String, Vec<(QueueKind, TopicId, Arc<Queue>)>> {
+        let mut clusters = HashMap::<_, Vec<_>>::new();
+        for entry in self.entries.lock().values() {
+            if let Some(queue) = &entry.sampled {
+                clusters.entry(queue.cluster_id.clone()).or_default().push((
+                    entry.name.kind,
+                    entry.dlq_id,
+                    queue.clone(),
+                ));
+            }
+        }
+        clusters
+    }
+
     /// Returns settings that can read the ledger, by the ID of each cluster that has dead letters.
     pub fn ledgers_to_poll(&self) -> HashMap<String, Settings> {
         let mut ledgers = HashMap::new();
@@ -160,9 +193,9 @@ impl OpenCounts {
     }
 
     /// Requests a reconcile of each of the cluster's queues that has new ledger entries.
-    pub fn note_revisions(&self, cluster_id: &str, revision_of: impl Fn(TopicId) -> i64) {
+    pub fn note_revisions(&self, cluster_id: &str, summary: &LedgerSummary) {
         for entry in self.entries.lock().values_mut().filter(|entry| entry.is_in_cluster(cluster_id)) {
-            let revision = revision_of(entry.dlq_id);
+            let revision = summary.revision_with(entry.dlq_id, entry.sources.iter());
             if revision > entry.ledger_revision {
                 entry.ledger_revision = revision;
                 // A closed channel means that the controller has shut down.

@@ -23,7 +23,7 @@ pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
             ),
             (
                 scan.earlier.unconfirmed,
-                "sent without confirmation: a consumer that did process <it|them> gets a duplicate",
+                "possibly processed already: a consumer that did process <it|them> gets a duplicate",
             ),
             (scan.earlier.dismissed, "already dismissed"),
             (scan.earlier.returned, "already replayed and dead-lettered again; check that the cause is fixed"),
@@ -36,7 +36,7 @@ pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
 }
 
 pub(super) fn received_since(input: &RuleInput<'_>) -> Vec<Problem> {
-    let Some(received) = &input.observed.received else { return Vec::new() };
+    let Some(received) = &input.observed.scan.earlier.received else { return Vec::new() };
     if_any(received.dead_letters.count(), |count| {
         let message = format!(
             "group {} has received {count} of the messages since, through the replay {}, and <it|they> did not fail again. Replaying would deliver <it|them> A SECOND TIME; dismiss <it|them> instead",

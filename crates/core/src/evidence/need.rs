@@ -1,0 +1,186 @@
+//! Does the group still need the message? Pure.
+//!
+//! It may not if it has received the message again since the failure, and has not failed on it again. That happens after a
+//! rewind, through another replay, or when somebody resends a dead letter.
+
+pub mod rewinds;
+
+use crate::api::dlq_query::RedeliveryCause;
+
+use crate::kafka::{Coordinates, TopicId, TopicPartition};
+use crate::ledger::dead_letter::DeadLetter;
+use crate::ledger::{Delivery, PartitionMap, Position, PositionSet, Rewind};
+use crate::scan::message::Message;
+use crate::scan::resolve::Fingerprint;
+use std::collections::BTreeMap;
+
+/// Limits the resent dead letters that are remembered to about 40 MiB.
+const MAX_RESENT: usize = 200_000;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Need {
+    Yes,
+    /// A later dead letter stands for the same message.
+    No,
+    Unknown(Redelivery),
+}
+
+/// The evidence that the group may have processed a message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Redelivery {
+    pub cause: RedeliveryCause,
+    /// The record through which the group receives the message again.
+    pub record: Coordinates,
+    /// `namespace/name` of the replay that wrote it, if one did.
+    pub replay: Option<String>,
+}
+
+/// Everything that is known about how a queue's messages reached its group again.
+///
+/// A dead letter does not name its topic's ID, so the positions that come from dead letters have a nil one.
+#[derive(Clone, Debug, Default)]
+pub struct Redeliveries {
+    /// Rises whenever the answer for an existing dead letter may have changed.
+    pub revision: u64,
+    failed: PositionSet,
+    /// Each rewind with the records that have failed since.
+    rewinds: Vec<(Rewind, PositionSet)>,
+    /// In ledger order, by the partition of their origins.
+    deliveries: PartitionMap<Vec<Delivery>>,
+    delivered_origins: PositionSet,
+    /// The latest failure whose headers name each earlier one.
+    resent: BTreeMap<Coordinates, Resent>,
+}
+
+#[derive(Clone, Debug)]
+struct Resent {
+    source: (i32, i64),
+    dead_letter: (i32, i64),
+    key_hash: Option<u64>,
+    content: Fingerprint,
+}
+
+impl Redeliveries {
+    /// Previews, queries, the open count and automatic replay all decide with this function.
+    pub fn need(&self, message: &Message) -> Need {
+        let dead_letter = &message.dead_letter;
+        let source = dead_letter.source.record();
+        if let Some(resent) = self.resent.get(source).filter(|resent| resent.key_hash == dead_letter.key_hash) {
+            // Applications also forward headers to new events, so only an equal value makes it the same message.
+            if message.embedded == Some(resent.content) {
+                return Need::No;
+            }
+            let record = Coordinates::new(&source.topic, resent.source.0, resent.source.1);
+            return Need::Unknown(Redelivery { cause: RedeliveryCause::Resent, record, replay: None });
+        }
+        self.delivery(message).or_else(|| self.rewind(message)).map_or(Need::Yes, Need::Unknown)
+    }
+
+    /// Whether the answer depends on the fingerprint of the dead letter's copy.
+    pub fn compares_content(&self, dead_letter: &DeadLetter) -> bool {
+        self.resent.contains_key(dead_letter.source.record())
+    }
+
+    pub fn highest_failure(&self, at: &TopicPartition) -> Option<i64> {
+        self.failed.of_any_id(&at.topic, at.partition).find_map(|(_, offsets)| offsets.last())
+    }
+
+    fn rewind(&self, message: &Message) -> Option<Redelivery> {
+        let dead_letter = &message.dead_letter;
+        let source = dead_letter.source.record();
+        let (rewind, failed_since) = self.rewinds.iter().rfind(|(rewind, _)| rewind.covers(message.source()))?;
+        (rewind.follows(dead_letter.partition, dead_letter.offset) && !failed_since.contains(any_id(source)))
+            .then(|| Redelivery { cause: RedeliveryCause::Rewound, record: source.clone(), replay: None })
+    }
+
+    /// Only the latest delivery counts, because a message that failed on that one is open whatever came before.
+    fn delivery(&self, message: &Message) -> Option<Redelivery> {
+        let origin = message.identity();
+        if origin.id.is_nil() || !self.delivered_origins.contains(origin) {
+            return None;
+        }
+        let mut deliveries = self.deliveries.get(origin.partition())?.iter();
+        let Delivery { replay, sent } =
+            deliveries.rfind(|delivery| delivery.sent.origins_or_sources().1.contains(origin.offset))?;
+        let offset = sent.target_offsets.nth(sent.origins_or_sources().1.rank_of(origin.offset)?)?;
+        let record = Coordinates::new(&sent.target.topic, sent.target.partition, offset);
+        let has_failed_since = self.failed.contains(any_id(&record))
+            || message.replayed.as_ref().is_some_and(|replayed| replayed.replay.started_at > replay.started_at);
+        (!has_failed_since).then(|| Redelivery {
+            cause: RedeliveryCause::Replayed,
+            record,
+            replay: Some(replay.name.clone()),
+        })
+    }
+
+    pub fn has_rewind(&self, rewind: &Rewind) -> bool {
+        self.rewinds.iter().any(|(known, _)| known == rewind)
+    }
+
+    /// The dead letters after each new rewind must then be added again.
+    pub fn set_rewinds(&mut self, rewinds: Vec<Rewind>) {
+        let mut known = std::mem::take(&mut self.rewinds);
+        for rewind in rewinds {
+            let index = known.iter().position(|(known, _)| *known == rewind);
+            self.rewinds.push((rewind, index.map(|index| known.swap_remove(index).1).unwrap_or_default()));
+        }
+        self.revision += 1;
+    }
+
+    pub fn set_deliveries(&mut self, deliveries: Vec<Delivery>) {
+        self.deliveries = PartitionMap::default();
+        self.delivered_origins = PositionSet::default();
+        for delivery in deliveries {
+            let (partition, origins) = delivery.sent.origins_or_sources();
+            self.delivered_origins.add(partition, origins);
+            self.deliveries.get_or_default(partition).push(delivery);
+        }
+        self.revision += 1;
+    }
+
+    /// Must see every dead letter of the group. `is_replayed` says whether a replay wrote the record that failed.
+    pub fn add_failure(&mut self, dead_letter: &DeadLetter, is_replayed: bool) {
+        let Some(source) = dead_letter.source.position().map(any_id) else { return };
+        let has_failed_before = !self.failed.insert(source);
+        for (rewind, failed_since) in &mut self.rewinds {
+            if !rewind.follows(dead_letter.partition, dead_letter.offset) && failed_since.insert(source) {
+                self.revision += u64::from(has_failed_before);
+            }
+        }
+        self.revision += u64::from(is_replayed && !self.deliveries.is_empty());
+    }
+
+    /// Notes that the headers of a dead letter with this `content` also name the `earlier` failure.
+    pub fn add_resent(&mut self, dead_letter: &DeadLetter, content: Fingerprint, earlier: Coordinates) {
+        let source = dead_letter.source.record();
+        // Each message must keep a dead letter that nothing replaces, even if the headers form a cycle.
+        let is_replaced = self.resent.contains_key(source);
+        if earlier.topic != source.topic || earlier == *source || is_replaced || self.resent.len() >= MAX_RESENT {
+            return;
+        }
+        let resent = Resent {
+            source: (source.partition, source.offset),
+            dead_letter: (dead_letter.partition, dead_letter.offset),
+            key_hash: dead_letter.key_hash,
+            content,
+        };
+        // A script that ran twice made two copies of one dead letter.
+        if let Some(other) = self.resent.insert(earlier, resent.clone())
+            && other.source != resent.source
+        {
+            self.resent.entry(Coordinates::new(&source.topic, other.source.0, other.source.1)).or_insert(resent);
+        }
+        self.revision += 1;
+    }
+
+    /// A dead letter that retention has deleted no longer stands for an earlier one.
+    pub fn forget_deleted(&mut self, partition: i32, log_start: i64) {
+        let before = self.resent.len();
+        self.resent.retain(|_, resent| resent.dead_letter.0 != partition || resent.dead_letter.1 >= log_start);
+        self.revision += u64::from(self.resent.len() != before);
+    }
+}
+
+fn any_id(record: &Coordinates) -> Position<'_> {
+    Position::new(record, TopicId::nil())
+}

@@ -1,0 +1,181 @@
+//! Finds rewinds by comparing samples of a group's offsets. Pure.
+//!
+//! A commit that only lags is no evidence, and a rewind that the group catches up on between two samples is invisible.
+
+use crate::kafka::TopicId;
+use crate::ledger::Rewind;
+use crate::time::Millis;
+use std::collections::BTreeMap;
+
+#[derive(Clone, Debug, Default)]
+pub struct GroupSample {
+    pub at: Millis,
+    /// By topic ID and partition.
+    pub partitions: BTreeMap<(TopicId, i32), PartitionSample>,
+    /// These are read after the group's offsets, so they include the failures below those.
+    pub dead_letter_ends: BTreeMap<i32, i64>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct PartitionSample {
+    /// `None` if the group has no offset.
+    pub progress: Option<Progress>,
+    /// The IDs of the members that may read the partition.
+    pub members: Vec<String>,
+    pub highest_failure: Option<i64>,
+}
+
+/// A share group's start offset trails, so its lag gives the bounds. For a consumer group, all three are the commit.
+#[derive(Clone, Copy, Debug)]
+pub struct Progress {
+    pub start: i64,
+    pub at_least: i64,
+    pub at_most: i64,
+}
+
+impl Progress {
+    pub fn committed(offset: i64) -> Self {
+        Self { start: offset, at_least: offset, at_most: offset }
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct RewindDetector {
+    partitions: BTreeMap<(TopicId, i32), PartitionState>,
+    dead_letter_ends: BTreeMap<i32, i64>,
+}
+
+#[derive(Debug, Default)]
+struct PartitionState {
+    /// The offset that the group is known to have reached.
+    passed: Option<i64>,
+    /// The last members that were seen. A rebalance hides them for a while.
+    members: Vec<String>,
+    is_unassigned: bool,
+    was_deleted: bool,
+    /// Since when a record has had a dead letter that the commit has not passed.
+    behind_since: Option<Millis>,
+}
+
+impl RewindDetector {
+    /// Returns the rewind since the previous sample, if there was one. A share group has no `commit_interval`.
+    pub fn add(&mut self, sample: GroupSample, commit_interval: Option<Millis>) -> Option<Rewind> {
+        let dead_letter_ends = std::mem::replace(&mut self.dead_letter_ends, sample.dead_letter_ends);
+        let mut rewind = Rewind { dead_letter_ends, ..Rewind::default() };
+        for ((id, partition), current) in sample.partitions {
+            let state = self.partitions.entry((id, partition)).or_default();
+            let first = match commit_interval {
+                Some(interval) => state
+                    .moved_back(&current)
+                    .or_else(|| state.restarted_below(&current, sample.at - interval))
+                    .filter(|first| current.highest_failure >= Some(*first)),
+                // Kafka resets a share group only while it is empty.
+                None => state.moved_back(&current).filter(|_| !state.has_kept_member(&current)),
+            };
+            if let Some(first) = first {
+                rewind.insert(id, partition, first);
+            }
+            state.update(current, sample.at, commit_interval.is_some());
+        }
+        (!rewind.offsets.is_empty()).then_some(rewind)
+    }
+}
+
+impl PartitionState {
+    fn has_kept_member(&self, current: &PartitionSample) -> bool {
+        current.members.iter().any(|member| self.members.contains(member))
+    }
+
+    fn has_restarted(&self, current: &PartitionSample) -> bool {
+        !current.members.is_empty() && !self.has_kept_member(current)
+    }
+
+    fn moved_back(&self, current: &PartitionSample) -> Option<i64> {
+        let progress = current.progress?;
+        // After its offsets were deleted, a consumer starts where a setting says that Kafka does not report.
+        if self.was_deleted {
+            return Some(0);
+        }
+        // A consumer that is already running again may have started anywhere below its current offset.
+        (progress.at_most < self.passed?).then(|| if self.has_restarted(current) { 0 } else { progress.start })
+    }
+
+    /// A commit that has lagged since `overdue` is not coming. A more recent one is made when the consumer stops gracefully.
+    fn restarted_below(&self, current: &PartitionSample, overdue: Millis) -> Option<i64> {
+        let since = self.behind_since.filter(|_| self.has_restarted(current) && !self.was_deleted)?;
+        let committed = if self.is_unassigned || since <= overdue {
+            self.passed
+        } else {
+            current.progress.map(|progress| progress.start)
+        };
+        Some(committed.unwrap_or(0))
+    }
+
+    fn update(&mut self, current: PartitionSample, at: Millis, commits: bool) {
+        self.is_unassigned = current.members.is_empty();
+        self.was_deleted =
+            commits && current.progress.is_none() && self.passed.is_some() && (self.was_deleted || self.is_unassigned);
+        let before = self.passed;
+        if let Some(progress) = current.progress {
+            self.passed = before.filter(|passed| *passed <= progress.at_most).max(Some(progress.at_least));
+        }
+        let is_behind = current.highest_failure >= Some(self.passed.unwrap_or(0));
+        self.behind_since = is_behind.then(|| self.behind_since.filter(|_| self.passed == before).unwrap_or(at));
+        if !self.is_unassigned {
+            self.members = current.members;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the lowest offset that the group receives again. Record 5 has failed, and the samples are a second apart.
+    fn rewound_to(
+        commit_interval: Option<Millis>,
+        samples: impl IntoIterator<Item = (Option<Progress>, &'static str)>,
+    ) -> Option<i64> {
+        let mut detector = RewindDetector::default();
+        let mut offsets = Vec::new();
+        for (second, (progress, member)) in (0..).zip(samples) {
+            let members = member.split_whitespace().map(str::to_owned).collect();
+            let partitions =
+                [((TopicId::max(), 0), PartitionSample { progress, members, highest_failure: Some(5) })].into();
+            let rewind =
+                detector.add(GroupSample { at: second * 1000, partitions, ..GroupSample::default() }, commit_interval);
+            offsets.extend(rewind.map(|rewind| rewind.offsets[&TopicId::max()][&0]));
+        }
+        offsets.into_iter().min()
+    }
+
+    #[test]
+    fn consumer_group() {
+        for (name, interval, samples, expected) in [
+            ("a restart past the failure", 0, vec![(9, "a"), (9, ""), (12, "b")], None),
+            ("a reset", 0, vec![(9, "a"), (3, ""), (9, "b")], Some(3)),
+            ("a reset that is seen late", 0, vec![(9, "a"), (7, "b")], Some(0)),
+            ("a seek that stays past the failure", 0, vec![(9, "a"), (7, "a")], None),
+            ("a commit that lags", 60_000, vec![(2, "a"), (2, ""), (2, "a"), (9, "a")], None),
+            ("a commit on shutdown", 60_000, vec![(2, "a"), (9, "b")], None),
+            ("a crash before the commit", 60_000, vec![(2, "a"), (2, "b")], Some(2)),
+            ("a listener that never commits its failure", 0, vec![(5, "a"), (9, "b")], Some(5)),
+            ("a stopped group that is moved past it", 0, vec![(5, ""), (9, ""), (9, "b")], None),
+            ("a deleted group", 0, vec![(9, "a"), (-1, ""), (9, "b")], Some(0)),
+            ("expired offsets on a quiet topic", 0, vec![(9, "a"), (-1, ""), (-1, "b")], None),
+        ] {
+            let samples = samples
+                .into_iter()
+                .map(|(offset, member)| ((offset >= 0).then(|| Progress::committed(offset)), member));
+            assert_eq!(rewound_to(Some(interval), samples), expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn share_group_with_a_trailing_start_offset() {
+        let trailing = |at_least, at_most| Some(Progress { start: 0, at_least, at_most });
+        assert_eq!(rewound_to(None, [(trailing(9, 9), "a"), (trailing(0, 9), ""), (trailing(0, 9), "b")]), None);
+        assert_eq!(rewound_to(None, [(trailing(9, 9), "a"), (trailing(0, 9), ""), (trailing(0, 0), "")]), Some(0));
+        assert_eq!(rewound_to(None, [(trailing(9, 9), "a b"), (trailing(0, 8), "b")]), None);
+    }
+}
