@@ -5,6 +5,7 @@ mod blockers;
 mod connect;
 mod custom;
 mod handmade;
+mod history;
 mod incident;
 mod migration;
 mod readiness;

@@ -2,6 +2,7 @@
 
 use super::incident::{EXCEPTION_CLASS, EXCEPTION_TEXT, FAILED, Incident, ORDERS, fast_queue, order};
 use super::{counts, run_query};
+use crate::support::Operator;
 use crate::support::{GroupScenario, Kafka, KafkaOptions, KafkaVersion, message, until};
 use redrive::api::SettlementStrength::{Confirmed, NoFailureSeen};
 use redrive::api::conditions;
@@ -58,6 +59,49 @@ async fn retry_topics_settle_only_after_the_last_hop() {
 
     scenario.replay("after-fix", json!({}), "AllSettled").await;
     incident.assert_resolved(1 + FAILED).await;
+}
+
+#[tokio::test]
+async fn one_group_reads_all_retry_topics() {
+    let scenario = GroupScenario::start("fw-one-group").await;
+    let incident = Incident::start(scenario, "spring", &[("style", "retryTopics"), ("oneGroup", "true")], None).await;
+    let offsets = incident.scenario.base.clients.request("consumerOffsets", json!({"group": "fw-one-group"})).await;
+    assert!(offsets.to_string().contains("fw-one-group-retry-300"), "{offsets}");
+    incident.resolve(json!({"format": "SpringRetryTopics"}), Confirmed).await;
+}
+
+#[tokio::test]
+async fn cloud_stream_with_native_decoding_gets_the_originals() {
+    let scenario = GroupScenario::start("fw-native").await;
+    let incident =
+        Incident::start(scenario, "spring", &[("style", "cloudStream"), ("nativeDecoding", "true")], None).await;
+    let copy = incident.scenario.dead_letters().await.remove(0).value.expect("a value");
+    assert!(!String::from_utf8_lossy(&copy).contains("amount"), "the copy must differ from the original");
+    assert_eq!(incident.resolve(fast_queue("SpringCloudStream"), NoFailureSeen).await.problems, []);
+}
+
+#[tokio::test]
+async fn rewound_messages_are_not_sent_again() {
+    let name = "fw-rewound";
+    let incident = Incident::start(GroupScenario::start(name).await, "spring", &[], None).await;
+    incident.declare_and_preview(json!({"format": "Spring"}), Confirmed).await;
+    let Incident { scenario, application, .. } = &incident;
+    application.stop();
+    // Orders 1 and 5 failed in this partition. Kafka refuses the reset until the consumer has left.
+    let reset = json!({"group": name, "topic": name, "partition": 0, "offset": 1});
+    let reset = || scenario.base.clients.try_request("alterConsumerOffset", reset.clone());
+    until("the reset", reset, Result::is_ok).await.expect("the offset is reset");
+    super::history::until_unconfirmed(scenario, 2).await;
+
+    application.fix();
+    application.restart();
+    scenario.until_committed().await;
+    scenario.base.operator.terminate();
+    let _successor = Operator::start(name, &[]).await;
+    assert_eq!(counts(&scenario.replay("others", json!({}), "AllSettled").await), (2, 2, 0));
+    assert_eq!(application.processed(), [0, 1, 2, 3, 4, 4, 5, 6, 7], "only the rewind repeats an order");
+    scenario.replay("checked", json!({"action": "Dismiss", "selection": {"unconfirmed": true}}), "Dismissed").await;
+    scenario.until_open(0).await;
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 use super::incident::{FAILED, FAST_COMMITS, Incident, fast_queue};
 use super::problem;
 use crate::support::GroupScenario;
+use crate::support::until;
 use redrive::api::SettlementStrength::NoFailureSeen;
 use serde_json::json;
 
@@ -33,4 +34,21 @@ async fn repartition_topic_is_no_target() {
     let preview = status.preview.expect("a preview");
     let internal = problem(&preview, "InternalTopic");
     assert_eq!((internal.blocking, internal.messages), (true, FAILED as i64));
+}
+
+#[tokio::test]
+async fn application_with_springs_handler_is_still_a_streams_application() {
+    let scenario = GroupScenario::start("fw-streams-spring").await;
+    let handler = ("handler", "org.springframework.kafka.streams.RecoveringProcessingExceptionHandler");
+    let incident = Incident::start(scenario, "streams", &[FAST_COMMITS, ("repartition", "true"), handler], None).await;
+    let scenario = &incident.scenario;
+    scenario.apply_queue(fast_queue("Spring")).await;
+    scenario.until_open(FAILED).await;
+    let sources = async || scenario.queue("fw-streams-spring").await.status.unwrap_or_default().sources;
+    until("a commit on the repartition topic", sources, |sources| sources.len() == 2).await;
+    incident.application.fix();
+    let preview = scenario.replay("blocked", json!({}), "Blocked").await.preview.expect("a preview");
+    assert!(problem(&preview, "InternalTopic").blocking);
+    assert_eq!(preview.settlement, Some(NoFailureSeen));
+    until("the healthy orders", async || incident.application.processed(), |ids| *ids == [0, 2, 4, 6]).await;
 }

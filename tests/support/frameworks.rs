@@ -51,6 +51,14 @@ impl Application {
         self.path.with_extension(extension)
     }
 
+    pub fn stop(&self) {
+        std::fs::rename(self.file("properties"), self.file("partial")).expect("it is running");
+    }
+
+    pub fn restart(&self) {
+        std::fs::rename(self.file("partial"), self.file("properties")).expect("it is stopped");
+    }
+
     pub fn fix(&self) {
         write(&self.file("fixed"), "");
     }

@@ -45,6 +45,8 @@ pub struct Queue {
     pub sources: Vec<SourceStatus>,
     /// When this process last saw those IDs in Kafka.
     pub sources_checked_at: Option<Millis>,
+    /// When the queue was created.
+    pub declared_at: Option<Millis>,
     /// The selection of the queue's automatic replay, if it has one.
     pub auto_replay: Option<AutoReplaySelection>,
     /// The ledger's topic ID when it was last seen.
@@ -69,6 +71,7 @@ impl Queue {
         let broker = status.broker.as_ref();
         Some(Self {
             sources_checked_at: services.observations.last_unchanged_at(dlq),
+            declared_at: dlq.object_meta().creation_timestamp.as_ref().map(|time| time.0.as_millisecond()),
             admin: services.clusters.admin(&settings),
             settings,
             payloads: Payloads::new(&services.schemas, dlq),
@@ -80,7 +83,7 @@ impl Queue {
             dead_letter_topic,
             group: dlq.group_id().into(),
             format: application.map(Format::of_application).unwrap_or_default(),
-            settlement: application.map(SettlementRule::of_application).unwrap_or_default(),
+            settlement: application.map(|spec| SettlementRule::of_reader(spec, &status.sources)).unwrap_or_default(),
             declared_sources: application.map(|spec| spec.source_topics.clone()).unwrap_or_default(),
             cluster_id: broker.and_then(|broker| broker.cluster_id.clone()).unwrap_or_default(),
             sources: status.sources.clone(),

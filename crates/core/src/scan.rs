@@ -10,6 +10,7 @@ pub mod past;
 pub mod prepare;
 pub mod record_summary;
 pub mod redeliveries;
+pub mod republished;
 pub mod resolve;
 pub mod result;
 #[cfg(test)]

@@ -88,6 +88,13 @@ pub struct Start {
     pub at: i64,
 }
 
+impl Start {
+    /// Whether both DLQReplays have the same name and spec, as after GitOps has recreated one.
+    pub fn has_manifest_of(&self, other: &Self) -> bool {
+        self.namespace == other.namespace && self.name == other.name && self.spec_digest == other.spec_digest
+    }
+}
+
 /// The edit that a replay applies. Its rules and values are payload data, so the ledger has only their digest.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Edit {

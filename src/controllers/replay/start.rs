@@ -16,6 +16,7 @@ use crate::api::{self, ACCEPT_LEDGER, Action, DLQReplay, DLQReplaySpec, FIELD_MA
 use crate::controllers::context::Context;
 use crate::kafka::{parse_topic_id, topic_id_text};
 use crate::ledger::{Completeness, Ledger, LedgerError, Start};
+use crate::ledger::{End, LedgerEntry};
 use kube::ResourceExt;
 use redrive_core::engine::Job;
 use redrive_core::preview::observe::PreviewObservation;
@@ -98,6 +99,9 @@ async fn decide_first_start(
             let blocking = planned.preview.problems.into_iter().filter(|problem| problem.blocking);
             return Ok(Decision::Block(message, blocking.collect()));
         }
+        if reason == Reason::NothingSelected {
+            record_empty_run(queue, object, &observed, &planned.preview).await?;
+        }
         return Ok(Decision::Finish(reason, message));
     }
     let ledger = ledger_to_write(context, queue, observed.ledger.as_ref()).await?;
@@ -107,7 +111,8 @@ async fn decide_first_start(
             format!("the replay did not start: {}", plan::ledger_unwritable_message(&ledger)),
         ));
     }
-    let start = Start { edit: edit::ledger_entry(object, &observed), ..start_entry(queue, object, &spec, referenced) };
+    let start =
+        Start { edit: edit::ledger_entry(object, &observed), ..start_entry(queue, object, &spec, &referenced.preview) };
     Ok(Decision::Run(Box::new(new_job(context, queue, &spec, start, ledger, &observed, planned).await?)))
 }
 
@@ -120,6 +125,41 @@ pub async fn unfinished_job(
 ) -> Result<Option<Job>, StartError> {
     let spec = reference::effective_spec(&object.spec, Some(referenced));
     resumed_job(context, queue, object, &spec, &object.uid().unwrap_or_default()).await
+}
+
+/// Records a replay that found nothing to do. Otherwise, recreating it from its manifest would act on later failures.
+pub async fn record_empty_run(
+    queue: &Queue,
+    object: &DLQReplay,
+    observed: &PreviewObservation,
+    preview: &Preview,
+) -> Result<(), StartError> {
+    // A token selects nothing new, and automatic replay has no manifest.
+    if object.spec.action == Action::Preview
+        || object.spec.preview_token.is_some()
+        || object.auto_replay_run().is_some()
+    {
+        return Ok(());
+    }
+    let start = start_entry(queue, object, &object.spec, preview);
+    if observed
+        .history
+        .named(&start.name)
+        .any(|earlier| earlier.start().has_manifest_of(&start) && earlier.end.is_some())
+    {
+        return Ok(());
+    }
+    let Some(ledger) = queue.intact_ledger().await?.filter(Ledger::is_writable) else { return Ok(()) };
+    let end = End {
+        uid: start.uid.clone(),
+        reason: Reason::NothingSelected.to_string(),
+        message: "nothing was selected".into(),
+        at: start.at,
+        ..End::default()
+    };
+    let handle = queue.bind(ledger, observed.dead_letter_topic.id);
+    handle.append(LedgerEntry::Start(start)).await?;
+    Ok(handle.append(LedgerEntry::End(end)).await?)
 }
 
 /// Validates the existing ledger, or creates one if there is none.
@@ -136,13 +176,13 @@ pub fn qualified_name(object: &DLQReplay) -> String {
 }
 
 /// The fields of the ledger's start entry that come from the object alone.
-fn start_entry(queue: &Queue, object: &DLQReplay, spec: &DLQReplaySpec, referenced: &ReferencedPreview) -> Start {
+fn start_entry(queue: &Queue, object: &DLQReplay, spec: &DLQReplaySpec, preview: &Preview) -> Start {
     Start {
         uid: object.uid().unwrap_or_default(),
         namespace: object.namespace().unwrap_or_default(),
         name: object.name_any(),
         group: queue.group.clone(),
-        token: referenced.preview.token.clone(),
+        token: preview.token.clone(),
         spec_digest: digest(&object.spec),
         reason: object.spec.reason.clone(),
         requested_by: object.annotations().get(api::REPLAY_REQUESTED_BY).cloned(),

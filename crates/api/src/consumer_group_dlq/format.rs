@@ -102,7 +102,8 @@ static PRESETS: [Preset; 6] = [
         trace: &["x-exception-stacktrace"],
         pick: Pick::Last,
         strip: &["x-original-", "x-exception-"],
-        copy: CopyFidelity::Exact,
+        // The copy is exact only without `useNativeDecoding`, and a dead letter does not show that setting.
+        copy: CopyFidelity::Reserialized,
         timestamp: DeadLetterTime::Failure,
         commit: CommitOrder::Unordered,
         commit_interval_seconds: 0,

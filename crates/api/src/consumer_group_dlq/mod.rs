@@ -89,7 +89,7 @@ pub struct ConsumerGroupDLQSpec {
     pub connector: Option<String>,
 
     /// The retry topics that a message passes through before it is dead-lettered. Defaults to Spring's naming: for each group
-    /// GROUP-retry or GROUP-retry-SUFFIX, the source topic's name with the same ending.
+    /// GROUP-retry or GROUP-retry-SUFFIX, the source topic's name with the same ending, and any such topic that GROUP reads.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 64),

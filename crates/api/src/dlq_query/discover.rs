@@ -1,6 +1,7 @@
 //! The `discover` query, which describes the groups of a queue's Kafka cluster.
 
 use super::{DLQQuerySpec, Question};
+use crate::Time;
 use crate::{DeadLetterFormat, QueueKind, schema};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
@@ -61,6 +62,31 @@ pub struct DiscoveredGroup {
     /// The topics that a consumer group may write its dead letters to.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub topics: Vec<DiscoveredTopic>,
+    /// The group's dead-letter topics whose records somebody may have handled already.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub histories: Vec<TopicHistory>,
+}
+
+/// The dead letters that a topic held before it had a queue.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct TopicHistory {
+    pub topic: String,
+    pub count: u64,
+    pub oldest_time: Time,
+    /// The first few other groups that have read the topic.
+    pub readers: Vec<String>,
+}
+
+impl TopicHistory {
+    /// Returns a clause with a leading comma, or nothing.
+    pub fn read_by(&self) -> String {
+        if self.readers.is_empty() {
+            return String::new();
+        }
+        let [groups, have] = ["group<|s>", "<has|have>"].map(|text| crate::text::pluralize(self.readers.len(), text));
+        format!(", and {groups} {} {have} read {}", self.readers.join(", "), self.topic)
+    }
 }
 
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]

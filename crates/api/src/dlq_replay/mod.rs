@@ -114,6 +114,10 @@ use serde::{Deserialize, Serialize};
     .message("allowInexactCopies cannot change once action is Replay or Dismiss; create a new DLQReplay")
     .field_path(".allowInexactCopies")
     .reason(Reason::FieldValueForbidden))]
+#[x_kube(validation = Rule::new("oldSelf.action == 'Preview' || (has(self.allowUncommitted) && self.allowUncommitted) == (has(oldSelf.allowUncommitted) && oldSelf.allowUncommitted)")
+    .message("allowUncommitted cannot change once action is Replay or Dismiss; create a new DLQReplay")
+    .field_path(".allowUncommitted")
+    .reason(Reason::FieldValueForbidden))]
 pub struct DLQReplaySpec {
     /// The queue in this namespace whose dead letters are replayed.
     #[x_kube(validation = Rule::new("self == oldSelf")
@@ -172,6 +176,11 @@ pub struct DLQReplaySpec {
     /// again, as Spring Kafka and SmallRye do. Such a copy can lack fields. Can change while action is Preview.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub allow_inexact_copies: bool,
+
+    /// Send messages that the group has not committed past, as when its offsets expired or it commits only successes. If it
+    /// restarts below them, it receives them twice. Can change while action is Preview.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_uncommitted: bool,
 
     /// Canary sends a few messages first, doubles the size of each step, and stops if more messages are dead-lettered again
     /// than canary.maxReturned allows. AllAtOnce sends everything in one step.
@@ -255,6 +264,7 @@ impl DLQReplaySpec {
             allow_other_readers: Vec::new(),
             trust_sources: Vec::new(),
             allow_inexact_copies: false,
+            allow_uncommitted: false,
             strategy: Strategy::default(),
             canary: Canary::default(),
             messages_per_second: default_rate(),

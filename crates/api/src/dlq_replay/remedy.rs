@@ -49,6 +49,8 @@ pub enum SpecField {
     AllowOtherReaders,
     #[strum(to_string = "allowInexactCopies")]
     AllowInexactCopies,
+    #[strum(to_string = "allowUncommitted")]
+    AllowUncommitted,
     #[strum(to_string = "onUnsendable")]
     OnUnsendable,
     #[strum(to_string = "trustSources")]
@@ -57,6 +59,8 @@ pub enum SpecField {
     ExcludeOffsets,
     #[strum(to_string = "selection.skipSuperseded")]
     SkipSuperseded,
+    #[strum(to_string = "selection.skipRepublished")]
+    SkipRepublished,
     #[strum(to_string = "selection.sourceTopics")]
     SourceTopics,
     #[strum(to_string = "target.topic")]
@@ -104,10 +108,12 @@ impl SpecField {
         match self {
             Self::AllowOtherReaders => "allow-reader",
             Self::AllowInexactCopies => "allow-inexact-copies",
+            Self::AllowUncommitted => "allow-uncommitted",
             Self::OnUnsendable => "skip-unsendable",
             Self::TrustSources => "trust-source",
             Self::ExcludeOffsets => "exclude",
             Self::SkipSuperseded => "skip-superseded",
+            Self::SkipRepublished => "skip-republished",
             Self::SourceTopics => "source-topic",
             Self::TargetTopic => "to",
             Self::TargetGroup => "group",
@@ -124,12 +130,26 @@ impl SpecField {
 
     /// Whether the flag takes no value.
     pub fn is_switch(self) -> bool {
-        matches!(self, Self::AllowInexactCopies | Self::OnUnsendable | Self::SkipSuperseded)
+        matches!(
+            self,
+            Self::AllowInexactCopies
+                | Self::AllowUncommitted
+                | Self::OnUnsendable
+                | Self::SkipSuperseded
+                | Self::SkipRepublished
+        )
     }
 
     /// Whether the field can be set on an existing preview. The others need a new one.
     pub fn is_mutable(self) -> bool {
-        matches!(self, Self::AllowOtherReaders | Self::AllowInexactCopies | Self::OnUnsendable | Self::TrustSources)
+        matches!(
+            self,
+            Self::AllowOtherReaders
+                | Self::AllowInexactCopies
+                | Self::AllowUncommitted
+                | Self::OnUnsendable
+                | Self::TrustSources
+        )
     }
 
     fn is_list(self) -> bool {

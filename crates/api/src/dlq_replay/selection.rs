@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 /// The version of the filters that this build applies, as in `status.preview.selectionVersion`.
-pub const SELECTION_VERSION: i32 = 2;
+pub const SELECTION_VERSION: i32 = 3;
 
 /// The fields that version 2 added. An older operator ignores them, and so would send messages that they exclude.
 const VERSION_2_FIELDS: [&str; 9] = [
@@ -27,7 +27,8 @@ pub(super) fn applied_selection_rule() -> String {
     let uses_version_2 = VERSION_2_FIELDS.map(|field| format!("has(self.spec.selection.{field})")).join(" || ");
     format!(
         "self.spec.action == 'Preview' || !has(self.spec.selection) || !has(self.status) || !has(self.status.preview) \
-         || has(self.status.preview.selectionVersion) || !({uses_version_2})"
+         || (has(self.status.preview.selectionVersion) ? self.status.preview.selectionVersion : 1) \
+         >= (has(self.spec.selection.skipRepublished) ? 3 : (({uses_version_2}) ? 2 : 1))"
     )
 }
 
@@ -88,6 +89,10 @@ pub struct Selection {
     /// Leave out messages whose key has a newer record in the source partition. This reads the source to its end.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skip_superseded: bool,
+
+    /// Leave out messages of which the source topic has a later copy, as after a script resent them. This reads the source to its end.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skip_republished: bool,
 
     /// Why the messages were dead-lettered.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -206,6 +211,9 @@ impl Selection {
 
     /// The oldest [`SELECTION_VERSION`] that has all of this selection's filters.
     pub fn required_version(&self) -> i32 {
+        if self.skip_republished {
+            return 3;
+        }
         let fields = serde_json::json!(self);
         if VERSION_2_FIELDS.iter().any(|field| fields.get(field).is_some()) { 2 } else { 1 }
     }

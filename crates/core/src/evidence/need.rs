@@ -5,7 +5,12 @@
 
 pub mod rewinds;
 
+use crate::api::Time;
 use crate::api::dlq_query::RedeliveryCause;
+use crate::api::dlq_query::TopicHistory;
+use crate::kafka::admin::Reader;
+use crate::scan::select::misses::time;
+use crate::time::Millis;
 
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
 use crate::ledger::dead_letter::DeadLetter;
@@ -16,6 +21,9 @@ use std::collections::BTreeMap;
 
 /// Limits the resent dead letters that are remembered to about 40 MiB.
 const MAX_RESENT: usize = 200_000;
+/// Failures within this time of declaring a queue belong to the incident for which it was declared.
+const CURRENT_INCIDENT: Millis = 3_600_000;
+const MAX_READERS: usize = 5;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Need {
@@ -79,6 +87,10 @@ impl Redeliveries {
     /// Whether the answer depends on the fingerprint of the dead letter's copy.
     pub fn compares_content(&self, dead_letter: &DeadLetter) -> bool {
         self.resent.contains_key(dead_letter.source.record())
+    }
+
+    pub fn has_resent(&self) -> bool {
+        !self.resent.is_empty()
     }
 
     pub fn highest_failure(&self, at: &TopicPartition) -> Option<i64> {
@@ -179,6 +191,23 @@ impl Redeliveries {
         self.resent.retain(|_, resent| resent.dead_letter.0 != partition || resent.dead_letter.1 >= log_start);
         self.revision += u64::from(self.resent.len() != before);
     }
+}
+
+/// Summarizes the dead letters from before a queue. The groups of the application's own framework are not other readers.
+pub fn topic_history(topic: &str, group: &str, count: u64, oldest: Millis, readers: &[Reader]) -> TopicHistory {
+    let readers = readers.iter().filter(|reader| reader.topics.contains(topic)).map(|reader| &reader.group);
+    let others = readers.filter(|id| !matches!(id.strip_prefix(group), Some("" | "-dlt" | ".DLT")));
+    TopicHistory {
+        topic: topic.into(),
+        count,
+        oldest_time: Time(time(oldest)),
+        readers: others.take(MAX_READERS).cloned().collect(),
+    }
+}
+
+/// Whether somebody had the time or the means to handle these dead letters, which Redrive would not have seen.
+pub fn may_have_been_handled(history: &TopicHistory, declared_at: Millis) -> bool {
+    !history.readers.is_empty() || history.oldest_time.0.as_millisecond() < declared_at - CURRENT_INCIDENT
 }
 
 fn any_id(record: &Coordinates) -> Position<'_> {

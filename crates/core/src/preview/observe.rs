@@ -1,5 +1,6 @@
 //! Reads everything from Kafka that a preview is based on. It evaluates nothing, and changes and creates nothing.
 
+mod adoption;
 mod application;
 mod dormant;
 mod required_headers;
@@ -59,6 +60,8 @@ pub struct PreviewObservation {
     pub has_original_timestamps: bool,
     /// Set if an application writes the dead letters.
     pub application: Option<Application>,
+    /// Set if selected messages failed before the queue was declared.
+    pub adoption: Option<adoption::Adoption>,
     /// The requested bounds, even if retention has since deleted part of them.
     pub bounds: Vec<Span>,
     pub ledger: Option<Ledger>,
@@ -189,6 +192,7 @@ pub async fn observe(
         format: scope.format.clone(),
         has_original_timestamps: has_original_timestamps(&scope).await?,
         application: application::observe(queue, &committed, &readers, &targets).await?,
+        adoption: adoption::observe(queue, &past, &scan).await?,
         cluster_id: cluster.id,
         required_headers: required_headers::find(scope.settings, &scan.payloads.embedded_by_topic, &topics).await?,
         dormant: dormant::find(admin, &readers, &partitions).await?,
@@ -237,7 +241,15 @@ async fn scan<'a>(
     } else {
         None
     };
+    let republished = if matcher.skips_republished() {
+        Some(Box::pin(Scanner::new(scope, matcher.clone(), past)?.find_republished(&spans)).await?)
+    } else {
+        None
+    };
     let mut scanner = Scanner::new(scope, matcher, past)?;
+    if let Some(republished) = &republished {
+        scanner.exclude(&republished.dead_letters).await?;
+    }
     if let Some(skipped) = &skipped {
         scanner.exclude(&skipped.dead_letters).await?;
     }
@@ -245,6 +257,7 @@ async fn scan<'a>(
         scanner.classifier.topics.extend(look_up(scope.admin, &BTreeSet::from([target.to_string()])).await?);
     }
     scanner.scan(spans).await?;
+    scanner.result.republished = republished;
     Ok((scanner, skipped))
 }
 

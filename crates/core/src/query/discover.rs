@@ -1,5 +1,6 @@
 //! The `discover` query: the groups of the queue's Kafka cluster, and what a queue for each would have to declare.
 
+mod history;
 mod topics;
 
 use super::error::QueryError;
@@ -34,6 +35,7 @@ pub async fn answer(
         add_share_configs(admin, &mut groups).await?;
     }
     topics::add(admin, settings, request.dead_letter_topic.as_deref(), &mut groups).await?;
+    history::add(admin, &mut groups, request.group_id.is_some()).await?;
     fit(recipient, groups.len(), |rows| Page {
         answer: DiscoverAnswer {
             cluster_id: cluster.id.clone(),

@@ -26,11 +26,11 @@ pub enum QueryError {
     #[error("the columns of one message exceed {0} MiB. Choose fewer or smaller fields")]
     ColumnsTooLarge(usize),
     #[error(
-        "skipping superseded messages cannot check every message: it needs Read on the source topics, and at most {MAX_MESSAGES} matching messages. Grant that, or narrow the selection"
+        "skipping superseded or republished messages cannot check every message: it needs Read on the source topics, and at most {MAX_MESSAGES} matching messages. Grant that, or narrow the selection"
     )]
     SupersededUnknown,
     #[error(
-        "skipping superseded messages did not finish reading the source topics within {0} s. Select newer messages, or use a preview, which can take longer"
+        "skipping superseded or republished messages did not finish reading the source topics within {0} s. Select newer messages, or use a preview, which can take longer"
     )]
     SupersededTimeout(u64),
     #[error("the cursor is not valid for this query. Use the value from the previous page, such as 0@117, or omit it")]

@@ -76,7 +76,7 @@ impl<'a> OrderedScan<'a> {
         cursor: Option<&str>,
     ) -> Result<Self, QueryError> {
         let mut scanner = snapshot.scanner(Matcher::new(Some(selection))?)?;
-        if selection.skip_superseded {
+        if selection.skip_superseded || selection.skip_republished {
             scanner.exclude(&superseded::find(snapshot, selection, cursor.is_none()).await?.messages);
         }
         let cursor = Cursor::new(order, selected_spans(snapshot, selection).await?, cursor)?;

@@ -1,10 +1,11 @@
-//! Finds the messages that `skipSuperseded` leaves out of a query.
+//! Finds the messages that `skipSuperseded` and `skipRepublished` leave out of a query.
 //!
 //! That takes a scan of the whole selection and its source topics, so later pages reuse the result of the first.
 
 use super::error::QueryError;
 use super::snapshot::Snapshot;
 use crate::api::Selection;
+use crate::kafka::offset_set::PartitionSets;
 use crate::scan::identity::MessageSet;
 use crate::scan::scanner::Scanner;
 use crate::scan::select::Matcher;
@@ -42,10 +43,22 @@ pub async fn find(
 }
 
 async fn search(snapshot: &Snapshot<'_>, selection: &Selection) -> Result<MessageSet, QueryError> {
-    let mut scanner = Scanner::new(&snapshot.scope, Matcher::new(Some(selection))?, &snapshot.past)?;
-    let superseded = scanner.find_superseded(&snapshot.spans).await?;
-    if superseded.is_incomplete {
+    let matcher = Matcher::new(Some(selection))?;
+    let scanner = || Scanner::new(&snapshot.scope, matcher.clone(), &snapshot.past);
+    let mut skipped = PartitionSets::new();
+    let mut is_incomplete = false;
+    if selection.skip_superseded {
+        let superseded = scanner()?.find_superseded(&snapshot.spans).await?;
+        skipped.add(&superseded.dead_letters);
+        is_incomplete |= superseded.is_incomplete;
+    }
+    if selection.skip_republished {
+        let republished = scanner()?.find_republished(&snapshot.spans).await?;
+        skipped.add(&republished.dead_letters);
+        is_incomplete |= republished.is_incomplete;
+    }
+    if is_incomplete {
         return Err(QueryError::SupersededUnknown);
     }
-    Ok(scanner.into_messages_of(&superseded.dead_letters).await?)
+    Ok(scanner()?.into_messages_of(&skipped).await?)
 }

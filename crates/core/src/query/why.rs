@@ -26,7 +26,7 @@ pub async fn answer(snapshot: &Snapshot<'_>, request: &WhyQuestion, recipient: &
     let selection = request.selection.clone().unwrap_or_default();
     let matcher = Matcher::new(Some(&selection))?;
     let mut scanner = snapshot.scanner(matcher.clone())?;
-    if selection.skip_superseded {
+    if selection.skip_superseded || selection.skip_republished {
         scanner.exclude(&superseded::find(snapshot, &selection, true).await?.messages);
     }
     // The offsets come first, so that the count includes every failure below them.

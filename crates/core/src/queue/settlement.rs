@@ -1,6 +1,7 @@
 //! What shows that a queue's group is done with a record.
 
 use crate::api::{CommitOrder, ConsumerGroupDLQSpec, RetryTopic, SettlementStrength};
+use crate::api::{DeadLetterFormat, SourceStatus};
 use crate::kafka::admin::{Admin, AdminError, TopicLookup};
 use crate::kafka::share_groups::{ShareOffset, ShareOffsets};
 use crate::time::Millis;
@@ -9,6 +10,9 @@ use std::sync::Arc;
 
 /// The ending that `@RetryableTopic` gives both its topics and its groups, before the delay or the index.
 const RETRY_SUFFIX: &str = "-retry";
+/// The endings of the topics that Kafka Streams creates for an application.
+const INTERNAL_SUFFIXES: [&str; 4] =
+    ["-repartition", "-changelog", "-subscription-registration-topic", "-subscription-response-topic"];
 
 #[derive(Clone, Debug, Default)]
 pub enum SettlementRule {
@@ -22,6 +26,8 @@ pub enum SettlementRule {
 #[derive(Debug)]
 pub struct CommitRule {
     pub order: CommitOrder,
+    /// Whether it is a Kafka Streams application, whichever handler writes its dead letters.
+    pub is_streams: bool,
     pub interval_seconds: i32,
     /// How long a dead letter may take to appear after its record was committed.
     pub grace_period: Millis,
@@ -31,9 +37,18 @@ pub struct CommitRule {
 }
 
 impl SettlementRule {
+    /// Like [`Self::of_application`], but a group that reads an internal topic of Kafka Streams commits as Streams does.
+    pub fn of_reader(spec: &ConsumerGroupDLQSpec, sources: &[SourceStatus]) -> Self {
+        if sources.iter().any(|source| is_internal_topic(&source.topic, Some(&spec.group_id))) {
+            return Self::of_application(&ConsumerGroupDLQSpec { format: DeadLetterFormat::Streams, ..spec.clone() });
+        }
+        Self::of_application(spec)
+    }
+
     pub fn of_application(spec: &ConsumerGroupDLQSpec) -> Self {
         Self::Committed(Arc::new(CommitRule {
             order: spec.mapping().commit,
+            is_streams: spec.format == DeadLetterFormat::Streams,
             interval_seconds: spec.commit_interval(),
             grace_period: Millis::from(spec.grace_period()) * 1000,
             step_timeout_seconds: spec.canary().step_timeout_seconds,
@@ -79,6 +94,17 @@ impl CommitRule {
         }
         let groups = admin.groups().await?;
         let mut candidates = retry_candidates(group, groups.iter().map(|listed| listed.id.as_str()), targets);
+        // Unless a listener names its group, that one group reads all the retry topics too.
+        let (committed, assigned) =
+            tokio::try_join!(admin.consumer_group_offsets(group), admin.partition_owners(group))?;
+        let own: BTreeSet<_> = committed.into_keys().chain(assigned.into_keys()).map(|at| at.topic).collect();
+        for name in own {
+            if targets.iter().any(|target| name.starts_with(&format!("{target}{RETRY_SUFFIX}")))
+                && candidates.iter().all(|retry| retry.name != name)
+            {
+                candidates.push(RetryTopic { name, group_id: group.into() });
+            }
+        }
         let topics = admin.topics(&candidates.iter().map(|retry| retry.name.clone()).collect()).await?;
         // A topic that ACLs hide is kept, so that the preview reports it.
         candidates.retain(|retry| {
@@ -102,6 +128,12 @@ fn retry_candidates<'g>(
         }
     }
     candidates
+}
+
+/// Whether the topic is named like one that Kafka Streams creates for this application, or for any: `APPLICATION-NAME-SUFFIX`.
+pub fn is_internal_topic(topic: &str, application: Option<&str>) -> bool {
+    let stem = INTERNAL_SUFFIXES.iter().find_map(|suffix| topic.strip_suffix(suffix));
+    stem.is_some_and(|stem| application.is_none_or(|id| stem.starts_with(&format!("{id}-"))))
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use super::edit::pass::EditResult;
 use super::identity::MessageSet;
 use super::message::{Message, State};
 use super::newer_records::KeyedMessages;
+use super::republished::Republished;
 use super::resolve::{KeyDigest, PayloadSource};
 use super::select::Filter;
 use super::select::misses::Misses;
@@ -82,6 +83,10 @@ pub struct Findings {
     pub not_committed: bool,
     /// The record to send is a copy that may differ from the original.
     pub inexact: bool,
+    /// That copy has no value.
+    pub null_copy: bool,
+    /// It failed before the queue was declared.
+    pub predates_queue: bool,
     /// The record at the source position contradicts the dead letter, and the topic is not known to have been recreated.
     pub misplaced: bool,
 }
@@ -125,6 +130,11 @@ pub struct ScanResult {
     pub positions: WrongPositions,
     pub records: RecordChecks,
     pub keys: Keys,
+    /// The selected messages that failed before the queue was declared, and the time of the oldest.
+    pub before_queue: PartitionSets,
+    pub oldest_before_queue: Option<i64>,
+    /// The messages that `skipRepublished` left out, if it is set.
+    pub republished: Option<Republished>,
     pub breakdown: Breakdown,
 }
 
@@ -200,6 +210,7 @@ pub struct PayloadSources {
     /// The `embedded_only` messages by source topic.
     pub embedded_by_topic: BTreeMap<String, u64>,
     pub inexact: PartitionSets,
+    pub null_copies: PartitionSets,
     /// Messages with neither an original record nor an embedded payload.
     pub unavailable: PartitionSets,
     /// The part of `unavailable` that may be phantoms, which look the same once retention has passed their offset.
@@ -275,6 +286,10 @@ impl ScanResult {
         }
         if let Some(key) = findings.key {
             self.keys.messages.insert(message, key);
+        }
+        if findings.predates_queue {
+            insert(&mut self.before_queue, dead_letter);
+            self.oldest_before_queue = self.oldest_before_queue.into_iter().chain([dead_letter.timestamp]).min();
         }
         self.breakdown.add(dead_letter);
         if self.samples.len() < MAX_SAMPLES {
@@ -368,6 +383,7 @@ impl ScanResult {
             (findings.keyless, &mut self.records.keyless),
             (findings.not_committed, &mut self.records.not_committed),
             (findings.inexact, &mut self.payloads.inexact),
+            (findings.null_copy, &mut self.payloads.null_copies),
             (findings.misplaced, &mut self.positions.misplaced),
         ] {
             if applies {

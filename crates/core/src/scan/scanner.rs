@@ -22,6 +22,7 @@ use super::identity::MessageSet;
 use super::message::{Message, State};
 use super::past::Past;
 use super::record_summary::{RecordSummary, SummaryOptions};
+use super::republished::CopySearch;
 use super::resolve::{IsOriginal, PayloadSource, fingerprint};
 use super::result::ScanResult;
 use super::scope::{ScanError, Scope};
@@ -53,6 +54,8 @@ pub struct Scanner<'a> {
     /// The source records that the selection names and that have a dead letter.
     named: PositionSet,
     shifts: Shifts,
+    /// Set while the scan looks for republished messages.
+    copies: Option<CopySearch>,
     pub result: ScanResult,
 }
 
@@ -94,6 +97,7 @@ impl<'a> Scanner<'a> {
             deferred: Default::default(),
             named: PositionSet::default(),
             shifts: Shifts::default(),
+            copies: None,
             result: ScanResult::default(),
         })
     }
@@ -288,6 +292,9 @@ impl<'a> Scanner<'a> {
                 self.result.add_duplicate(&message);
             } else if self.limit.as_mut().is_none_or(|limit| limit.take(&message)) {
                 self.note_if_unproven(&message);
+                if let (Some(copies), Some(record)) = (&mut self.copies, &record) {
+                    copies.insert(&message, &record.info, self.classifier.scope.target());
+                }
                 if limits.topic != message.dead_letter.source.record().topic {
                     limits = self.source_limits(&message.dead_letter.source.record().topic);
                 }

@@ -66,6 +66,8 @@ pub struct Scope<'a> {
     pub sources: &'a [SourceStatus],
     /// When those IDs were last seen to be current, if that is known.
     pub sources_checked_at: Option<Millis>,
+    /// When the queue was created.
+    pub declared_at: Option<Millis>,
     /// The source topics that the user declares were not recreated.
     pub trusted_sources: &'a [String],
     /// Set if the scan is for a replay, so that records are checked against their target.
@@ -107,6 +109,7 @@ impl<'a> Scope<'a> {
             payloads: &queue.payloads,
             sources: &queue.sources,
             sources_checked_at: queue.sources_checked_at,
+            declared_at: queue.declared_at,
             trusted_sources: &[],
             send: None,
             skipped: PreviewSkips::default(),

@@ -111,6 +111,10 @@ impl Matcher {
         self.selection.skip_superseded
     }
 
+    pub fn skips_republished(&self) -> bool {
+        self.selection.skip_republished
+    }
+
     pub fn without_limit(&self) -> Self {
         Self { selection: api::Selection { limit: None, ..self.selection.clone() }, ..self.clone() }
     }

@@ -10,6 +10,7 @@ use super::QueueView;
 use crate::args::CreateArgs;
 use crate::views::text::is_unsafe_char;
 use names::Names;
+use redrive_api::dlq_query::TopicHistory;
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoveredGroup};
 use redrive_api::{DeadLetterFormat, Kafka, PayloadSpec, Provisioner, QueueKind};
 use serde_json::{Value, json};
@@ -28,6 +29,8 @@ pub struct NewQueue {
     pub topic: String,
     pub settings: Settings,
     pub manifest: Value,
+    /// Set if somebody may have handled the topic's dead letters already.
+    pub history: Option<TopicHistory>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -131,7 +134,8 @@ impl Planner<'_> {
         if let Some(payload) = &self.template.payload {
             spec["payload"] = json!(payload);
         }
-        let mut queue = NewQueue { name, group: group.id.clone(), topic, settings, manifest: Value::Null };
+        let history = group.histories.iter().find(|history| history.topic == topic).cloned();
+        let mut queue = NewQueue { history, name, group: group.id.clone(), topic, settings, manifest: Value::Null };
         queue.manifest = json!({
             "apiVersion": "redrive.dev/v1alpha1",
             "kind": queue.kind(),

@@ -82,7 +82,7 @@ impl Cluster {
 
 /// Keeps only the filters that protect the consumer or authorize the target.
 fn remainder_selection(earlier: &DLQReplay, previewed: &DLQReplaySpec) -> Selection {
-    let Selection { max_attempts, skip_superseded, source_topics, .. } =
+    let Selection { max_attempts, skip_superseded, skip_republished, source_topics, .. } =
         previewed.selection.clone().unwrap_or_default();
     // `sourceTopics` authorizes sending to another topic. Messages that returned from there have it as their source.
     let source_topics = match previewed.target.as_ref().and_then(|target| target.topic.clone()) {
@@ -91,7 +91,14 @@ fn remainder_selection(earlier: &DLQReplay, previewed: &DLQReplaySpec) -> Select
     };
     // An automatic replay's limit only chose its attempt, and would leave out the messages that returned from it.
     let max_attempts = if earlier.auto_replay_run().is_some() { None } else { max_attempts };
-    Selection { remainder_of: earlier.uid(), max_attempts, skip_superseded, source_topics, ..Selection::default() }
+    Selection {
+        remainder_of: earlier.uid(),
+        max_attempts,
+        skip_superseded,
+        skip_republished,
+        source_topics,
+        ..Selection::default()
+    }
 }
 
 /// Adds the user's filters to a spec from [`Cluster::remainder`].
@@ -110,6 +117,7 @@ pub fn narrow_remainder(spec: &mut DLQReplaySpec, filters: Option<Selection>) ->
         remainder_of: inherited.remainder_of,
         max_attempts: filters.max_attempts.or(inherited.max_attempts),
         skip_superseded: filters.skip_superseded || inherited.skip_superseded,
+        skip_republished: filters.skip_republished || inherited.skip_republished,
         source_topics: if filters.source_topics.is_empty() { inherited.source_topics } else { filters.source_topics },
         ..filters
     });

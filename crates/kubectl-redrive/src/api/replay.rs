@@ -25,7 +25,14 @@ pub enum Control {
 
 /// Returns the fields that an older CRD may lack.
 fn optional_fields(spec: &DLQReplaySpec) -> Value {
-    json!([spec.dlq_ref, spec.selection, spec.target, spec.canary.max_returned, spec.allow_inexact_copies])
+    json!([
+        spec.dlq_ref,
+        spec.selection,
+        spec.target,
+        spec.canary.max_returned,
+        spec.allow_inexact_copies,
+        spec.allow_uncommitted
+    ])
 }
 
 impl Cluster {

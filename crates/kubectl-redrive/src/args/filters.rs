@@ -77,6 +77,9 @@ pub struct Filters {
     /// Skip messages whose key has a newer record in the source partition
     #[arg(long)]
     pub skip_superseded: bool,
+    /// Skip messages that somebody has already copied back to the source topic
+    #[arg(long, hide_short_help = true)]
+    pub skip_republished: bool,
     /// Include replayed and dismissed messages; a replay sends them AGAIN
     #[arg(long)]
     pub include_replayed: bool,
@@ -98,6 +101,7 @@ impl Filters {
             returned: (self.returned || self.skip_returned).then_some(self.returned),
             unconfirmed: self.unconfirmed,
             skip_superseded: self.skip_superseded,
+            skip_republished: self.skip_republished,
             causes: distinct(&self.cause),
             r#where: repeated("--where", &self.r#where)?,
             contains: repeated("--contains", &self.contains)?,

@@ -97,6 +97,9 @@ pub struct Overrides {
     /// If an original is gone, send the application's copy although it may differ or lack fields
     #[arg(long)]
     pub allow_inexact_copies: bool,
+    /// Send messages that the group has not committed past, although it may receive them twice
+    #[arg(long, hide_short_help = true)]
+    pub allow_uncommitted: bool,
     /// Confirm that this source topic was not recreated
     #[arg(long, alias = "trust-sources", value_name = "TOPIC", hide_short_help = true)]
     pub trust_source: Vec<String>,
@@ -108,6 +111,7 @@ impl Overrides {
         extend_distinct(&mut spec.allow_other_readers, &self.allow_reader);
         extend_distinct(&mut spec.trust_sources, &self.trust_source);
         spec.allow_inexact_copies |= self.allow_inexact_copies;
+        spec.allow_uncommitted |= self.allow_uncommitted;
         if self.skip_unsendable {
             spec.on_unsendable = OnUnsendable::Skip;
         }

@@ -137,6 +137,7 @@ pub fn apply_remedy(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failu
     let given = flags::selection(form)?.unwrap_or_default();
     let mut selection = spec.selection.take().unwrap_or_default();
     selection.skip_superseded |= given.skip_superseded;
+    selection.skip_republished |= given.skip_republished;
     selection.exclude_offsets = by_partition(selection.exclude_offsets.into_iter().chain(given.exclude_offsets));
     if !given.source_topics.is_empty() {
         selection.source_topics = given.source_topics;

@@ -147,7 +147,10 @@ mod tests {
                 let offsets = vec![PartitionRanges { partition: 1, ranges: "2-4".into() }];
                 return (Setting { offsets: offsets.clone(), ..field.to_choose() }, json!(offsets));
             }
-            SpecField::AllowInexactCopies | SpecField::SkipSuperseded => json!(true),
+            SpecField::AllowInexactCopies
+            | SpecField::SkipSuperseded
+            | SpecField::SkipRepublished
+            | SpecField::AllowUncommitted => json!(true),
             SpecField::OnUnsendable => json!("Skip"),
             SpecField::TargetTopic | SpecField::TargetGroup | SpecField::Unknown => json!("b"),
             SpecField::Partitioning => json!("Key"),

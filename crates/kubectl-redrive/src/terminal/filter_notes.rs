@@ -20,7 +20,8 @@ pub async fn with_nearest_paths(cluster: &Cluster, replay: &DLQReplay) -> Result
     if report.missing_paths.is_empty() {
         return Ok(shown);
     }
-    let selection = Some(Selection { limit: None, skip_superseded: false, ..selection.clone() });
+    let selection =
+        Some(Selection { limit: None, skip_superseded: false, skip_republished: false, ..selection.clone() });
     let mut pager =
         QueryPager::new(replay.spec.dlq_ref.clone(), GroupsQuestion { selection, ..GroupsQuestion::default() });
     if let Err(failure) = unless_forbidden(cluster.query_page(&mut pager, |_| ()).await) {

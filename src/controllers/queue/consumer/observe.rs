@@ -14,6 +14,7 @@ use crate::kafka::share_groups::GroupKind;
 use crate::kafka::{TopicId, config};
 use redrive_core::cache::Cache;
 use redrive_core::queue::samples::{SampleCache, Samples};
+use redrive_core::queue::settlement::is_internal_topic;
 use redrive_core::scan::topics::TIMESTAMP_TYPE;
 use redrive_core::schemas::SchemaHealth;
 use redrive_core::time::{Millis, now};
@@ -176,9 +177,10 @@ async fn read_kafka_state(
     };
     let reads_topic = committed.keys().any(|partition| partition.topic == topic_name);
     let mut sources: BTreeSet<_> = spec.source_topics.iter().cloned().collect();
-    if sources.is_empty() {
-        sources.extend(committed.into_keys().map(|partition| partition.topic).filter(|topic| *topic != topic_name));
-    }
+    // An internal topic shows that the application commits as Kafka Streams does, so it counts even if it is not declared.
+    let read = committed.into_keys().map(|partition| partition.topic).filter(|topic| *topic != topic_name);
+    sources
+        .extend(read.filter(|topic| spec.source_topics.is_empty() || is_internal_topic(topic, Some(&spec.group_id))));
     let (source_configs, source_ids) = tokio::try_join!(source_configs(admin, &sources), source_ids(admin, &sources))?;
     let (topic_configs, backlog) = match topic.found() {
         Some(topic) => {

@@ -59,6 +59,11 @@ impl Controller {
             }
             None => after_preview(object, &preview),
         };
+        if reason == Reason::NothingSelected
+            && let Err(error) = Box::pin(start::record_empty_run(queue, object, &observed, &preview)).await
+        {
+            return self.report_preview_error(object, &error).await;
+        }
         let mut status = object.status.clone().unwrap_or_default();
         let selected = preview.messages;
         status.progress = Some(Progress { selected, remaining: selected, ..Default::default() });

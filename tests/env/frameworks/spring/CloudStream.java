@@ -5,7 +5,7 @@ import java.util.function.Consumer;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.context.annotation.Bean;
 
-/** A Spring Cloud Stream function whose Kafka binder writes the dead letters. */
+/** A Spring Cloud Stream function whose Kafka binder writes the dead letters. With {@code nativeDecoding}, it serializes them again. */
 @EnableAutoConfiguration
 class CloudStream {
     static Class<?> configure(Map<String, String> properties, Deployment deployment) {
@@ -18,6 +18,14 @@ class CloudStream {
             binding + "consumer.backOffInitialInterval", "10",
             consumer + "enableDlq", "true",
             consumer + "dlqName", deployment.get("deadLetterTopic")));
+        if (Boolean.parseBoolean(deployment.get("nativeDecoding", "false"))) {
+            String serializers = "org.springframework.kafka.support.serializer.";
+            properties.putAll(Map.of(
+                binding + "consumer.useNativeDecoding", "true",
+                consumer + "configuration.value.deserializer", serializers + "JacksonJsonDeserializer",
+                consumer + "configuration.spring.json.value.default.type", Order.class.getName(),
+                consumer + "dlqProducerProperties.configuration.value.serializer", serializers + "JacksonJsonSerializer"));
+        }
         return CloudStream.class;
     }
 

@@ -25,7 +25,7 @@ final class Main {
             "spring.kafka.consumer.properties.group.protocol", deployment.get("protocol", "classic")));
         Class<?> configuration = switch (deployment.get("style", "recoverer")) {
             case "recoverer" -> Recoverer.configure(properties);
-            case "retryTopics" -> RetryTopics.configure(properties);
+            case "retryTopics" -> RetryTopics.configure(properties, deployment);
             case "cloudStream" -> CloudStream.configure(properties, deployment);
             default -> throw new IllegalArgumentException("unknown style " + deployment.get("style"));
         };

@@ -18,7 +18,11 @@ class RetryTopics {
         this.deployment = deployment;
     }
 
-    static Class<?> configure(Map<String, String> properties) {
+    /** With the setting {@code oneGroup}, the listener names no group, so the application's own group reads every topic. */
+    static Class<?> configure(Map<String, String> properties, Deployment deployment) {
+        boolean oneGroup = Boolean.parseBoolean(deployment.get("oneGroup", "false"));
+        properties.put("spring.kafka.consumer.group-id", deployment.get("group"));
+        properties.put("listenerGroup", oneGroup ? "" : deployment.get("group"));
         Recoverer.configure(properties);
         // A partition that is paused for a backoff resumes only between two polls.
         properties.put("spring.kafka.listener.poll-timeout", "300ms");
@@ -26,7 +30,7 @@ class RetryTopics {
     }
 
     @RetryableTopic(attempts = "3", backOff = @BackOff(delay = 300, multiplier = 2))
-    @KafkaListener(topics = "${topic}", groupId = "${group}")
+    @KafkaListener(topics = "${topic}", groupId = "${listenerGroup}")
     void listen(Order order, @Header(KafkaHeaders.RECEIVED_TOPIC) String topic) throws InterruptedException {
         if (!topic.equals(deployment.get("topic"))) {
             deployment.waitWhileHeld();

@@ -10,7 +10,8 @@ import org.apache.kafka.streams.kstream.KStream;
 
 /**
  * Runs a Kafka Streams application for each deployment. With the setting {@code repartition}, orders fail behind a repartition
- * topic. {@code commitMillis} is the commit interval, and {@code protocol} is the group.protocol.
+ * topic. {@code commitMillis} is the commit interval, and {@code protocol} is the group.protocol. {@code handler} is
+ * the class that handles a processing exception.
  */
 final class Main {
     private Main() {}
@@ -35,7 +36,7 @@ final class Main {
             "default.key.serde", Serdes.StringSerde.class,
             "default.value.serde", Serdes.StringSerde.class,
             "errors.dead.letter.queue.topic.name", deployment.get("deadLetterTopic"),
-            "processing.exception.handler", LogAndContinueProcessingExceptionHandler.class));
+            "processing.exception.handler", deployment.get("handler", LogAndContinueProcessingExceptionHandler.class.getName())));
         KafkaStreams streams = new KafkaStreams(builder.build(), config);
         streams.start();
         return streams;

@@ -83,11 +83,8 @@ fn decide_new(history: &History, run: &RunState<'_>) -> Decision {
     }
     for other in history.named(&run.start.name) {
         let start = other.start();
-        let is_same_manifest = start.namespace == run.start.namespace
-            && start.name == run.start.name
-            && start.spec_digest == run.start.spec_digest;
         // A token from a different preview shows that the user wants a new replay, rather than reapplying an old manifest.
-        if is_same_manifest && (!run.has_preview_token || start.token == run.start.token) {
+        if start.has_manifest_of(run.start) && (!run.has_preview_token || start.token == run.start.token) {
             let (reason, message) = recreated_replay_outcome(&other, start);
             return Decision::Reject { reason, message };
         }
@@ -120,6 +117,7 @@ fn recreated_replay_outcome(first_run: &ReplayHistory, start: &Start) -> (Reason
     let handled_none = remaining.count() == start.selected.count();
     remaining.subtract(&first_run.skipped());
     let (reason, detail) = match remaining.count() {
+        0 if start.selected.count() == 0 => (Reason::AlreadyReplayed, ", and selected nothing".to_owned()),
         0 if handled_none => (Reason::SelectionChanged, ", and could send none of its messages".to_owned()),
         0 => (Reason::AlreadyReplayed, String::new()),
         left => (Reason::SelectionChanged, format!(", and left {left} of {} messages", start.selected.count())),

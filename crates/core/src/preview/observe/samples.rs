@@ -33,6 +33,7 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> PreviewObservation {
         format: Default::default(),
         has_original_timestamps: false,
         application: None,
+        adoption: None,
         bounds: Vec::new(),
         ledger: None,
         history: History::default().into(),

@@ -52,6 +52,7 @@ fn describe_filters(selection: &Selection, kind: QueueKind) -> String {
         any_of("from partition", &selection.source_partitions),
         period.from.map(|time| format!("since {}", time.0)),
         period.until.map(|time| format!("before {}", time.0)),
+        selection.skip_republished.then(|| "without a later copy in their source topic".into()),
         selection.min_deliveries.map(|count| format!("with {count} or more deliveries")),
         attempts(selection),
         selection.message_contains.as_ref().map(|text| format!("with {text:?} in the broker's error")),

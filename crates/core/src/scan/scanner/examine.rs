@@ -71,6 +71,10 @@ impl Scanner<'_> {
             misplaced: rules.is_misplaced(message) && rules.age(dead_letter) != Age::Earlier,
             ..Findings::default()
         };
+        findings.null_copy = findings.inexact && content.embedded.as_ref().is_some_and(|copy| copy.value.is_none());
+        findings.predates_queue = message.replayed.is_none()
+            && !findings.implausible
+            && Some(dead_letter.timestamp) < self.classifier.scope.declared_at;
         let Some(record) = record else {
             let source_record = originals.get(source);
             findings.compacted_away =
@@ -125,7 +129,7 @@ impl Scanner<'_> {
     }
 
     pub(super) fn summary_options(&self, contents: &[Content]) -> SummaryOptions {
-        let fingerprint = contents.iter().any(|content| content.embedded.is_some());
+        let fingerprint = self.copies.is_some() || contents.iter().any(|content| content.embedded.is_some());
         if self.classifier.scope.send.is_none() {
             return SummaryOptions { fingerprint, hashes: false, max_bytes: usize::MAX };
         }

@@ -9,7 +9,9 @@ use crate::kafka::record::Record;
 use crate::scan::classifier::Fetch;
 use crate::scan::identity::MessageSet;
 use crate::scan::newer_records::{Search, Superseded};
+use crate::scan::republished::Republished;
 use crate::scan::scope::ScanError;
+use crate::scan::topics::look_up;
 
 impl Scanner<'_> {
     /// Excludes the messages of these dead letters from the scan that follows.
@@ -61,6 +63,18 @@ impl Scanner<'_> {
         let classifier = &self.classifier;
         let lineage = &classifier.past.lineage;
         self.result.keys.messages.superseded(classifier.scope.settings, &classifier.topics, lineage, Search::Full).await
+    }
+
+    /// Ignores the limit too.
+    pub async fn find_republished(mut self, spans: &[Span]) -> Result<Republished, ScanError> {
+        let scope = self.classifier.scope;
+        self.classifier
+            .topics
+            .extend(look_up(scope.admin, &scope.target().into_iter().map(str::to_owned).collect()).await?);
+        self.matcher = self.matcher.without_limit();
+        self.copies = Some(Default::default());
+        self.scan(spans.to_vec()).await?;
+        self.copies.unwrap_or_default().run(&self.classifier).await
     }
 
     /// Returns the messages that these dead letters stand for.

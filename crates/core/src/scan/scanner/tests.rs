@@ -144,6 +144,7 @@ impl Fixture {
             payloads: &Default::default(),
             sources: &[],
             sources_checked_at: None,
+            declared_at: None,
             trusted_sources: &[],
             send: Some(send),
             skipped: self.skipped.clone(),

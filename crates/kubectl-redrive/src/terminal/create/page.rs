@@ -6,7 +6,9 @@ use crate::args::CreateArgs;
 use crate::terminal::hints;
 use crate::terminal::{Column::*, Page, Table, Tone};
 use crate::views::queue::notices;
+use crate::views::text::ago;
 use crate::views::text::{counted, number};
+use jiff::Timestamp;
 
 /// Limits each list of groups and of problems.
 const MAX_LISTED: usize = 10;
@@ -21,6 +23,7 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
         let row = |queue: &NewQueue| [queue.name.clone(), queue.group.clone(), queue.topic.clone(), settings(queue)];
         page.table(Table::new(columns, plan.queues.iter().map(row), true)).blank_line();
         add_effects(&mut page, plan);
+        add_histories(&mut page, plan);
     }
     for warning in &plan.warnings {
         page.colored(Tone::Warning, warning);
@@ -86,6 +89,20 @@ fn add_effects(page: &mut Page, plan: &Plan) {
             "Existing share groups keep their isolation level. Without read_committed, some consumers stall on a replay. To set it, \
              which also hides other producers' uncommitted records, add --read-committed.",
         );
+    }
+}
+
+fn add_histories(page: &mut Page, plan: &Plan) {
+    let histories: Vec<_> = plan.queues.iter().filter_map(|queue| queue.history.as_ref()).collect();
+    for history in histories.iter().take(MAX_LISTED) {
+        let (count, age) = (counted(history.count, "dead letter"), ago(history.oldest_time.0, Timestamp::now()));
+        page.colored(
+            Tone::Warning,
+            format!("{} already holds {count}, the oldest from {age}{}.", history.topic, history.read_by()),
+        );
+    }
+    if !histories.is_empty() {
+        page.text("They count as open, even if somebody has handled them. Close those with dismiss --until TIME, or replay with --skip-republished to leave out what a script has resent.");
     }
 }
 

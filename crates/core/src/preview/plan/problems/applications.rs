@@ -3,13 +3,10 @@
 use super::messages::{for_target, grant};
 use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::text::pluralize;
-use crate::api::{CommitOrder, DeadLetterFormat, Problem, ProblemType};
+use crate::api::{CommitOrder, Problem, ProblemType};
 use crate::api::{Remedy, SpecField};
 use crate::preview::plan::input::target_topic;
-
-/// The endings of the topics that Kafka Streams creates for an application.
-const INTERNAL_SUFFIXES: [&str; 4] =
-    ["-repartition", "-changelog", "-subscription-registration-topic", "-subscription-response-topic"];
+use crate::queue::settlement::is_internal_topic;
 
 pub(super) fn no_coordinates(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if target_topic(input.request.spec).is_some() {
@@ -28,7 +25,7 @@ pub(super) fn no_coordinates(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 }
 
 pub(super) fn not_committed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    if !is_own_group(input) {
+    if !is_own_group(input) || input.request.spec.allow_uncommitted {
         return Vec::new();
     }
     let found = MessageProblem::new(
@@ -42,7 +39,13 @@ pub(super) fn not_committed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         },
     );
     let wait = Remedy::manual("wait for its next commit, or restart it if it has stopped, then take a new preview");
-    Vec::from_iter(found.map(|found| found.with_subtype("NotCommitted").with_remedy(wait).with_exclusion()))
+    let allow = Remedy::set(
+        "send <it|them> anyway, if the group is past <it|them> and will not commit",
+        [SpecField::AllowUncommitted.to(true)],
+    );
+    Vec::from_iter(
+        found.map(|found| found.with_subtype("NotCommitted").with_remedy(wait).with_exclusion().with_remedy(allow)),
+    )
 }
 
 pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
@@ -83,13 +86,21 @@ pub(super) fn copies_sent(input: &RuleInput<'_>) -> Vec<Problem> {
     ]
 }
 
+/// A framework that cannot serialize the value may write the dead letter without one.
+pub(super) fn null_copies(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    let found = MessageProblem::new(ProblemType::HeadersLost, &input.observed.scan.payloads.null_copies, |count| {
+        format!(
+            "{count} <copy has|copies have> no value, although the original may have had one. <It|They> would be sent as <a tombstone|tombstones>, which consumers may take for a deletion"
+        )
+    });
+    Vec::from_iter(found.map(|found| found.with_subtype(ProblemSubtype::Tombstones).with_exclusion()))
+}
+
 pub(super) fn internal_topic(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    if !is_streams(input) {
-        return Vec::new();
-    }
+    let application = (!is_streams(input)).then_some(input.request.group);
     let mut problems = Vec::new();
     for target in input.targets {
-        if INTERNAL_SUFFIXES.iter().any(|suffix| target.topic.ends_with(suffix)) {
+        if is_internal_topic(&target.topic, application) {
             let cause = format!(
                 "{} is an internal topic of Kafka Streams. Its records are intermediate results, and their input is unknown. Produce the input again yourself, then dismiss the messages",
                 target.topic
@@ -154,7 +165,7 @@ pub(super) fn retry_topics(input: &RuleInput<'_>) -> Vec<Problem> {
             format!("retry topic {name} does not exist; correct spec.retryTopics of the ConsumerGroupDLQ")
         }
         None if application.retry_topics.is_empty() => format!(
-            "no retry topic was found, because Kafka lists no group named {}-retry* with a matching topic. Start the application, or list its retry topics in spec.retryTopics of the ConsumerGroupDLQ",
+            "no retry topic was found, because neither group {0} nor one named {0}-retry* reads a matching topic. Start the application, or list its retry topics in spec.retryTopics of the ConsumerGroupDLQ",
             input.request.group
         ),
         None => return Vec::new(),
@@ -171,5 +182,5 @@ fn is_own_group(input: &RuleInput<'_>) -> bool {
 }
 
 fn is_streams(input: &RuleInput<'_>) -> bool {
-    input.observed.format.name() == Some(DeadLetterFormat::Streams)
+    input.observed.application.as_ref().is_some_and(|application| application.rule.is_streams)
 }

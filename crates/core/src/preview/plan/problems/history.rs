@@ -1,0 +1,36 @@
+//! Problems with messages that somebody may have handled without Redrive.
+
+use super::rule::{MessageProblem, RuleInput, if_any, problem};
+use crate::api::{Problem, ProblemSubtype, ProblemType, QueueKind, Remedy, SpecField, pluralize};
+use crate::evidence::need::may_have_been_handled;
+use crate::scan::newer_records::MAX_MESSAGES;
+use crate::scan::select::misses::time;
+
+pub(super) fn predates_queue(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+let scan = &input.observed.scan;
+let Some(adoption) = input.observed.adoption.as_ref().filter(|_| scan.republished.is_none()) else { return Vec::new() };
+let history = &adoption.history;
+if !adoption.has_resent && !may_have_been_handled(history, adoption.declared_at) { return Vec::new(); }
+let failed = if input.observed.has_original_timestamps { "<was|were> produced" } else { "failed" };
+let Some(found) = MessageProblem::new(ProblemType::AlreadyReplayed, &scan.before_queue, |count| {
+format!("{count} message<|s> {failed} before the queue was declared, <|the oldest >at {:.0}{}. Somebody may have handled <it|them> already", history.oldest_time.0, history.read_by())
+}) else { return Vec::new() };
+let queue = &input.request.spec.dlq_ref;
+let kind = if queue.kind == QueueKind::ConsumerGroupDLQ { "cgdlq" } else { "sgdlq" };
+let skip = Remedy::set("leave out what was copied back to the source", [SpecField::SkipRepublished.to(true)]);
+let dismiss = Remedy::manual(format!("if nothing that old is still needed: kubectl redrive dismiss {kind}/{} --until {} -n {}", queue.name, time(adoption.declared_at), adoption.namespace));
+vec![found.with_subtype(ProblemSubtype::PredatesQueue).with_remedy(skip).with_remedy(dismiss)]
+}
+
+/// Blocks if not every message could be checked.
+pub(super) fn republished(input: &RuleInput<'_>) -> Vec<Problem> {
+let Some(republished) = &input.observed.scan.republished else { return Vec::new() };
+if republished.is_incomplete {
+let message = format!("skipping republished messages cannot check every message: it needs Read on a known source topic, and at most {MAX_MESSAGES} matching messages. Grant that, or narrow the selection by source partition or time");
+return vec![Problem { blocking: true, ..problem(ProblemType::AlreadyReplayed, 0, message) }.with_subtype(ProblemSubtype::Republished)];
+}
+if_any(republished.dead_letters.count(), |count| {
+let message = format!("{count} <message has|messages have> a later copy in the source topic. <It is|They are> left out, and stay<s|> open until you dismiss <it|them>");
+problem(ProblemType::AlreadyReplayed, count, pluralize(count, &message)).with_subtype(ProblemSubtype::Republished)
+})
+}

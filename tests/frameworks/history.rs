@@ -1,0 +1,171 @@
+//! Topics and groups that others have acted on: scripts, restarts, expired offsets and recreated objects.
+
+use super::handmade::{
+    RECOVERER, commit, fail_records, replayed, spring_dead_letter, start_consumer, write_dead_letters,
+};
+use super::{assert_blockers, problem, run_query};
+use crate::plugin::user::{User, assert_contains, suggested_command};
+use crate::support::{Cluster, GroupScenario, base64, until};
+use redrive::api::dlq_query::{MessagesQuestion, RedeliveryCause};
+use serde_json::{Value, json};
+
+pub async fn until_unconfirmed(scenario: &GroupScenario, count: i64) {
+    let unconfirmed = async || scenario.queue(&scenario.base.name).await.status?.backlog?.unconfirmed;
+    until("the unconfirmed messages", unconfirmed, |found| *found == Some(count)).await;
+}
+
+async fn causes(scenario: &GroupScenario) -> Vec<Option<RedeliveryCause>> {
+    let answer = run_query::<MessagesQuestion>(scenario, json!({"selection": {"unconfirmed": true}})).await;
+    answer.messages.iter().map(|message| message.redelivery).collect()
+}
+
+async fn sent(scenario: &GroupScenario) -> Vec<String> {
+    replayed(scenario).await.into_iter().map(|(value, _)| value).collect()
+}
+
+/// Returns the dead letter of a resent `record` that failed at `offset`. Spring appends the new position to the old one.
+fn failed_again(name: &str, record: &Value, offset: i64) -> Value {
+    let mut dead_letter = record.clone();
+    let newer = spring_dead_letter(RECOVERER, name, offset, name);
+    dead_letter["headers"]
+        .as_array_mut()
+        .expect("headers")
+        .extend(newer["headers"].as_array().expect("headers").clone());
+    dead_letter
+}
+
+#[tokio::test]
+async fn messages_that_a_script_resent_count_once_and_can_be_skipped() {
+    let name = "fw-script";
+    let scenario = GroupScenario::start(name).await;
+    fail_records(&scenario, RECOVERER, 214).await;
+    let copies: Vec<_> = (0..107).map(|offset| spring_dead_letter(RECOVERER, name, offset, name)).collect();
+    scenario.base.clients.request("produce", json!({"topic": name, "records": copies})).await;
+    commit(&scenario, "fw-script-resender", &scenario.dead_letter_topic, 107).await;
+    let again = copies.iter().zip(214..239).map(|(copy, offset)| failed_again(name, copy, offset));
+    write_dead_letters(&scenario, again.collect(), "none").await;
+    let failed_at = jiff::Timestamp::now().as_second();
+    commit(&scenario, name, name, 321).await;
+    start_consumer(&scenario, name, name).await;
+    until("a later creation time", async || jiff::Timestamp::now().as_second(), |now| *now > failed_at).await;
+
+    let user = User::in_namespace(name).await;
+    let create = format!("create {name} --bootstrap-server {} --yes", scenario.base.kafka.proxied());
+    user.expect_output(&create, 0, &["239 dead letters", "fw-script-resender", "--skip-republished"]).await;
+    scenario.until_open(214).await;
+    let preview = user.run(&format!("preview {name}"), 0).await;
+    assert_contains(&preview, &["214 messages failed before", "fw-script-resender", "--skip-republished"]);
+    let spec = json!({"selection": {"skipRepublished": true}, "canary": {"initialStepSize": 100}});
+    assert_eq!(
+        problem(&scenario.replay("needed", spec, "AllSettled").await.preview.expect("a preview"), "Republished")
+            .messages,
+        82
+    );
+    let expected = (107..214).map(|id| format!("v{id}")).chain((0..25).map(|id| format!("copy of v{id}")));
+    assert_eq!(sent(&scenario).await, Vec::from_iter(expected));
+    let listed = run_query::<MessagesQuestion>(&scenario, json!({"selection": {"skipRepublished": true}})).await;
+    assert_eq!(listed.messages, []);
+    user.expect_output(&format!("{} --yes", suggested_command(&preview, "dismiss")), 0, &["82 of 82 dismissed"]).await;
+}
+
+#[tokio::test]
+async fn correction_is_sent_and_the_record_that_it_replaces_is_not() {
+    let name = "fw-corrected";
+    let scenario = GroupScenario::start(name).await;
+    fail_records(&scenario, RECOVERER, 2).await;
+    scenario.apply_queue(json!({})).await;
+    scenario.until_open(2).await;
+    let mut correction = spring_dead_letter(RECOVERER, name, 0, name);
+    correction["value"] = base64("corrected").into();
+    // Another event, to which an application has forwarded the headers of the second failure.
+    let mut forwarded = spring_dead_letter(RECOVERER, name, 1, name);
+    forwarded["key"] = base64("another key").into();
+    scenario.base.clients.request("produce", json!({"topic": name, "records": [correction, forwarded]})).await;
+    commit(&scenario, name, name, 4).await;
+    write_dead_letters(&scenario, vec![failed_again(name, &correction, 2), failed_again(name, &forwarded, 3)], "none")
+        .await;
+    start_consumer(&scenario, name, name).await;
+
+    until_unconfirmed(&scenario, 1).await;
+    scenario.replay("all", json!({}), "AllSettled").await;
+    assert_eq!(sent(&scenario).await, ["v1", "corrected", "copy of v1"]);
+    assert_eq!(causes(&scenario).await, [Some(RedeliveryCause::Resent)]);
+}
+
+#[tokio::test]
+async fn restart_below_a_failure_makes_it_unconfirmed() {
+    let name = "fw-restarted";
+    let scenario = GroupScenario::start(name).await;
+    fail_records(&scenario, RECOVERER, 3).await;
+    commit(&scenario, name, name, 2).await;
+    scenario.apply_queue(json!({})).await;
+    scenario.until_open(3).await;
+    assert_blockers(&scenario.preview("early", json!({})).await, &["NotCommitted"]);
+    start_consumer(&scenario, name, name).await;
+    scenario.until_committed().await;
+    scenario.replay("later", json!({}), "AllSettled").await;
+    assert_eq!(sent(&scenario).await, ["v0", "v1"]);
+    assert_eq!(causes(&scenario).await, [Some(RedeliveryCause::Rewound)]);
+}
+
+#[tokio::test]
+async fn group_that_never_commits_past_a_failure_has_an_override() {
+    let name = "fw-successes";
+    let scenario = GroupScenario::start(name).await;
+    fail_records(&scenario, RECOVERER, 1).await;
+    commit(&scenario, name, name, 0).await;
+    scenario.apply_queue(json!({})).await;
+    scenario.until_open(1).await;
+    let preview = scenario.preview("blocked", json!({})).await;
+    assert!(problem(&preview, "NotCommitted").message.contains("spec.allowUncommitted: true"));
+    assert_blockers(&scenario.preview("allowed", json!({"allowUncommitted": true})).await, &[]);
+}
+
+#[tokio::test]
+async fn dismissed_message_stays_closed_for_a_renamed_group() {
+    let name = "fw-regrouped";
+    let scenario = GroupScenario::start(name).await;
+    fail_records(&scenario, "x-", 2).await;
+    scenario.apply_named_queue("old", json!({"format": "SpringCloudStream", "groupId": "fw-regrouped-old"})).await;
+    scenario.until_open_in("old", 2).await;
+    let dismissal = json!({"dlqRef": {"name": "old"}, "action": "Dismiss", "selection": {"limit": 1}});
+    scenario.replay("dismiss", dismissal, "Dismissed").await;
+    Cluster::shared().await.kubectl(&["delete", "cgdlq", "old", "-n", name]).await.expect("it is deleted");
+
+    start_consumer(&scenario, name, name).await;
+    scenario.apply_queue(json!({"format": "SpringCloudStream", "gracePeriodSeconds": 0})).await;
+    scenario.until_open(1).await;
+    scenario.replay("other", json!({}), "AllSettled").await;
+    assert_eq!(sent(&scenario).await, ["v1"]);
+}
+
+#[tokio::test]
+async fn recreated_replay_that_had_selected_nothing_sends_nothing() {
+    let name = "fw-synced";
+    let scenario = GroupScenario::start(name).await;
+    scenario.apply_queue(json!({})).await;
+    scenario.until_open(0).await;
+    scenario.replay("from-git", json!({}), "NothingSelected").await;
+    Cluster::shared().await.kubectl(&["delete", "dlqreplay", "from-git", "-n", name]).await.expect("it is deleted");
+    fail_records(&scenario, RECOVERER, 2).await;
+    start_consumer(&scenario, name, name).await;
+    scenario.until_open(2).await;
+    scenario.replay("from-git", json!({}), "AlreadyReplayed").await;
+    assert_eq!(replayed(&scenario).await, []);
+}
+
+#[tokio::test]
+async fn null_copy_is_announced_as_a_tombstone() {
+    let name = "fw-null-copy";
+    let scenario = GroupScenario::start(name).await;
+    scenario.base.clients.produce(name, 1, 1).await;
+    let mut dead_letter = spring_dead_letter(RECOVERER, name, 0, name);
+    dead_letter["value"] = Value::Null;
+    write_dead_letters(&scenario, vec![dead_letter], "none").await;
+    commit(&scenario, name, name, 1).await;
+    scenario.base.clients.request("deleteRecords", json!({"topic": name, "partition": 0, "before": 1})).await;
+    scenario.apply_queue(json!({})).await;
+    scenario.until_open(1).await;
+    let preview = scenario.preview("copy", json!({"allowInexactCopies": true})).await;
+    assert_eq!(problem(&preview, "Tombstones").messages, 1);
+}
