@@ -79,8 +79,8 @@ impl Problem {
     }
 
     /// Older plugins know no further problem types, so a new problem is a subtype of the nearest one.
-    pub fn with_subtype(self, subtype: &str) -> Self {
-        Self { subtype: Some(subtype.into()), ..self }
+    pub fn with_subtype(self, subtype: ProblemSubtype) -> Self {
+        Self { subtype: Some(subtype.to_string()), ..self }
     }
 
     /// Whether the problem blocks, and every remedy for it needs another DLQReplay.
@@ -97,6 +97,37 @@ impl Problem {
     pub fn name(&self) -> String {
         self.subtype.clone().unwrap_or_else(|| self.type_.to_string())
     }
+}
+
+/// The subtypes that this version reports. A status holds them as text, so that a plugin can read those of a newer operator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
+pub enum ProblemSubtype {
+    AllowedReaders,
+    BelowCommitInterval,
+    EditFailed,
+    EditMismatch,
+    EditUnfinished,
+    EditUnused,
+    EditedBefore,
+    ExactCopy,
+    HeldBack,
+    HiddenReaders,
+    InexactCopy,
+    InternalTopic,
+    KeyOrder,
+    LedgerWasLost,
+    NoCoordinates,
+    NotCommitted,
+    OtherVersionSent,
+    PositionsDiffer,
+    PositionsSuspect,
+    PredatesQueue,
+    ReceivedSince,
+    RepeatsEffects,
+    Republished,
+    RetryTopicsUnknown,
+    ReturnsUnrecognized,
+    Tombstones,
 }
 
 /// The type of a preview problem.

@@ -3,7 +3,7 @@
 use super::messages::{for_target, grant};
 use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::text::pluralize;
-use crate::api::{CommitOrder, DeadLetterFormat, Problem, ProblemType};
+use crate::api::{CommitOrder, DeadLetterFormat, Problem, ProblemSubtype, ProblemType};
 use crate::api::{Remedy, SpecField};
 use crate::preview::plan::input::target_topic;
 
@@ -24,7 +24,7 @@ pub(super) fn no_coordinates(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         )
     });
     let name_target = Remedy::set("name the target", [SpecField::TargetTopic.to_choose()]);
-    Vec::from_iter(found.map(|found| found.with_subtype("NoCoordinates").with_remedy(name_target)))
+    Vec::from_iter(found.map(|found| found.with_subtype(ProblemSubtype::NoCoordinates).with_remedy(name_target)))
 }
 
 pub(super) fn not_committed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
@@ -42,7 +42,9 @@ pub(super) fn not_committed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         },
     );
     let wait = Remedy::manual("wait for its next commit, or restart it if it has stopped, then take a new preview");
-    Vec::from_iter(found.map(|found| found.with_subtype("NotCommitted").with_remedy(wait).with_exclusion()))
+    Vec::from_iter(
+        found.map(|found| found.with_subtype(ProblemSubtype::NotCommitted).with_remedy(wait).with_exclusion()),
+    )
 }
 
 pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
@@ -55,7 +57,9 @@ pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         )
     });
     let allow = Remedy::set("send the <copy|copies> anyway", [SpecField::AllowInexactCopies.to(true)]);
-    Vec::from_iter(found.map(|found| found.with_subtype("InexactCopy").with_remedy(allow).with_exclusion()))
+    Vec::from_iter(
+        found.map(|found| found.with_subtype(ProblemSubtype::InexactCopy).with_remedy(allow).with_exclusion()),
+    )
 }
 
 /// The warning for copies that would be sent. Unlike a broker's, they have their headers.
@@ -64,12 +68,12 @@ pub(super) fn copies_sent(input: &RuleInput<'_>) -> Vec<Problem> {
     let (subtype, count, message) = match scan.payloads.inexact.count() {
         _ if input.observed.application.is_none() => return Vec::new(),
         0 => (
-            "ExactCopy",
+            ProblemSubtype::ExactCopy,
             scan.payloads.embedded_only,
             "<message is|messages are> no longer in <its|their> source topic and would be sent from the dead letter's exact copy",
         ),
         inexact if input.request.spec.allow_inexact_copies => (
-            "InexactCopy",
+            ProblemSubtype::InexactCopy,
             inexact,
             "<message|messages> would be sent from the application's own copy, which can lack fields or differ from the original",
         ),
@@ -96,7 +100,7 @@ pub(super) fn internal_topic(input: &RuleInput<'_>) -> Vec<MessageProblem> {
             );
             problems.push(
                 for_target(input, ProblemType::TargetMissing, target, cause)
-                    .with_subtype("InternalTopic")
+                    .with_subtype(ProblemSubtype::InternalTopic)
                     .with_exclusion(),
             );
         }
@@ -109,7 +113,10 @@ pub(super) fn repeats_effects(input: &RuleInput<'_>) -> Vec<Problem> {
         return Vec::new();
     }
     let message = "a replay runs the whole topology again, and repeats any output or aggregation that the first attempt had already made. Behind a cached aggregation, a dead letter may even hold a record that was processed".into();
-    vec![problem(ProblemType::ConsumerMayStall, input.observed.scan.messages, message).with_subtype("RepeatsEffects")]
+    vec![
+        problem(ProblemType::ConsumerMayStall, input.observed.scan.messages, message)
+            .with_subtype(ProblemSubtype::RepeatsEffects),
+    ]
 }
 
 pub(super) fn below_commit_interval(input: &RuleInput<'_>) -> Vec<Problem> {
@@ -129,7 +136,9 @@ pub(super) fn below_commit_interval(input: &RuleInput<'_>) -> Vec<Problem> {
     );
     let problem = Problem { blocking, ..problem(ProblemType::StepTimeoutShort, input.observed.scan.messages, message) };
     vec![
-        problem.with_subtype("BelowCommitInterval").with_remedy(wait_for(application.rule.step_timeout_seconds.into())),
+        problem
+            .with_subtype(ProblemSubtype::BelowCommitInterval)
+            .with_remedy(wait_for(application.rule.step_timeout_seconds.into())),
     ]
 }
 
@@ -159,7 +168,7 @@ pub(super) fn retry_topics(input: &RuleInput<'_>) -> Vec<Problem> {
         ),
         None => return Vec::new(),
     };
-    vec![problem(ProblemType::NoSettlingGroup, messages, message).with_subtype("RetryTopicsUnknown")]
+    vec![problem(ProblemType::NoSettlingGroup, messages, message).with_subtype(ProblemSubtype::RetryTopicsUnknown)]
 }
 
 pub(super) fn wait_for(seconds: i64) -> Remedy {

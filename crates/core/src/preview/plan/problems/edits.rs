@@ -2,12 +2,16 @@
 
 use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::text::pluralize;
-use crate::api::{Action, Problem, ProblemType};
+use crate::api::{Action, Problem, ProblemSubtype, ProblemType};
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{Start, StartedReplay};
 use crate::preview::plan::input::target_topic;
 
-fn unsendable(subtype: &str, dead_letters: &PartitionSets, cause: impl FnOnce(u64) -> String) -> Vec<MessageProblem> {
+fn unsendable(
+    subtype: ProblemSubtype,
+    dead_letters: &PartitionSets,
+    cause: impl FnOnce(u64) -> String,
+) -> Vec<MessageProblem> {
     let found = MessageProblem::new(ProblemType::PayloadUnavailable, dead_letters, cause);
     Vec::from_iter(found.map(|found| found.with_subtype(subtype).with_exclusion()))
 }
@@ -25,7 +29,7 @@ pub(super) fn edit_failed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         let label = if edit.causes.len() > 1 { "One cause" } else { "The cause" };
         found.problem.message += &format!(". {label}: {}", cause.replace("; ", ", "));
     }
-    vec![found.with_subtype("EditFailed").with_exclusion()]
+    vec![found.with_subtype(ProblemSubtype::EditFailed).with_exclusion()]
 }
 
 /// An edit that changes nothing usually has a mistyped path or header name.
@@ -36,7 +40,7 @@ pub(super) fn edit_unused(input: &RuleInput<'_>) -> Vec<Problem> {
         return Vec::new();
     }
     let message = "the edit changes none of the messages; check its paths and header names".into();
-    vec![problem(ProblemType::ExclusionUnused, unchanged, message).with_subtype("EditUnused")]
+    vec![problem(ProblemType::ExclusionUnused, unchanged, message).with_subtype(ProblemSubtype::EditUnused)]
 }
 
 /// A rule such as one that adds a prefix corrupts a message that already has it.
@@ -45,7 +49,7 @@ pub(super) fn edited_before(input: &RuleInput<'_>) -> Vec<Problem> {
     let message = format!(
         "{count} <message|messages> returned from a replay with another edit, and this edit changes the edited <version|versions>; check the differences"
     );
-    already_replayed("EditedBefore", count, &message)
+    already_replayed(ProblemSubtype::EditedBefore, count, &message)
 }
 
 /// Warns a user who replays, without any edit, what an edited replay left unsent.
@@ -67,13 +71,13 @@ pub(super) fn edit_unfinished(input: &RuleInput<'_>) -> Vec<Problem> {
                 "{} was to send {count} of these messages with an edit, and this replay sends <it|them> unedited; to keep the edit, continue that replay instead",
                 start.name
             );
-            return already_replayed("EditUnfinished", count, &message);
+            return already_replayed(ProblemSubtype::EditUnfinished, count, &message);
         }
     }
     Vec::new()
 }
 
-fn already_replayed(subtype: &str, count: u64, message: &str) -> Vec<Problem> {
+fn already_replayed(subtype: ProblemSubtype, count: u64, message: &str) -> Vec<Problem> {
     if count == 0 {
         return Vec::new();
     }
@@ -89,7 +93,7 @@ pub(super) fn remainder_has_other_edit(input: &RuleInput<'_>) -> Vec<MessageProb
         return Vec::new();
     };
     let unsent = intersection(&input.observed.scan.selected, &start.selected);
-    unsendable("EditMismatch", &unsent, |count| {
+    unsendable(ProblemSubtype::EditMismatch, &unsent, |count| {
         format!(
             "{} was to send {count} of these messages with an edit, which a remainder does not inherit. State the same edit, or select <it|them> from the whole queue instead of as a remainder",
             start.name
@@ -108,7 +112,7 @@ pub(super) fn other_version_sent(input: &RuleInput<'_>) -> Vec<MessageProblem> {
             dead_letters.add(&sent_differently(input, &replay));
         }
     }
-    unsendable("OtherVersionSent", &dead_letters, |count| {
+    unsendable(ProblemSubtype::OtherVersionSent, &dead_letters, |count| {
         format!(
             "{count} <message was|messages were> sent before with a different edit or none, and an original and its edit are never both sent. State the same edit as then"
         )

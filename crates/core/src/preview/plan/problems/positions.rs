@@ -2,7 +2,7 @@
 
 use super::rule::{MessageProblem, RuleInput, if_any, problem};
 use crate::api::text::pluralize;
-use crate::api::{Problem, ProblemType};
+use crate::api::{Problem, ProblemSubtype, ProblemType};
 
 /// Only a warning, because the rules for copies and for messages without one decide whether the replay is blocked.
 pub(super) fn positions_differ(input: &RuleInput<'_>) -> Vec<Problem> {
@@ -10,7 +10,8 @@ pub(super) fn positions_differ(input: &RuleInput<'_>) -> Vec<Problem> {
         let message = format!(
             "the source <position|positions> in {count} dead <letter does|letters do> not match the <record|records> there, as after a migration that shifted the offsets. <That record is|Those records are> never sent, so only a dead letter's own copy can be"
         );
-        problem(ProblemType::HeadersLost, count, pluralize(count, &message)).with_subtype("PositionsDiffer")
+        problem(ProblemType::HeadersLost, count, pluralize(count, &message))
+            .with_subtype(ProblemSubtype::PositionsDiffer)
     })
 }
 
@@ -23,7 +24,7 @@ pub(super) fn positions_suspect(input: &RuleInput<'_>) -> Vec<MessageProblem> {
             )
         });
         // `trustSources` overrides this too, but it is not offered, because other positions are known to be wrong.
-        problems.extend(found.map(|found| found.with_subtype("PositionsSuspect").with_exclusion()));
+        problems.extend(found.map(|found| found.with_subtype(ProblemSubtype::PositionsSuspect).with_exclusion()));
     }
     problems
 }

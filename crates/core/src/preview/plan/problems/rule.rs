@@ -2,7 +2,7 @@
 
 use crate::api::Remedy;
 use crate::api::text::pluralize;
-use crate::api::{PreviewTarget, Problem, ProblemType};
+use crate::api::{PreviewTarget, Problem, ProblemSubtype, ProblemType};
 use crate::engine::canary::Policy;
 use crate::kafka::offset_set::PartitionSets;
 use crate::preview::observe::PreviewObservation;
@@ -34,7 +34,7 @@ impl MessageProblem {
         })
     }
 
-    pub fn with_subtype(self, subtype: &str) -> Self {
+    pub fn with_subtype(self, subtype: ProblemSubtype) -> Self {
         Self { problem: self.problem.with_subtype(subtype), ..self }
     }
 

@@ -4,8 +4,8 @@ use super::applications::wait_for;
 use super::groups::age_when_sent;
 use super::rule::{RuleInput, if_any, problem};
 use crate::api::text::pluralize;
-use crate::api::{Canary, Problem, ProblemType, Target};
-use crate::api::{RECEIVED_SINCE, Remedy, SpecField};
+use crate::api::{Canary, Problem, ProblemSubtype, ProblemType, Target};
+use crate::api::{Remedy, SpecField};
 use crate::engine::canary::Policy;
 use crate::kafka::offset_set::parse_ranges;
 use crate::preview::observe::RequiredHeaders;
@@ -42,7 +42,8 @@ pub(super) fn received_since(input: &RuleInput<'_>) -> Vec<Problem> {
             "group {} has received {count} of the messages since, through the replay {}, and <it|they> did not fail again. Replaying would deliver <it|them> A SECOND TIME; dismiss <it|them> instead",
             input.request.group, received.replay
         );
-        problem(ProblemType::AlreadyReplayed, count, pluralize(count, &message)).with_subtype(RECEIVED_SINCE)
+        problem(ProblemType::AlreadyReplayed, count, pluralize(count, &message))
+            .with_subtype(ProblemSubtype::ReceivedSince)
     })
 }
 
