@@ -4,6 +4,7 @@ pub mod context;
 pub mod error;
 pub mod query;
 pub mod queue;
+pub mod queue_cache;
 pub mod replay;
 pub mod replay_cache;
 pub mod runner;

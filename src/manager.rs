@@ -246,6 +246,7 @@ impl Manager {
             connections: self.connections.clone(),
             corrections: self.corrections.clone(),
             histories: Default::default(),
+            queues: Default::default(),
             replays: Default::default(),
             edit_key: Default::default(),
             schemas: SchemaStore::new(Arc::new(resolver), self.metrics.schema_registries.clone()),

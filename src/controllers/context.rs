@@ -2,6 +2,7 @@
 //!
 //! It is separate from the manager, so that controllers know nothing about leader election, probes or signals.
 
+use super::queue_cache::QueueCache;
 use super::replay_cache::ReplayCache;
 use super::supervisor::Supervised;
 use crate::api::{ConsumerGroupDLQ, DlqRef, QueueKind, QueueResource, ShareGroupDLQ};
@@ -42,6 +43,7 @@ pub struct Context {
     pub observations: Observations,
     pub schemas: SchemaStore,
     pub backlogs: Backlogs,
+    pub queues: QueueCache,
     pub replays: ReplayCache,
     pub ownerships: Ownerships,
     pub edit_key: EditKey,

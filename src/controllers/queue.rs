@@ -27,6 +27,7 @@ pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
     let consumer_runner = Runner::new(&context);
     let consumer_queues = consumer_runner.objects();
     context.metrics.watch_consumer_queues(consumer_queues.stores.clone());
+    context.queues.set(share_queues.stores.clone(), consumer_queues.stores.clone());
     let consumer = consumer::controller::Controller::new(context.clone(), consumer_queues.clone(), counts.clone());
     let consumer = task::spawn(consumer_runner.run(Arc::new(consumer), shutdown));
 

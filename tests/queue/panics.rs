@@ -33,6 +33,7 @@ fn context(client: &kube::Client) -> Context {
         corrections: Default::default(),
         histories: Default::default(),
         observations: Default::default(),
+        queues: Default::default(),
         replays: Default::default(),
         ownerships: Default::default(),
         edit_key: Default::default(),

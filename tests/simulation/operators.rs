@@ -222,6 +222,7 @@ fn context(identity: &str, operators: &Operators, api: &ApiServer) -> Context {
         clusters: Default::default(),
         corrections: Default::default(),
         histories: Default::default(),
+        queues: Default::default(),
         replays: Default::default(),
         edit_key: Default::default(),
         ownerships: Default::default(),

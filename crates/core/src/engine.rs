@@ -257,6 +257,7 @@ impl Run {
                 counts: self.final_counts(),
                 returned: self.account.returned_offsets().clone(),
                 at: now(),
+                ..End::default()
             };
             self.record_with_unconfirmed(vec![LedgerEntry::End(end)]).await?;
             self.job.ownerships.forget_replay(self.job.queue.dead_letter_topic_id, &self.job.start.uid);

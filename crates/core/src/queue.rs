@@ -1,6 +1,7 @@
 //! The dead-letter queue that replays and queries work on, whichever resource declared it.
 
 pub mod corrections;
+pub mod directory;
 pub mod format;
 pub mod handle;
 pub mod internal_topics;
@@ -45,6 +46,8 @@ pub struct Queue {
     pub sources_checked_at: Option<Millis>,
     /// The selection of the queue's automatic replay, if it has one.
     pub auto_replay: Option<AutoReplaySelection>,
+    /// `spec.autoReplay.maxAttempts`, or 0 without automatic replay.
+    pub max_attempts: u32,
     /// The ledger's topic ID when it was last seen.
     pub recorded_ledger_id: Option<String>,
     /// The topic ID of a ledger that a user has accepted despite lost entries.
@@ -83,6 +86,7 @@ impl Queue {
             cluster_id: broker.and_then(|broker| broker.cluster_id.clone()).unwrap_or_default(),
             sources: status.sources.clone(),
             auto_replay: dlq.auto_replay().map(|policy| policy.selection.clone()),
+            max_attempts: dlq.auto_replay().map_or(0, |policy| policy.max_attempts),
             recorded_ledger_id: broker.and_then(|broker| broker.ledger_topic_id.clone()),
             accepted_ledger_id: dlq.annotation(ACCEPT_LEDGER).map(str::to_owned),
             expects_ledger_entries: false,

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// The newest format. Each entry is written in the oldest format that holds it, so that a rollback stays possible for longer.
-pub const VERSION: u32 = 2;
+pub const VERSION: u32 = 3;
 
 /// Why a ledger record can't be decoded. Reading stops at the first error, because an owner that can't read the whole ledger doesn't
 /// know what was sent.
@@ -61,12 +61,16 @@ pub fn encode(entry: &LedgerEntry) -> Vec<u8> {
         LedgerEntry::Release(release) => envelope(header, release),
         LedgerEntry::End(end) => envelope(header, end),
         LedgerEntry::Owned(owned) => envelope(header, owned),
+        LedgerEntry::Loss(loss) => envelope(header, loss),
     }
 }
 
 /// A reader of format 1 would pair reordered dead letters with the wrong records, count a tolerated return as settled, and
 /// resume an edited replay without its edit.
 fn version_of(entry: &LedgerEntry) -> u32 {
+    if needs_format_3(entry) {
+        return 3;
+    }
     let is_reordered = |moves: &[Move]| moves.iter().any(|sent| !sent.dlq_order.is_empty());
     let needs_format_2 = match entry {
         LedgerEntry::Outcome(outcome) => is_reordered(&outcome.moves),
@@ -77,6 +81,16 @@ fn version_of(entry: &LedgerEntry) -> u32 {
         _ => false,
     };
     if needs_format_2 { 2 } else { 1 }
+}
+
+/// A reader of format 2 would take a reopened message for closed, and one that its group got through another topic for open.
+fn needs_format_3(entry: &LedgerEntry) -> bool {
+    match entry {
+        LedgerEntry::Start(start) => start.destination.is_elsewhere && start.is_settled_by_own_group(),
+        LedgerEntry::Unconfirmed(entry) => !entry.reopened.is_empty(),
+        LedgerEntry::Loss(_) => true,
+        _ => false,
+    }
 }
 
 fn envelope<T: Serialize>((v, kind): (u32, &str), entry: &T) -> Vec<u8> {
@@ -166,6 +180,7 @@ fn decode_kind(kind: &str, value: &[u8]) -> Result<LedgerEntry, DecodeError> {
         "release" => LedgerEntry::Release(body(value)?),
         "end" => LedgerEntry::End(body(value)?),
         "owned" => LedgerEntry::Owned(body(value)?),
+        "loss" => LedgerEntry::Loss(body(value)?),
         _ => return Err(DecodeError::UnknownKind(kind.into())),
     })
 }

@@ -20,6 +20,7 @@ pub enum LedgerEntry {
     Release(Release),
     End(End),
     Owned(Owned),
+    Loss(Loss),
 }
 
 /// An operator replica has taken over sending for this dead-letter topic.
@@ -83,7 +84,28 @@ pub struct Start {
     /// Every dead-letter topic that the settling group has used since the first send. Older versions write only `dead_letter_ends`.
     #[serde(rename = "tails", default, skip_serializing_if = "Vec::is_empty")]
     pub watch_starts: Vec<WatchStart>,
+    /// The other topics in which a failure of the settling group could land, as of the first send.
+    #[serde(rename = "other_tails", default, skip_serializing_if = "Vec::is_empty")]
+    pub other_watch_starts: Vec<WatchStart>,
+    /// Whether the ledger records which of the sent messages have a verdict. Older versions did not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub tracks_settlement: bool,
+    /// Whether no dead letter of the queue shows where the target's failures go.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_failure_route_unknown: bool,
     pub at: i64,
+}
+
+impl Start {
+    /// Whether the queue's own group settles the messages, so that sending closes them whatever the target.
+    pub fn is_settled_by_own_group(&self) -> bool {
+        self.tracks_settlement && self.settling_group == self.group
+    }
+
+    /// Whether the replay closes messages, as opposed to copying them to a topic for another group.
+    pub fn closes_messages(&self) -> bool {
+        !self.destination.is_elsewhere || self.is_settled_by_own_group()
+    }
 }
 
 /// The edit that a replay applies. Its rules and values are payload data, so the ledger has only their digest.
@@ -229,8 +251,8 @@ pub struct Uncertain {
     pub at: i64,
 }
 
-/// Committed messages that the group may never have processed, so they are open again. The entry may be written after the replay
-/// has ended, and replaces the replay's previous one.
+/// Committed messages that are open again, and the verdicts that came after their replay had stopped. The entry may be written
+/// after the replay has ended, and replaces the replay's previous one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unconfirmed {
     pub uid: String,
@@ -240,6 +262,15 @@ pub struct Unconfirmed {
     /// Dead letters whose replayed records the group's offsets passed without showing that a consumer received them.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub skipped: PartitionSets,
+    /// Those of `skipped` that a new dead letter may or may not stand for.
+    #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
+    pub ambiguous: PartitionSets,
+    /// Dead letters whose messages failed again where no queue shows them. They stand for those messages again.
+    #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
+    pub reopened: PartitionSets,
+    /// Dead letters whose messages settled or returned after the replay had stopped.
+    #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
+    pub resolved: PartitionSets,
     pub at: i64,
 }
 
@@ -305,6 +336,12 @@ pub struct End {
     /// The dead letters whose messages had returned by then. Older versions neither write nor need this.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub returned: PartitionSets,
+    /// The dead letters whose messages had neither settled nor returned by then.
+    #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
+    pub unsettled: PartitionSets,
+    /// The settling group's epoch, if messages were unsettled and it had members. It is 0 for a consumer group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub active_epoch: Option<i32>,
     pub at: i64,
 }
 
@@ -319,12 +356,19 @@ pub struct Owned {
     pub at: i64,
 }
 
+/// An earlier ledger was lost, so the dead letters below these offsets may have been replayed or dismissed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Loss {
+    pub ends: BTreeMap<i32, i64>,
+    pub at: i64,
+}
+
 impl LedgerEntry {
     /// Returns the record key: `<dead-letter topic ID>/<kind>`, followed by whatever distinguishes entries of that kind.
     pub fn key(&self, dlq: TopicId) -> String {
         let kind = self.kind();
         match self {
-            Self::Claim(_) | Self::Owned(_) => format!("{dlq}/{kind}"),
+            Self::Claim(_) | Self::Owned(_) | Self::Loss(_) => format!("{dlq}/{kind}"),
             Self::Start(Start { uid, .. })
             | Self::Intent(Intent { uid, .. })
             | Self::Unconfirmed(Unconfirmed { uid, .. })
@@ -339,7 +383,7 @@ impl LedgerEntry {
     /// Returns the UID of the entry's replay, or `None` for an entry about the topic itself.
     pub fn uid(&self) -> Option<&str> {
         match self {
-            Self::Claim(_) | Self::Owned(_) => None,
+            Self::Claim(_) | Self::Owned(_) | Self::Loss(_) => None,
             Self::Start(Start { uid, .. })
             | Self::Intent(Intent { uid, .. })
             | Self::Outcome(Outcome { uid, .. })
@@ -364,6 +408,7 @@ impl LedgerEntry {
             Self::Release(_) => "release",
             Self::End(_) => "end",
             Self::Owned(_) => "owned",
+            Self::Loss(_) => "loss",
         }
     }
 }

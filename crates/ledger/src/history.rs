@@ -6,6 +6,7 @@ pub(super) use self::finished::FinishedReplays;
 use super::archive::{BlockId, Checkpoint};
 use super::entry::{Claim, LedgerEntry};
 use super::replay_history::{ReplayHistory, StartedReplay, merged};
+use crate::Loss;
 use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::PartitionSets;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +17,8 @@ use std::sync::Arc;
 pub struct History {
     /// The latest claim. Within one installation, the claim with the highest term wins.
     pub claim: Option<Claim>,
+    /// The latest loss of an earlier ledger.
+    pub loss: Option<Loss>,
     /// The number of entries read, including superseded ones.
     pub entries: usize,
     /// The position of the latest claim among the entries. Its owner has recovered every send that began before it.
@@ -38,6 +41,8 @@ impl History {
         } else if let LedgerEntry::Claim(claim) = entry {
             self.claim_position = self.entries;
             self.claim = Some(winning_claim(self.claim.take(), claim));
+        } else if let LedgerEntry::Loss(loss) = entry {
+            self.loss = Some(loss);
         }
     }
 
@@ -52,10 +57,13 @@ impl History {
     }
 
     /// Returns whether the replay was archived. One with an interrupted batch is not, because the state of its messages depends on
-    /// earlier replays, and each block is indexed on its own.
+    /// earlier replays, and each block is indexed on its own. Neither is one with unsettled messages.
     fn archive(&mut self, replay: &ReplayHistory) -> bool {
         let Some(start) = &replay.start else { return false };
-        replay.end.is_some() && replay.uncertain.is_empty() && Arc::make_mut(&mut self.finished).add(start, replay)
+        replay.end.is_some()
+            && replay.uncertain.is_empty()
+            && replay.unsettled().is_empty()
+            && Arc::make_mut(&mut self.finished).add(start, replay)
     }
 
     /// Returns true if the topic was never claimed and has no replays.
@@ -133,6 +141,28 @@ impl History {
     /// Returns the dead letters that unfinished replays of `group` intended to send, and are not known to have sent.
     pub fn unsent(&self, group: &str) -> PartitionSets {
         self.unresolved(group, |_| true)
+    }
+
+    /// Returns the dead letters that replays of `group` closed by sending them, and that have no verdict yet. A message that a user
+    /// has dismissed since needs none.
+    pub fn unsettled(&self, group: &str) -> PartitionSets {
+        let mut all = PartitionSets::new();
+        for replay in self.unsettled_replays(group) {
+            let mut unsettled = replay.unsettled();
+            for other in self.candidates_for(&unsettled) {
+                if other.start_position > replay.start_position {
+                    unsettled.subtract(&other.dismissed());
+                }
+            }
+            all.add(&unsettled);
+        }
+        all
+    }
+
+    /// Returns the replays of `group` whose messages still need a watch.
+    pub fn unsettled_replays(&self, group: &str) -> impl Iterator<Item = StartedReplay> {
+        self.recent_and(std::iter::empty())
+            .filter(move |replay| replay.is_for_group(group) && !replay.unsettled().is_empty())
     }
 
     fn unresolved(&self, group: &str, include: impl Fn(&ReplayHistory) -> bool) -> PartitionSets {

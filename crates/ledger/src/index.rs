@@ -22,6 +22,10 @@ pub enum ActionKind {
     Expired,
     /// The group's offsets passed the replayed record without showing that a consumer received it.
     Skipped,
+    /// A new dead letter may or may not be that of the replayed record.
+    Ambiguous,
+    /// The replayed record failed where no queue shows it, so the dead letter that was sent is open again.
+    Reopened,
 }
 
 /// What one replay did with some messages.
@@ -33,10 +37,12 @@ pub struct Action {
     pub at: i64,
     /// The replay's position in the ledger, then the action's position within the replay.
     pub order: (usize, u8),
+    /// How often the message has returned if the action reopened it, and otherwise 0.
+    pub returns: u32,
 }
 
 /// What one group's replays dismissed, or sent to one target. Sending messages to another topic doesn't count as replaying them
-/// to their source.
+/// to their source, unless the group itself settles them there.
 ///
 /// Archived replays are indexed one block at a time, when a lookup needs them.
 #[derive(Debug, Default)]
@@ -67,6 +73,11 @@ impl ReplayIndex {
     pub fn of_dead_letter(&self, partition: i32, offset: i64) -> Option<Action> {
         let recent = self.recent.of_dead_letter(partition, offset).next().cloned();
         latest(recent.into_iter().chain(self.archived_action(partition, offset, usize::MAX)))
+    }
+
+    /// Returns how often the message of this dead letter has returned if it was reopened, and otherwise 0.
+    pub fn returns_of_reopened(&self, partition: i32, offset: i64) -> u32 {
+        self.of_dead_letter(partition, offset).map_or(0, |action| action.returns)
     }
 
     /// Returns the latest action on the message of this record. Without a topic ID, a position identifies no message.

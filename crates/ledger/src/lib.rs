@@ -46,8 +46,8 @@ pub use archive::Checkpoint;
 pub use cache::HistoryCache;
 pub use codec::{DecodeError, VERSION};
 pub use entry::{
-    Claim, Destination, Dismissal, Dismissed, Edit, End, Intent, IntentTarget, Invalidation, LedgerEntry, Outcome,
-    Owned, Release, Settled, Start, Uncertain, Unconfirmed, WatchStart,
+    Claim, Destination, Dismissal, Dismissed, Edit, End, Intent, IntentTarget, Invalidation, LedgerEntry, Loss,
+    Outcome, Owned, Release, Settled, Start, Uncertain, Unconfirmed, WatchStart,
 };
 pub use error::LedgerError;
 pub use history::History;

@@ -11,6 +11,7 @@ use super::moves::Move;
 use super::position::{PartitionMap, Position, PositionSet};
 use super::replay_ref::ReplayRef;
 use redrive_kafka::offset_set::OffsetSet;
+use redrive_kafka::offset_set::PartitionSets;
 use redrive_kafka::{Coordinates, TopicId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,6 +32,8 @@ struct State {
     by_target: PartitionMap<Arc<BlockMap>>,
     /// The number of moves added, which shows whether anything has changed.
     revision: u64,
+    /// The dead letters that each replay reopened, by UID.
+    reopened: Arc<BTreeMap<String, PartitionSets>>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -72,7 +75,7 @@ impl Link {
 
 impl Lineage {
     /// The kinds of entry that [`Self::add`] uses.
-    pub(super) const KINDS: [&str; 4] = ["start", "outcome", "uncertain", "end"];
+    pub(super) const KINDS: [&str; 5] = ["start", "outcome", "uncertain", "unconfirmed", "end"];
 
     pub fn add(&mut self, dlq: TopicId, entry: &LedgerEntry) {
         self.blocks = BlockCache::default();
@@ -84,6 +87,9 @@ impl Lineage {
             }
             LedgerEntry::Outcome(outcome) => state.add_moves(&outcome.uid, &outcome.moves, true),
             LedgerEntry::Uncertain(uncertain) => state.add_moves(&uncertain.uid, &uncertain.moves, false),
+            LedgerEntry::Unconfirmed(entry) if !entry.reopened.is_empty() => {
+                Arc::make_mut(&mut state.reopened).insert(entry.uid.clone(), entry.reopened.clone());
+            }
             LedgerEntry::End(end) => state.archive(&end.uid),
             _ => {}
         }
@@ -96,6 +102,12 @@ impl Lineage {
     /// Returns `None` unless a replay wrote the record. Records of aborted transactions count, because they can fail too.
     pub fn link(&self, record: Position<'_>) -> Option<Link> {
         self.link_in(self.state.by_target.get(record.partition())?, record)
+    }
+
+    /// Returns whether the record failed, and the queue that replayed it has taken the message back.
+    pub fn is_reopened(&self, link: &Link) -> bool {
+        let Some(reopened) = self.state.reopened.get(&link.replay.uid) else { return false };
+        link.dead_letter().is_some_and(|(partition, offset)| reopened.contains(partition, offset))
     }
 
     /// Returns the replayed records at these coordinates, in every topic that has had the name.

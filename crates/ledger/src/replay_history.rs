@@ -61,7 +61,7 @@ impl ReplayHistory {
 
     pub(super) fn add(&mut self, entry: LedgerEntry, position: usize) {
         match entry {
-            LedgerEntry::Claim(_) | LedgerEntry::Owned(_) => {}
+            LedgerEntry::Claim(_) | LedgerEntry::Owned(_) | LedgerEntry::Loss(_) => {}
             LedgerEntry::Start(start) => self.add_start(start, position),
             LedgerEntry::Intent(intent) => self.add_intent(intent, position),
             LedgerEntry::Outcome(outcome) => self.add_outcome(outcome, position),
@@ -156,6 +156,40 @@ impl ReplayHistory {
         sent
     }
 
+    /// Returns the dead letters that the replay closed by sending them, and that have no verdict yet. While it runs, the ledger
+    /// learns of verdicts once for each step.
+    pub fn unsettled(&self) -> PartitionSets {
+        if !self.start.as_ref().is_some_and(|start| start.tracks_settlement && start.closes_messages()) {
+            return PartitionSets::new();
+        }
+        let mut unsettled = match &self.end {
+            Some(end) => end.unsettled.clone(),
+            None => self.sent_since_checkpoint(),
+        };
+        if let Some(entry) = &self.unconfirmed {
+            for judged in [&entry.expired, &entry.skipped, &entry.reopened, &entry.resolved] {
+                unsettled.subtract(judged);
+            }
+        }
+        unsettled
+    }
+
+    fn sent_since_checkpoint(&self) -> PartitionSets {
+        let checkpoint = self.intent.as_ref().and_then(|intent| intent.settled.as_ref());
+        let first_batch = checkpoint.map_or(0, |settled| settled.batches);
+        let mut sent = PartitionSets::new();
+        for outcome in self.outcomes.iter().filter(|outcome| outcome.batch >= first_batch) {
+            outcome.moves.iter().for_each(|sent_move| add_move(&mut sent, sent_move));
+        }
+        sent
+    }
+
+    /// Returns whether a move counts as a replay to `topic`. `None` means its source topic, which any topic of the group stands for.
+    pub(super) fn counts_for(&self, sent: &Move, topic: Option<&str>) -> bool {
+        let is_source = topic.is_none_or(|topic| topic == sent.source.topic);
+        sent.is_to(topic) || (is_source && self.start.as_ref().is_some_and(Start::is_settled_by_own_group))
+    }
+
     /// Returns the dead letters whose records only `read_uncommitted` consumers may have seen.
     pub fn uncertain_offsets(&self) -> PartitionSets {
         let mut uncertain = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
@@ -163,16 +197,20 @@ impl ReplayHistory {
         uncertain
     }
 
-    /// Returns the dead letters that were sent to `topic` or are uncertain there. `None` means their source topics.
+    /// Returns the dead letters that were sent to `topic` or are uncertain there, and were not reopened.
+    /// `None` means their source topics.
     pub fn sent_or_uncertain_to(&self, topic: Option<&str>) -> PartitionSets {
         let mut handled = PartitionSets::new();
         if self.start.as_ref().is_none_or(|start| may_have_sent_to(start, topic)) {
             handled = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
         }
         for (sent_move, ..) in self.sent_moves().chain(self.uncertain_moves()) {
-            if sent_move.is_to(topic) {
+            if self.counts_for(sent_move, topic) {
                 add_move(&mut handled, sent_move);
             }
+        }
+        if let Some(entry) = &self.unconfirmed {
+            handled.subtract(&entry.reopened);
         }
         handled
     }
@@ -228,6 +266,6 @@ pub(super) fn may_have_sent_to(start: &Start, topic: Option<&str>) -> bool {
         (Some(destination), Some(topic)) => destination == topic,
         (None, None) => true,
         (None, Some(topic)) => start.topics.contains_key(topic),
-        (Some(_), None) => !start.destination.is_elsewhere,
+        (Some(_), None) => start.closes_messages(),
     }
 }

@@ -10,8 +10,9 @@ use redrive_kafka::settings::Settings;
 use redrive_kafka::{Coordinates, Isolation, Span, TopicId};
 use std::collections::{BTreeMap, HashMap};
 
-/// The kinds of entry that can close or reopen a message, and `owned`.
-const KINDS: [&str; 6] = ["start", "outcome", "uncertain", "unconfirmed", "dismissed", "owned"];
+/// The kinds of entry that can close, settle or reopen a message, and `owned`.
+const KINDS: [&str; 9] =
+    ["start", "intent", "outcome", "uncertain", "unconfirmed", "dismissed", "end", "loss", "owned"];
 
 #[derive(Clone, Debug, Default)]
 pub struct LedgerSummary {
@@ -66,6 +67,8 @@ impl LedgerSummary {
                 let entry = codec::decode_kinds(&KINDS, record.key.as_deref(), record.value.as_deref());
                 match entry.map_err(|source| LedgerError::DecodeFailed { at: position(), source })? {
                     Some((dlq, LedgerEntry::Owned(owned))) => self.set_owned(dlq, owned),
+                    // An outcome follows such an intent.
+                    Some((_, LedgerEntry::Intent(intent))) if !intent.dlq_offsets.is_empty() => {}
                     Some((dlq, _)) => {
                         self.revisions.insert(dlq, record.offset + 1);
                     }

@@ -165,8 +165,8 @@ fn invalid_record_names_the_cause() {
     assert!(matches!(codec::decode(DLQ, None, Some(b"{}")), Err(DecodeError::InvalidKey(_))));
     assert!(matches!(codec::decode(DLQ, Some(key.as_bytes()), None), Err(DecodeError::MissingValue)));
     assert!(matches!(decode(&format!("{DLQ}/start/u"), &valid), Err(DecodeError::KeyMismatch { .. })));
-    let newer = valid.replace("\"v\":1", "\"v\":3");
-    assert!(matches!(decode(&key, &newer), Err(DecodeError::UnsupportedVersion { found: 3 })));
+    let newer = valid.replace("\"v\":1", "\"v\":4");
+    assert!(matches!(decode(&key, &newer), Err(DecodeError::UnsupportedVersion { found: 4 })));
     let other = valid.replace("\"claim\",", "\"future\",");
     assert!(matches!(decode(&key, &other), Err(DecodeError::UnknownKind(kind)) if kind == "future"));
     assert!(matches!(decode(&key, "{\"v\":1,\"kind\":\"claim\",\"entry\":{}}"), Err(DecodeError::InvalidValue(_))));
@@ -320,7 +320,13 @@ fn finished_replay_merges_its_outcomes() {
 #[test]
 fn index_reports_the_latest_action() {
     use ActionKind::{Expired, Interrupted, Sent, Skipped};
-    let unconfirmed = Unconfirmed { uid: "z".into(), expired: sets(0, "2"), skipped: sets(0, "0,3"), at: 9 };
+    let unconfirmed = Unconfirmed {
+        uid: "z".into(),
+        expired: sets(0, "2"),
+        skipped: sets(0, "0,3"),
+        at: 9,
+        ..Unconfirmed::default()
+    };
     let moves = vec![ordered(&[1, 4], "12,14", "201-202")];
     let history = history(vec![
         LedgerEntry::Start(start("z", "g")),
@@ -459,8 +465,9 @@ fn any_entry() -> impl Strategy<Value = LedgerEntry> {
             LedgerEntry::End(End { uid, reason, message, counts, at, ..End::default() })
         },
     );
-    let unconfirmed = (text(), any_sets(), any_sets())
-        .prop_map(|(uid, expired, skipped)| LedgerEntry::Unconfirmed(Unconfirmed { uid, expired, skipped, at: 3 }));
+    let unconfirmed = (text(), any_sets(), any_sets()).prop_map(|(uid, expired, skipped)| {
+        LedgerEntry::Unconfirmed(Unconfirmed { uid, expired, skipped, at: 3, ..Unconfirmed::default() })
+    });
     prop_oneof![claim, start, intent, outcome, uncertain, unconfirmed, dismissed, release, end]
 }
 

@@ -12,8 +12,10 @@ use super::settle::sampler::SettlingGroup;
 use crate::api::RetryTopic;
 use crate::kafka::TopicId;
 use crate::leadership::Leadership;
+use crate::ledger::ReplayIndex;
 use crate::ledger::{Lineage, Start};
 use crate::queue::corrections::Corrections;
+use crate::queue::directory::Directory;
 use crate::queue::handle::QueueHandle;
 use crate::queue::settlement::CommitRule;
 use crate::scan::edit::Editor;
@@ -55,6 +57,9 @@ pub struct Job {
     pub include_replayed: bool,
     /// The records that earlier replays wrote, to find the origin of a returned message.
     pub lineage: Arc<Lineage>,
+    /// What earlier replays did, to continue the attempts of a reopened message.
+    pub earlier: Arc<ReplayIndex>,
+    pub directory: Arc<dyn Directory>,
 }
 
 impl Job {

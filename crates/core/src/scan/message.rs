@@ -20,7 +20,8 @@ pub enum State {
     Unconfirmed(UnconfirmedCause),
     Sent,
     Dismissed,
-    /// A replay found that another dead letter stands for the same message, which has been handled since.
+    /// A replay found that another dead letter stands for the same message. That one has been handled since, or is in
+    /// another queue of the group.
     Duplicate,
     /// The offset holds no record. A lock that times out on a transaction marker produces such a dead letter.
     NotAMessage,
@@ -44,6 +45,8 @@ pub struct Facts {
     pub last_action: Option<ActionKind>,
     /// The record that failed was written by that action or a later replay.
     pub has_returned_since: bool,
+    /// Another queue of the group replayed the record that failed, and has taken the message back.
+    pub is_open_elsewhere: bool,
     /// The source offset is within the log and was never a record.
     pub is_marker: bool,
     /// It would look like this if it were a marker that retention has deleted.
@@ -62,9 +65,13 @@ pub fn classify(facts: Facts) -> State {
         return State::InDoubt;
     }
     if let Some(action) = facts.last_action
+        && action != ActionKind::Reopened
         && !facts.has_returned_since
     {
         return state_after(action);
+    }
+    if facts.is_open_elsewhere {
+        return State::Duplicate;
     }
     if facts.is_marker || (facts.may_be_marker && facts.was_redundant) {
         return State::NotAMessage;
@@ -86,6 +93,8 @@ pub fn state_after(action: ActionKind) -> State {
         ActionKind::Interrupted => State::Unconfirmed(UnconfirmedCause::Interrupted),
         ActionKind::Expired => State::Unconfirmed(UnconfirmedCause::Expired),
         ActionKind::Skipped => State::Unconfirmed(UnconfirmedCause::Skipped),
+        ActionKind::Ambiguous => State::Unconfirmed(UnconfirmedCause::Ambiguous),
+        ActionKind::Reopened => State::Pending,
     }
 }
 
@@ -151,7 +160,18 @@ impl Message {
     }
 
     pub fn returns(&self) -> u32 {
-        self.replayed.as_ref().map_or(0, |replayed| replayed.returns)
+        let returns = self.replayed.as_ref().map_or(0, |replayed| replayed.returns);
+        self.reopened_by().map_or(returns, |action| action.returns.max(returns))
+    }
+
+    /// Set if the message last failed where no queue shows it, so that this dead letter stands for it again.
+    pub fn reopened_by(&self) -> Option<&Action> {
+        self.action.as_ref().filter(|action| action.kind == ActionKind::Reopened)
+    }
+
+    /// The time of the dead letter or, if it was reopened, that of its replay.
+    pub fn last_failed_at(&self) -> Millis {
+        self.reopened_by().map_or(self.dead_letter.timestamp, |action| action.at)
     }
 
     /// The replay of this group that the message returned from.

@@ -45,7 +45,9 @@ impl Actions {
     fn add(&mut self, offsets: &OffsetSet, action: &Action) {
         self.all.union_with(offsets);
         match self.list.last_mut() {
-            Some((earlier, last)) if last.order == action.order => earlier.union_with(offsets),
+            Some((earlier, last)) if (last.order, last.returns) == (action.order, action.returns) => {
+                earlier.union_with(offsets)
+            }
             _ => self.list.push((offsets.clone(), action.clone())),
         }
     }
@@ -80,11 +82,18 @@ impl ActionTable {
         self.redundant.add(&start.redundant);
         let replay_ref = Arc::new(ReplayRef::new(scope.dlq, start));
         let at = replay.last_action_time().unwrap_or(start.at);
-        let action = |kind| Action { kind, replay: replay_ref.clone(), at, order: (replay.start_position, kind as u8) };
+        let action = |kind| Action {
+            kind,
+            replay: replay_ref.clone(),
+            at,
+            order: (replay.start_position, kind as u8),
+            returns: 0,
+        };
         // A dead letter without coordinates is its own source, and its message is replayed once any topic of the group has it.
         let reaches_group = start.destination.topic.is_some() && !start.destination.is_elsewhere;
-        let counts =
-            |sent: &Move| sent.is_to(target) || (reaches_group && sent.source.topic == start.dead_letter_topic);
+        let counts = |sent: &Move| {
+            replay.counts_for(sent, target) || (reaches_group && sent.source.topic == start.dead_letter_topic)
+        };
         let sent = || replay.sent_moves().map(|(sent, ..)| sent).filter(|sent| counts(sent));
 
         sent().for_each(|sent| self.add_move(sent, &action(ActionKind::Sent)));
@@ -102,6 +111,11 @@ impl ActionTable {
         if let Some(unconfirmed) = &replay.unconfirmed {
             sent().for_each(|sent| self.add_part(sent, &unconfirmed.expired, &action(ActionKind::Expired)));
             sent().for_each(|sent| self.add_part(sent, &unconfirmed.skipped, &action(ActionKind::Skipped)));
+            sent().for_each(|sent| self.add_part(sent, &unconfirmed.ambiguous, &action(ActionKind::Ambiguous)));
+            for (sent, ..) in replay.sent_moves().chain(replay.uncertain_moves()).filter(|(sent, ..)| counts(sent)) {
+                let reopened = Action { returns: sent.attempt, ..action(ActionKind::Reopened) };
+                self.add_part(sent, &unconfirmed.reopened, &reopened);
+            }
         }
     }
 

@@ -9,6 +9,7 @@ use crate::controllers::replay::status::state::{has_started, reason_of};
 use crate::kafka::TopicId;
 use crate::kafka::admin::AdminError;
 use crate::kafka::offset_set::PartitionSets;
+use crate::ledger::ReplayIndex;
 use crate::ledger::{Destination, History, Ledger, Lineage, Start};
 use kube::ResourceExt;
 use redrive_core::engine::accounting::Account;
@@ -193,6 +194,8 @@ fn job(
     Job {
         prior_progress: recorded_progress(history, &start),
         editor: edit::for_job(context, queue, queue_handle.dead_letter_topic_id, spec, &start),
+        earlier: Arc::new(ReplayIndex::new(history, queue_handle.dead_letter_topic_id, &queue.group, None)),
+        directory: Arc::new(context.queues.clone()),
         queue: queue_handle,
         leadership: context.leadership.clone(),
         corrections: context.corrections.clone(),

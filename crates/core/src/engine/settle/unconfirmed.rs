@@ -67,7 +67,7 @@ impl UnconfirmedMessages {
 
     pub fn to_entry(&self, uid: &str) -> LedgerEntry {
         let Self { expired, skipped } = self.clone();
-        LedgerEntry::Unconfirmed(Unconfirmed { uid: uid.into(), expired, skipped, at: now() })
+        LedgerEntry::Unconfirmed(Unconfirmed { uid: uid.into(), expired, skipped, at: now(), ..Unconfirmed::default() })
     }
 }
 

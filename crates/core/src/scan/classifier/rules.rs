@@ -100,6 +100,7 @@ impl<'a> Rules<'a> {
             is_in_doubt: index.is_in_doubt(partition, offset),
             last_action: action.as_ref().map(|action| action.kind),
             has_returned_since: action.as_ref().is_some_and(|action| self.has_returned_since(message, action)),
+            is_open_elsewhere: self.is_open_elsewhere(message),
             is_marker: self.is_marker(message, originals, fetch),
             may_be_marker: may_be_marker(message),
             // A duplicate of an unconfirmed message must stay open, because it may outlive the message's other dead letter.
@@ -144,6 +145,9 @@ impl<'a> Rules<'a> {
 
     /// Whether the record that failed may have been written by the replay with this UID, even in a topic that is gone.
     pub fn may_have_returned_from(&self, message: &Message, uid: &str) -> bool {
+        if let Some(action) = message.reopened_by() {
+            return action.replay.uid == uid;
+        }
         if !message.source_id.is_nil() {
             return message.replayed.as_ref().is_some_and(|replayed| replayed.replay.uid == uid);
         }
@@ -276,8 +280,20 @@ impl<'a> Rules<'a> {
     fn has_returned_since(&self, message: &Message, action: &Action) -> bool {
         let Some(replay) = message.returned_from() else { return false };
         let is_on_target = self.target.is_none_or(|target| target == message.dead_letter.source.record().topic);
-        (is_on_target || state_after(action.kind) == State::Dismissed)
-            && self.past.index.is_at_or_after(&replay.uid, action)
+        let is_later = if replay.dlq_id == self.past.dlq_id {
+            self.past.index.is_at_or_after(&replay.uid, action)
+        } else {
+            // The entries of two dead-letter topics have no order, but a group runs one replay at a time.
+            let DeadLetter { partition, offset, .. } = message.dead_letter;
+            replay.started_at > action.replay.started_at && self.past.index.of_dead_letter(partition, offset).is_none()
+        };
+        (is_on_target || state_after(action.kind) == State::Dismissed) && is_later
+    }
+
+    fn is_open_elsewhere(&self, message: &Message) -> bool {
+        let lineage = &self.past.lineage;
+        message.returned_from().is_some_and(|replay| replay.dlq_id != self.past.dlq_id)
+            && lineage.link(message.source()).is_some_and(|link| lineage.is_reopened(&link))
     }
 
     /// Returns the latest action on a message at these coordinates, if the topic IDs can't tell whether it was this one.
