@@ -10,8 +10,10 @@ mod configs;
 mod error;
 mod lookups;
 mod offsets;
+mod probes;
 pub mod share_groups;
 mod topics;
+mod transactions;
 
 pub use acls::{Acl, AclOperation, AclPattern};
 pub(super) use append::ACKS_ALL;
@@ -22,6 +24,7 @@ pub use error::AdminError;
 pub use error::{required_acl, required_cluster_acl, shell_quote};
 pub use lookups::{Operations, Partition, Topic, TopicLookup};
 pub use offsets::{OffsetSpec, Position};
+pub use probes::{GroupVisibility, TransactionAccess};
 pub use topics::NewTopic;
 
 pub use super::connection::BrokerError;

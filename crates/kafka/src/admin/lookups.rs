@@ -88,6 +88,17 @@ impl Admin {
         self.topics_within(names, self.deadline()).await
     }
 
+    /// Lists all topics that the principal may describe, except Kafka's internal ones.
+    pub async fn topic_names(&self) -> Result<BTreeSet<String>, AdminError> {
+        let request = MetadataRequest::default().with_topics(None).with_allow_auto_topic_creation(false);
+        let topics = self.connection.request(Route::Any, &request, self.deadline()).await?.topics;
+        Ok(topics
+            .into_iter()
+            .filter(|topic| !topic.is_internal)
+            .filter_map(|topic| Some(topic.name?.to_string()))
+            .collect())
+    }
+
     /// Returns the IDs of the topics that exist and that the principal may describe.
     pub async fn topic_ids(&self, names: &BTreeSet<String>) -> Result<BTreeMap<String, TopicId>, AdminError> {
         let topics = self.topics(names).await?;

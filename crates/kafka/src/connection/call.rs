@@ -84,6 +84,7 @@ calls! {
     InitProducerId: InitProducerIdRequest => InitProducerIdResponse, from 2 to 4;
     AddPartitionsToTxn: AddPartitionsToTxnRequest => AddPartitionsToTxnResponse, from 3 to 3;
     EndTxn: EndTxnRequest => EndTxnResponse, from 3 to 4;
+    ListTransactions: ListTransactionsRequest => ListTransactionsResponse, from 0 to 0;
     ListOffsets: ListOffsetsRequest => ListOffsetsResponse, from 6, searches if searches_by_time;
     ListGroups: ListGroupsRequest => ListGroupsResponse, from 5;
     DescribeGroups: DescribeGroupsRequest => DescribeGroupsResponse, from 5;
