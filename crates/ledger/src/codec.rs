@@ -62,15 +62,18 @@ pub fn encode(entry: &LedgerEntry) -> Vec<u8> {
         LedgerEntry::End(end) => envelope(header, end),
         LedgerEntry::Owned(owned) => envelope(header, owned),
         LedgerEntry::Rewinds(rewinds) => envelope(header, rewinds),
+        LedgerEntry::Loss(loss) => envelope(header, loss),
     }
 }
 
 /// A reader of format 1 would pair reordered dead letters with the wrong records, count a tolerated return as settled, and
 /// resume an edited replay without its edit.
 fn version_of(entry: &LedgerEntry) -> u32 {
+    if needs_format_3(entry) {
+        return 3;
+    }
     let is_reordered = |moves: &[Move]| moves.iter().any(|sent| !sent.dlq_order.is_empty());
     let needs_format_2 = match entry {
-        LedgerEntry::Rewinds(_) => return 3,
         LedgerEntry::Outcome(outcome) => is_reordered(&outcome.moves),
         LedgerEntry::Uncertain(uncertain) => is_reordered(&uncertain.moves),
         LedgerEntry::Intent(intent) => intent.settled.as_ref().is_some_and(|settled| !settled.returned.is_empty()),
@@ -79,6 +82,16 @@ fn version_of(entry: &LedgerEntry) -> u32 {
         _ => false,
     };
     if needs_format_2 { 2 } else { 1 }
+}
+
+/// A reader of format 2 would take a reopened message for closed, and one that its group got through another topic for open.
+fn needs_format_3(entry: &LedgerEntry) -> bool {
+    match entry {
+        LedgerEntry::Start(start) => start.destination.is_elsewhere && start.is_settled_by_own_group(),
+        LedgerEntry::Unconfirmed(entry) => !entry.reopened.is_empty(),
+        LedgerEntry::Rewinds(_) | LedgerEntry::Loss(_) => true,
+        _ => false,
+    }
 }
 
 fn envelope<T: Serialize>((v, kind): (u32, &str), entry: &T) -> Vec<u8> {
@@ -169,6 +182,7 @@ fn decode_kind(kind: &str, value: &[u8]) -> Result<LedgerEntry, DecodeError> {
         "end" => LedgerEntry::End(body(value)?),
         "owned" => LedgerEntry::Owned(body(value)?),
         "rewinds" => LedgerEntry::Rewinds(body(value)?),
+        "loss" => LedgerEntry::Loss(body(value)?),
         _ => return Err(DecodeError::UnknownKind(kind.into())),
     })
 }

@@ -10,8 +10,9 @@ use redrive_kafka::settings::Settings;
 use redrive_kafka::{Coordinates, Isolation, Span, TopicId};
 use std::collections::{BTreeMap, HashMap};
 
-/// The kinds of entry that can close or reopen a message, and `owned`.
-const KINDS: [&str; 7] = ["start", "outcome", "uncertain", "unconfirmed", "dismissed", "rewinds", "owned"];
+/// The kinds of entry that can close, settle or reopen a message, and `owned`.
+const KINDS: [&str; 10] =
+    ["start", "intent", "outcome", "uncertain", "unconfirmed", "dismissed", "end", "loss", "rewinds", "owned"];
 
 #[derive(Clone, Debug, Default)]
 pub struct LedgerSummary {
@@ -73,6 +74,8 @@ impl LedgerSummary {
                 let entry = codec::decode_kinds(&KINDS, record.key.as_deref(), record.value.as_deref());
                 match entry.map_err(|source| LedgerError::DecodeFailed { at: position(), source })? {
                     Some((dlq, LedgerEntry::Owned(owned))) => self.set_owned(dlq, owned),
+                    // An outcome follows such an intent.
+                    Some((_, LedgerEntry::Intent(intent))) if !intent.dlq_offsets.is_empty() => {}
                     Some((dlq, entry)) => {
                         if let LedgerEntry::Outcome(outcome) = entry {
                             for sent in outcome.moves {

@@ -117,6 +117,7 @@ impl Redeliveries {
         let offset = sent.target_offsets.nth(sent.origins_or_sources().1.rank_of(origin.offset)?)?;
         let record = Coordinates::new(&sent.target.topic, sent.target.partition, offset);
         let has_failed_since = self.failed.contains(any_id(&record))
+            || message.returned_from().is_some_and(|own| own.started_at >= replay.started_at)
             || message.replayed.as_ref().is_some_and(|replayed| replayed.replay.started_at > replay.started_at);
         (!has_failed_since).then(|| Redelivery {
             cause: RedeliveryCause::Replayed,

@@ -4,6 +4,7 @@
 mod applications;
 mod edits;
 mod groups;
+mod history;
 mod messages;
 mod partitioning;
 mod positions;
