@@ -10,6 +10,7 @@ use super::settle::offsets::SettlingKind;
 use super::settle::returns::SentIndex;
 use super::settle::sampler::SettlingGroup;
 use crate::api::RetryTopic;
+use crate::evidence::need::Redeliveries;
 use crate::kafka::TopicId;
 use crate::leadership::Leadership;
 use crate::ledger::ReplayIndex;
@@ -19,6 +20,7 @@ use crate::queue::directory::Directory;
 use crate::queue::handle::QueueHandle;
 use crate::queue::settlement::CommitRule;
 use crate::scan::edit::Editor;
+use crate::scan::redeliveries::RedeliveryTracker;
 use crate::time::Millis;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -55,6 +57,9 @@ pub struct Job {
     /// Whether unsendable messages are skipped instead of failing the replay.
     pub skip_unsendable: bool,
     pub include_replayed: bool,
+    pub tracker: Arc<RedeliveryTracker>,
+    /// What the tracker knew when the messages were selected. It is empty for a new owner.
+    pub redeliveries: Arc<Redeliveries>,
     /// The records that earlier replays wrote, to find the origin of a returned message.
     pub lineage: Arc<Lineage>,
     /// What earlier replays did, to continue the attempts of a reopened message.

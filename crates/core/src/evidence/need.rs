@@ -8,8 +8,9 @@ pub mod rewinds;
 use crate::api::Time;
 use crate::api::dlq_query::RedeliveryCause;
 use crate::api::dlq_query::TopicHistory;
-use crate::kafka::admin::Reader;
+use crate::kafka::admin::share_groups::Reader;
 use crate::scan::select::misses::time;
+use crate::scan::selected::SelectedDeadLetter;
 use crate::time::Millis;
 
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
@@ -81,7 +82,24 @@ impl Redeliveries {
             let record = Coordinates::new(&source.topic, resent.source.0, resent.source.1);
             return Need::Unknown(Redelivery { cause: RedeliveryCause::Resent, record, replay: None });
         }
-        self.delivery(message).or_else(|| self.rewind(message)).map_or(Need::Yes, Need::Unknown)
+        let replays =
+            message.returned_from().into_iter().chain(message.replayed.as_ref().map(|replayed| &replayed.replay));
+        let last_sent_at = replays.map(|replay| replay.started_at).max();
+        let rewind = || self.rewind(message.source(), (dead_letter.partition, dead_letter.offset));
+        self.delivery(message.identity(), last_sent_at).or_else(rewind).map_or(Need::Yes, Need::Unknown)
+    }
+
+    /// Whether evidence against a selected message has turned up since `earlier`, with which it was selected.
+    pub fn has_new_evidence(&self, earlier: &Self, selected: &SelectedDeadLetter) -> bool {
+        let source = selected.source.record();
+        let has_evidence = |known: &Self| {
+            known.resent.contains_key(source)
+                || known.delivery(selected.origin(), None).is_some()
+                || known
+                    .rewind(Position::new(source, selected.source_id), (selected.partition, selected.offset))
+                    .is_some()
+        };
+        self.revision > 0 && has_evidence(self) && !has_evidence(earlier)
     }
 
     /// Whether the answer depends on the fingerprint of the dead letter's copy.
@@ -97,17 +115,19 @@ impl Redeliveries {
         self.failed.of_any_id(&at.topic, at.partition).find_map(|(_, offsets)| offsets.last())
     }
 
-    fn rewind(&self, message: &Message) -> Option<Redelivery> {
-        let dead_letter = &message.dead_letter;
-        let source = dead_letter.source.record();
-        let (rewind, failed_since) = self.rewinds.iter().rfind(|(rewind, _)| rewind.covers(message.source()))?;
-        (rewind.follows(dead_letter.partition, dead_letter.offset) && !failed_since.contains(any_id(source)))
-            .then(|| Redelivery { cause: RedeliveryCause::Rewound, record: source.clone(), replay: None })
+    fn rewind(&self, source: Position<'_>, (partition, offset): (i32, i64)) -> Option<Redelivery> {
+        let (rewind, failed_since) = self.rewinds.iter().rfind(|(rewind, _)| rewind.covers(source))?;
+        let record = Coordinates::new(source.topic, source.partition, source.offset);
+        (rewind.follows(partition, offset) && !failed_since.contains(any_id(&record))).then_some(Redelivery {
+            cause: RedeliveryCause::Rewound,
+            record,
+            replay: None,
+        })
     }
 
     /// Only the latest delivery counts, because a message that failed on that one is open whatever came before.
-    fn delivery(&self, message: &Message) -> Option<Redelivery> {
-        let origin = message.identity();
+    /// `last_sent_at` is the start of the replay whose record failed, if any.
+    fn delivery(&self, origin: Position<'_>, last_sent_at: Option<Millis>) -> Option<Redelivery> {
         if origin.id.is_nil() || !self.delivered_origins.contains(origin) {
             return None;
         }
@@ -116,9 +136,7 @@ impl Redeliveries {
             deliveries.rfind(|delivery| delivery.sent.origins_or_sources().1.contains(origin.offset))?;
         let offset = sent.target_offsets.nth(sent.origins_or_sources().1.rank_of(origin.offset)?)?;
         let record = Coordinates::new(&sent.target.topic, sent.target.partition, offset);
-        let has_failed_since = self.failed.contains(any_id(&record))
-            || message.returned_from().is_some_and(|own| own.started_at >= replay.started_at)
-            || message.replayed.as_ref().is_some_and(|replayed| replayed.replay.started_at > replay.started_at);
+        let has_failed_since = self.failed.contains(any_id(&record)) || last_sent_at >= Some(replay.started_at);
         (!has_failed_since).then(|| Redelivery {
             cause: RedeliveryCause::Replayed,
             record,
@@ -137,6 +155,12 @@ impl Redeliveries {
             let index = known.iter().position(|(known, _)| *known == rewind);
             self.rewinds.push((rewind, index.map(|index| known.swap_remove(index).1).unwrap_or_default()));
         }
+        self.revision += 1;
+    }
+
+    /// Applies a rewind before the dead letters after it have been read.
+    pub fn add_rewind(&mut self, rewind: Rewind) {
+        self.rewinds.push((rewind, PositionSet::default()));
         self.revision += 1;
     }
 

@@ -10,7 +10,8 @@ pub mod samples;
 pub use self::application::Application;
 pub use self::required_headers::RequiredHeaders;
 use crate::backlog::{Backlogs, OpenMessages};
-use crate::kafka::admin::ShareOffsets;
+use crate::evidence::need::Redeliveries;
+use crate::kafka::admin::share_groups::ShareOffsets;
 use crate::kafka::admin::{Admin, AdminError, BrokerError, Configs, Topic};
 use crate::kafka::config;
 use crate::kafka::share_groups::{GroupKind, Reader as GroupReader, ShareGroup};
@@ -67,6 +68,7 @@ pub struct PreviewObservation {
     pub ledger: Option<Ledger>,
     pub history: Arc<History>,
     pub lineage: Arc<Lineage>,
+    pub redeliveries: Arc<Redeliveries>,
     pub scan: ScanResult,
     /// `None` if the queue's open messages could not be counted in time.
     pub others: Option<OtherMessages>,
@@ -205,6 +207,7 @@ pub async fn observe(
         ledger,
         history: past.history,
         lineage: past.lineage,
+        redeliveries: past.redeliveries,
         scan,
         others,
         superseded,

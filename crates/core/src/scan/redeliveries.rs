@@ -11,7 +11,8 @@ use super::scope::ScanError;
 use super::topics::LogRange;
 use crate::evidence::need::Redeliveries;
 use crate::evidence::need::rewinds::RewindDetector;
-use crate::kafka::admin::{AdminError, ShareOffsets};
+use crate::kafka::admin::AdminError;
+use crate::kafka::admin::share_groups::ShareOffsets;
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::{Span, TopicId};
@@ -77,6 +78,8 @@ impl RedeliveryTracker {
         if let Some(rewind) = sample.and_then(|sample| detector.add(sample, commit_interval)) {
             tracing::info!(queue.group, offsets = ?rewind.offsets, "the group went back, and may receive failed messages again");
             self.seen.lock().add(&rewind);
+            // A running replay must not wait for the next count to learn of it.
+            Arc::make_mut(&mut self.latest.lock()).add_rewind(rewind);
         }
         Ok(passed)
     }

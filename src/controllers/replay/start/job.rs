@@ -19,6 +19,7 @@ use redrive_core::engine::settle::offsets::SettlingKind;
 use redrive_core::engine::settle::returns::SentIndex;
 use redrive_core::engine::settle::sampler::SettlingGroup;
 use redrive_core::engine::{Job, Route, TargetPartitions};
+use redrive_core::evidence::need::Redeliveries;
 use redrive_core::preview::observe::PreviewObservation;
 use redrive_core::preview::plan::{self, PreviewPlan};
 use redrive_core::queue::Queue;
@@ -76,6 +77,7 @@ pub async fn new_job(
         settling_group,
         policy: planned.policy,
         is_resumed: false,
+        redeliveries: observed.redeliveries.clone(),
         is_cancelled: false,
     };
     let queue_handle = queue.bind(ledger, observed.dead_letter_topic.id);
@@ -148,6 +150,7 @@ async fn resumed_inputs(
         settling_group,
         policy: plan::policy(&object.spec, configs.as_ref(), is_application),
         is_resumed: true,
+        redeliveries: Arc::default(),
         is_cancelled: reason_of(object) == Some(Reason::Cancelled),
     })
 }
@@ -160,6 +163,7 @@ struct JobInputs {
     settling_group: Option<SettlingGroup>,
     policy: Policy,
     is_resumed: bool,
+    redeliveries: Arc<Redeliveries>,
     is_cancelled: bool,
 }
 
@@ -196,6 +200,8 @@ fn job(
         editor: edit::for_job(context, queue, queue_handle.dead_letter_topic_id, spec, &start),
         earlier: Arc::new(ReplayIndex::new(history, queue_handle.dead_letter_topic_id, &queue.group, None)),
         directory: Arc::new(context.queues.clone()),
+        tracker: context.backlogs.tracker(queue, queue_handle.dead_letter_topic_id),
+        redeliveries: inputs.redeliveries,
         queue: queue_handle,
         leadership: context.leadership.clone(),
         corrections: context.corrections.clone(),

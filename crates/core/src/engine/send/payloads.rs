@@ -116,7 +116,6 @@ mod tests {
             dead_letter: Arc::new(dead_letter),
             claim: PositionClaim {
                 text_key: None,
-                key_hash: None,
                 timestamp: None,
                 embedded: embedded.map(|value| fingerprint(&record(value))),
                 is_exact: true,

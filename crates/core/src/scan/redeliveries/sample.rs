@@ -2,7 +2,8 @@
 
 use crate::evidence::need::Redeliveries;
 use crate::evidence::need::rewinds::{GroupSample, PartitionSample, Progress};
-use crate::kafka::admin::{Admin, AdminError, OffsetSpec, ShareOffset, ShareOffsets, Topic};
+use crate::kafka::admin::share_groups::{ShareOffset, ShareOffsets};
+use crate::kafka::admin::{Admin, AdminError, OffsetSpec, Topic};
 use crate::kafka::{Isolation, TopicPartition};
 use crate::queue::Queue;
 use crate::time::now;

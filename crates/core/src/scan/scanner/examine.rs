@@ -2,7 +2,6 @@
 
 use super::{Content, Scanner};
 use crate::api::text::MAX_TOPIC_NAME_BYTES;
-use crate::kafka::Coordinates;
 use crate::kafka::record::{Header, Record};
 use crate::queue::format::broker::MAX_CONTEXT_BYTES;
 use crate::scan::added_partitions::HashedKey;
