@@ -1,8 +1,8 @@
 //! The consumer group workload. An application writes its own dead letters, and a user replays them through a ConsumerGroupDLQ.
 
-mod consumer;
+pub mod consumer;
 mod faults;
-mod framework;
+pub mod framework;
 mod invariants;
 mod user;
 

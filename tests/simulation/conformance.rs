@@ -1,6 +1,7 @@
 //! Conformance tests that compare the Kafka model with a real broker. [`Pair`] fails a test wherever the two differ.
 
 mod admin;
+mod consumer_group;
 mod logs;
 mod pair;
 mod quotas;

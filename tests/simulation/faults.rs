@@ -1,6 +1,6 @@
 //! Fault injection. Any request that an operator sends to Kafka can trigger a fault, and writes do so most often.
 
-use super::kafka::wire::{Quota, api_key};
+use super::kafka::wire::{Quota, api_key, is_probe};
 use super::network::NetworkFault::{
     self, DelayedRequest, DelayedResponse, DuplicateResponse, HalfOpen, LostRequest, LostResponse, OrphanedRequest,
 };
@@ -77,7 +77,7 @@ impl<W: Workload> World<W> {
 
     pub fn maybe_inject_faults(&mut self, request: &mut Request) {
         let api = api_key(&request.frame);
-        let is_write = W::WRITE_APIS.contains(&api);
+        let is_write = W::WRITE_APIS.contains(&api) && !is_probe(&request.frame);
         self.faults.warmup_writes -= i64::from(is_write);
         let mut odds = self.faults.odds * if is_write { 1 } else { 15 };
         while self.faults.warmup_writes <= 0 && self.faults.remaining > 0 && self.rng.one_in(odds) {

@@ -4,6 +4,7 @@ pub mod configs;
 pub mod consumer_group;
 mod describe;
 mod fetch;
+pub mod headers;
 pub mod log;
 mod produce;
 pub mod share_group;
@@ -14,12 +15,13 @@ pub mod wire;
 use self::configs::Configs;
 use self::consumer_group::ConsumerGroup;
 use self::log::{Log, record};
-use self::share_group::ShareGroup;
+use self::share_group::{RecordPosition, ShareGroup};
 use self::transactions::Coordinator;
 use super::rng::Rng;
 use super::system::Millis;
 use bytes::Bytes;
 use kafka_protocol::ResponseError;
+use kafka_protocol::records::Record;
 use std::collections::BTreeMap;
 use uuid::Uuid;
 
@@ -69,6 +71,8 @@ pub struct Kafka {
     pub other_group: Option<ShareGroup>,
     /// A cluster with consumer groups has no share groups, like Kafka 3.9.
     pub consumer_groups: BTreeMap<String, ConsumerGroup>,
+    /// Each time that the consumer of [`GROUP`] processed a record successfully. This is for the oracle.
+    pub processed: Vec<(RecordPosition, Millis)>,
     pub group_configs: BTreeMap<String, Configs>,
     pub broker_configs: Configs,
     pub changes: Vec<Change>,
@@ -92,6 +96,7 @@ impl Kafka {
             group: ShareGroup::default(),
             other_group: None,
             consumer_groups: BTreeMap::new(),
+            processed: Vec::new(),
             group_configs: BTreeMap::new(),
             broker_configs: Configs::new(),
             changes: Vec::new(),
@@ -126,6 +131,12 @@ impl Kafka {
     /// Finds a topic, even if it was deleted.
     pub fn topic_by_id(&self, id: Uuid) -> &Topic {
         self.topics.values().chain(&self.deleted).find(|topic| topic.id == id).expect("the topic existed")
+    }
+
+    /// Finds a record, even if it was deleted.
+    pub fn record_at(&self, (topic, partition, offset): RecordPosition) -> &Record {
+        let mut records = self.topic_by_id(topic).partitions[partition].records();
+        records.find(|record| record.offset == offset).expect("the record existed")
     }
 
     pub fn was_recreated(&self, name: &str) -> bool {

@@ -1,6 +1,7 @@
 //! Deterministic simulation: runs the real controllers, engine and Kafka client against a model of Kafka, in simulated
 //! time. A seed determines the whole run. See docs/design/simulation.md.
 
+mod actors;
 mod api_server;
 mod applications;
 mod auto_replay;
@@ -18,6 +19,7 @@ mod schemas;
 mod system;
 mod world;
 
+use self::actors::{Actors, ConsumerGroups, ShareGroups};
 use self::applications::Applications;
 use self::auto_replay::AutoReplays;
 use self::queues::Queues;
@@ -25,6 +27,7 @@ use self::replays::Replays;
 use self::rng::Rng;
 use self::world::{Workload, World};
 use std::collections::BTreeMap;
+use std::mem::ManuallyDrop;
 use std::ops::Range;
 use std::process::{Command, exit};
 use std::sync::mpsc::{Receiver, sync_channel};
@@ -57,6 +60,16 @@ fn consumer_group_invariants_hold() {
     run_seeds::<Applications>();
 }
 
+#[test]
+fn share_group_actor_invariants_hold() {
+    run_seeds::<Actors<ShareGroups>>();
+}
+
+#[test]
+fn consumer_group_actor_invariants_hold() {
+    run_seeds::<Actors<ConsumerGroups>>();
+}
+
 fn run_seeds<W: Workload>() {
     run_if_child(W::run);
     let seeds = env::var("REDRIVE_SEEDS").map_or(W::DEFAULT_SEEDS, |seeds| parse_seeds(&seeds));
@@ -85,7 +98,8 @@ fn run_seeds<W: Workload>() {
         failed[0],
         W::TEST_NAME
     );
-    let expected = World::<W>::fault_names().chain(W::EXPECTED_OUTCOMES.iter().copied());
+    let expected =
+        World::<W>::fault_names().filter(|_| W::COVERS_ALL_FAULTS).chain(W::EXPECTED_OUTCOMES.iter().copied());
     let missed: Vec<_> = expected.filter(|name| !coverage.contains_key(*name)).collect();
     assert!(seeds != W::DEFAULT_SEEDS || missed.is_empty(), "no seed covered {missed:?}");
 }
@@ -93,10 +107,15 @@ fn run_seeds<W: Workload>() {
 /// A trace ends with a checksum of all Kafka traffic, so this test compares the traffic too.
 #[test]
 fn same_seed_gives_same_trace() {
-    let runs = (0..10).flat_map(|seed| [(Replays::TEST_NAME, seed), (Queues::TEST_NAME, seed)]);
-    for (test, seed) in
-        runs.chain((0..3).flat_map(|seed| [(AutoReplays::TEST_NAME, seed), (Applications::TEST_NAME, seed)]))
-    {
+    let seed_counts = [
+        (Replays::TEST_NAME, 10),
+        (Queues::TEST_NAME, 10),
+        (AutoReplays::TEST_NAME, 3),
+        (Applications::TEST_NAME, 3),
+        (Actors::<ShareGroups>::TEST_NAME, 4),
+        (Actors::<ConsumerGroups>::TEST_NAME, 4),
+    ];
+    for (test, seed) in seed_counts.into_iter().flat_map(|(test, count)| (0..count).map(move |seed| (test, seed))) {
         let trace = Run::in_child(test, seed).trace;
         assert!(trace.contains("checksum"), "{test}, seed {seed}: {trace}");
         assert_eq!(trace, Run::in_child(test, seed).trace, "{test}, seed {seed}");
@@ -146,7 +165,9 @@ fn run_if_child<W: Workload>(run: fn(Rng) -> World<W>) {
     }));
     // A new thread draws new hash map keys, which now come from the seed.
     let simulation = thread::Builder::new().stack_size(16 << 20).spawn(move || {
-        let network = run(Rng::new(seed)).network;
+        // The process is about to exit, and dropping the operators would be a noticeable part of a short run.
+        let world = ManuallyDrop::new(run(Rng::new(seed)));
+        let network = &world.network;
         system::trace(format!("{PASSED}; {} requests with checksum {:08x}", network.requests, network.checksum));
     });
     simulation.expect("the thread starts").join().expect("the panic hook exits the process");
@@ -164,9 +185,9 @@ fn parse_seeds(text: &str) -> Range<u64> {
     seeds
 }
 
-/// Extracts the name from a `FAULT` or `END` line of a trace.
+/// Extracts the name from a `FAULT`, `ACTOR` or `END` line of a trace.
 fn fault_or_outcome(line: &str) -> Option<&str> {
     let (_, event) = line.trim_start().split_once(' ')?;
-    let detail = event.strip_prefix(" FAULT ").or_else(|| event.strip_prefix(" END "))?;
+    let detail = [" FAULT ", " ACTOR ", " END "].iter().find_map(|marker| event.strip_prefix(marker))?;
     detail.split(" (").next()
 }

@@ -43,7 +43,7 @@ pub struct Operators {
     term: u64,
     /// When the lease can be taken.
     pub lease_expires_at: Millis,
-    config: Config,
+    pub config: Config,
     /// How often the controller refreshes the cached state of a connection.
     refresh_interval: Duration,
     controller: Controller,

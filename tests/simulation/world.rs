@@ -23,6 +23,8 @@ pub trait Workload: Sized + 'static {
     const EXPECTED_OUTCOMES: &[&str];
     /// The faults that this workload adds to the common ones.
     const FAULTS: &[Fault<Self>];
+    /// Whether the default seeds must inject every common fault.
+    const COVERS_ALL_FAULTS: bool = true;
     /// The requests that trigger most faults.
     const WRITE_APIS: &[ApiKey];
     /// The time step once nothing has been in flight for this long.

@@ -196,6 +196,17 @@ impl<K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Seria
         object
     }
 
+    /// Deletes all objects, whatever their finalizers, and returns them.
+    pub fn purge(&mut self) -> Vec<K> {
+        let objects: Vec<_> = self.objects.values().cloned().collect();
+        for mut object in objects.iter().cloned() {
+            object.meta_mut().finalizers = None;
+            object.meta_mut().deletion_timestamp = Some(time(now()));
+            self.store(object);
+        }
+        objects
+    }
+
     fn store(&mut self, mut object: K) -> String {
         object.meta_mut().resource_version = Some((self.watch_events.len() + 1).to_string());
         let json = serde_json::to_string(&object).expect("an object");

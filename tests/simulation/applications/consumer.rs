@@ -7,8 +7,9 @@ use crate::simulation::kafka::transactions::Producer;
 use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
 use crate::simulation::rng::Rng;
 use crate::simulation::system::{Millis, now, trace};
+use bytes::Bytes;
 use kafka_protocol::records::Record;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Above the IDs that the transaction coordinator gives to operators.
 const FIRST_PRODUCER_ID: i64 = 1_000_000;
@@ -27,6 +28,13 @@ pub struct Application {
     pub behavior: Behavior,
     /// The consumer of one stage stays in its group but finishes no record until this time.
     pub stuck: (usize, Millis),
+    /// The least time that a record takes.
+    pub pace: Millis,
+    /// The values that fail, whatever the behavior.
+    pub poison: BTreeSet<Bytes>,
+    /// Whether it has stopped committing, like a transactional listener after a failure.
+    pub withholds_commits: bool,
+    pub dead_letter_topic: &'static str,
     /// When each record of the source topic was first processed successfully, in any stage.
     pub accepted: BTreeMap<RecordPosition, Millis>,
     pub dead_letters: Vec<DeadLetter>,
@@ -62,7 +70,7 @@ enum Write {
 }
 
 impl Application {
-    /// Creates the application's topics and groups.
+    /// Creates the application's groups, and those of its topics that are missing.
     pub fn deploy(framework: Framework, kafka: &mut Kafka, mut rng: Rng) -> Self {
         let retries = if framework == Framework::SpringRetryTopics { rng.within(1..3) } else { 0 };
         let suffixes = [String::new()].into_iter().chain((0..retries).map(|index| format!("-retry-{index}")));
@@ -70,9 +78,17 @@ impl Application {
         let protocol = rng.pick(&[CLASSIC, CONSUMER]);
         let mut tasks = Vec::new();
         for (stage, (id, topic)) in stages.iter().enumerate() {
-            let partitions = rng.pick(&[1, 2]);
-            kafka.create_topic(topic, partitions);
-            let group = ConsumerGroup { protocol, topic: topic.clone(), is_empty: false, committed: BTreeMap::new() };
+            if !kafka.topics.contains_key(topic) {
+                kafka.create_topic(topic, rng.pick(&[1, 2]));
+            }
+            let partitions = kafka.topics[topic].partitions.len();
+            let group = ConsumerGroup {
+                protocol,
+                topic: topic.clone(),
+                is_empty: false,
+                restarts: 0,
+                committed: BTreeMap::new(),
+            };
             kafka.consumer_groups.insert(id.clone(), group);
             tasks.extend((0..partitions).map(|partition| Task { stage, partition, ..Task::default() }));
         }
@@ -87,6 +103,10 @@ impl Application {
             framework,
             behavior: Behavior::Fails,
             stuck: (0, 0),
+            pace: 0,
+            withholds_commits: false,
+            poison: BTreeSet::new(),
+            dead_letter_topic: DEAD_LETTERS,
             accepted: BTreeMap::new(),
             dead_letters: Vec::new(),
             commits: Vec::new(),
@@ -145,7 +165,9 @@ impl Application {
     fn next_record(&self, kafka: &Kafka, task: &Task) -> Option<Record> {
         let log = &kafka.topics[&self.stages[task.stage].1].partitions[task.partition];
         let offsets = task.finished.max(log.start)..log.end_for(self.read_committed);
-        let is_hidden = |record: &Record| record.control || (self.read_committed && log.is_aborted(record));
+        let is_hidden = |record: &Record| {
+            record.control || log.is_compacted(record) || (self.read_committed && log.is_aborted(record))
+        };
         log.records().find(|record| offsets.contains(&record.offset) && !is_hidden(record)).cloned()
     }
 
@@ -155,7 +177,8 @@ impl Application {
             return;
         };
         let is_slow = task.stage > 0 || self.behavior == Behavior::AcceptsSlowly;
-        let due = *task.due.get_or_insert_with(|| now() + self.rng.within(0..if is_slow { 2000 } else { 200 }));
+        let due =
+            *task.due.get_or_insert_with(|| now() + self.pace + self.rng.within(0..if is_slow { 2000 } else { 200 }));
         if now() < due || (self.stuck.0 == task.stage && now() < self.stuck.1) {
             return;
         }
@@ -164,11 +187,14 @@ impl Application {
         let topic = &self.stages[task.stage].1;
         let position = (kafka.topics[topic].id, task.partition, record.offset);
         let source = self.retried.get(&position).copied().unwrap_or(position);
-        let fails = self.behavior == Behavior::Fails || (self.behavior == Behavior::Flaky && self.rng.one_in(2));
+        let is_poison = record.value.as_ref().is_some_and(|value| self.poison.contains(value));
+        let fails =
+            is_poison || self.behavior == Behavior::Fails || (self.behavior == Behavior::Flaky && self.rng.one_in(2));
         let outcome = if fails { "fails" } else { "accepts" };
         trace(format!("the application {outcome} {topic}-{}@{}", task.partition, record.offset));
         if !fails {
             self.accepted.entry(source).or_insert(now());
+            kafka.processed.push((source, now()));
             return;
         }
         let record = self.framework.failure_record(&record, source);
@@ -181,7 +207,7 @@ impl Application {
     }
 
     fn commit(&mut self, kafka: &mut Kafka, task: &mut Task) {
-        if now() < task.next_commit || !kafka.is_up(kafka.coordinator) {
+        if self.withholds_commits || now() < task.next_commit || !kafka.is_up(kafka.coordinator) {
             return;
         }
         task.next_commit = now() + self.framework.commit_interval();
@@ -198,7 +224,7 @@ impl Application {
 
     /// Writes a record that failed in `stage` to the next retry topic, or after the last one to the dead-letter topic.
     fn write_failure(&mut self, kafka: &mut Kafka, stage: usize, source: RecordPosition, record: Record) {
-        let name = self.stages.get(stage + 1).map_or(DEAD_LETTERS, |(_, topic)| topic).to_owned();
+        let name = self.stages.get(stage + 1).map_or(self.dead_letter_topic, |(_, topic)| topic).to_owned();
         let topic = kafka.topics[&name].id;
         let value = record.value.clone();
         let logs = kafka.logs(&name);
@@ -214,7 +240,7 @@ impl Application {
             logs[partition].append_plain(record)
         };
         trace(format!("the application writes {SOURCE}-{}@{} to {name}-{partition}@{offset}", source.1, source.2));
-        if name == DEAD_LETTERS {
+        if name == self.dead_letter_topic {
             let location = (partition as i32, offset);
             self.dead_letters.push(DeadLetter {
                 topic,

@@ -28,7 +28,7 @@ impl World<Applications> {
     }
 
     fn stop_application(&mut self, duration: Millis) {
-        self.kafka.consumer_groups.values_mut().for_each(|group| group.is_empty = true);
+        self.kafka.consumer_groups.values_mut().for_each(|group| group.set_empty(true));
         // Without coordinates, a second dead letter of the same record would be a message of its own.
         if self.workload.application.framework.has_coordinates() {
             self.workload.application.rewind(&self.kafka);
@@ -36,7 +36,7 @@ impl World<Applications> {
         let duration = self.rng.pick(&[duration, 20_000]);
         self.schedule(duration, |world| {
             trace("the application is back");
-            world.kafka.consumer_groups.values_mut().for_each(|group| group.is_empty = false);
+            world.kafka.consumer_groups.values_mut().for_each(|group| group.set_empty(false));
         });
     }
 

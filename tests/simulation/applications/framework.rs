@@ -2,7 +2,7 @@
 
 use crate::simulation::kafka::share_group::RecordPosition;
 use crate::simulation::kafka::wire::text;
-use crate::simulation::kafka::{GROUP, SOURCE};
+use crate::simulation::kafka::{GROUP, SOURCE, headers};
 use crate::simulation::system::{EPOCH, Millis, now};
 use bytes::Bytes;
 use kafka_protocol::records::Record;
@@ -20,6 +20,10 @@ pub enum Framework {
     /// Connect's default, in which a dead letter is a plain copy.
     ConnectWithoutHeaders,
     Streams,
+    /// An application's own code that records the position, and drops the record's headers.
+    PositionOnly,
+    /// An application's own code that copies only the key and the value.
+    BareCopy,
 }
 
 use Framework::*;
@@ -27,6 +31,15 @@ use Framework::*;
 impl Framework {
     /// Returns the fields of the ConsumerGroupDLQ that describe the application.
     pub fn spec(self) -> Value {
+        if self.drops_headers() {
+            let mut custom = json!({"copy": "PayloadOnly", "commit": "AfterDeadLetter"});
+            if self.has_coordinates() {
+                for part in ["topic", "partition", "offset"] {
+                    custom[part] = json!({"header": format!("source-{part}")});
+                }
+            }
+            return json!({"format": "Custom", "custom": custom, "commitIntervalSeconds": 0});
+        }
         let format = if self == ConnectWithoutHeaders { Connect } else { self };
         json!({
             "format": format!("{format:?}"),
@@ -36,7 +49,7 @@ impl Framework {
     }
 
     pub fn commit_interval(self) -> Millis {
-        if self.is_spring() { 0 } else { COMMIT_INTERVAL_SECONDS * 1000 }
+        if self.is_spring() || self.drops_headers() { 0 } else { COMMIT_INTERVAL_SECONDS * 1000 }
     }
 
     /// Whether a record can be committed before its dead letter is written.
@@ -54,7 +67,11 @@ impl Framework {
     }
 
     pub fn has_coordinates(self) -> bool {
-        self != ConnectWithoutHeaders
+        !matches!(self, ConnectWithoutHeaders | BareCopy)
+    }
+
+    pub fn drops_headers(self) -> bool {
+        matches!(self, PositionOnly | BareCopy)
     }
 
     pub fn exception_header(self) -> Option<&'static str> {
@@ -63,30 +80,42 @@ impl Framework {
             SpringRetryTopics => Some("kafka_exception-fqcn"),
             SmallRye => Some("dead-letter-exception-class-name"),
             Connect => Some("__connect.errors.exception.class.name"),
-            ConnectWithoutHeaders => None,
+            ConnectWithoutHeaders | PositionOnly | BareCopy => None,
             Streams => Some("__streams.errors.exception"),
         }
     }
 
-    /// Builds the dead letter or retry record for a record that failed. It keeps the record's own headers.
+    /// Builds the dead letter or retry record for a record that failed.
     pub fn failure_record(self, failed: &Record, source: RecordPosition) -> Record {
         let mut record = crate::simulation::kafka::log::record(failed.value.clone(), now());
         record.timestamp = if self.commits_first() { failed.timestamp } else { EPOCH + now() };
-        record.headers = failed.headers.clone();
-        let exception = self.exception_header().map(|name| (name.to_owned(), Bytes::from("java.io.IOException")));
-        let headers = self.source_headers(source).into_iter().chain(exception);
-        record.headers.extend(headers.map(|(name, value)| (text(&name), Some(value))));
+        record.key = failed.key.clone();
+        if !self.drops_headers() {
+            record.headers = failed.headers.clone();
+        }
+        for (name, value) in self.source_headers(source, failed.timestamp) {
+            match self {
+                // A retry record already names the record that failed first.
+                SpringRetryTopics => {
+                    record.headers.entry(text(&name)).or_insert(Some(value));
+                }
+                SmallRye => headers::prepend(&mut record, &name, value),
+                _ => headers::append(&mut record, &name, value),
+            }
+        }
+        record.headers.extend(self.exception_header().map(|name| (text(name), Some("java.io.IOException".into()))));
         record
     }
 
-    fn source_headers(self, (_, partition, offset): RecordPosition) -> Vec<(String, Bytes)> {
+    fn source_headers(self, (_, partition, offset): RecordPosition, timestamp: i64) -> Vec<(String, Bytes)> {
         let prefix = match self {
             Spring => "kafka_dlt-original-",
             SpringRetryTopics => "kafka_original-",
             SmallRye => "dead-letter-",
             Connect => "__connect.errors.",
             Streams => "__streams.errors.",
-            ConnectWithoutHeaders => return Vec::new(),
+            PositionOnly => "source-",
+            ConnectWithoutHeaders | BareCopy => return Vec::new(),
         };
         let (partition, offset): (Vec<u8>, Vec<u8>) = if self.is_spring() {
             ((partition as i32).to_be_bytes().into(), offset.to_be_bytes().into())
@@ -99,6 +128,8 @@ impl Framework {
             (format!("{prefix}offset"), offset.into()),
         ];
         if self.is_spring() {
+            headers.push((format!("{prefix}timestamp"), timestamp.to_be_bytes().to_vec().into()));
+            headers.push((format!("{prefix}timestamp-type"), "CreateTime".into()));
             headers.push(("kafka_dlt-original-consumer-group".into(), GROUP.into()));
         }
         if self == SpringRetryTopics {

@@ -48,6 +48,36 @@ async fn start_offset_lags_by_one_state_write() -> BrokerResult<()> {
     Ok(())
 }
 
+#[tokio::test]
+async fn altered_start_offset_redelivers_or_skips() -> BrokerResult<()> {
+    let mut pair = Pair::new("model-rewind").await;
+    let clients = pair.real.clients();
+    let name = pair.name();
+    for _ in 0..3 {
+        pair.write_plain().await?;
+    }
+    pair.set_up_group(ConsumerBehavior::Rejects, false, true).await;
+    assert_eq!(pair.dead_letters().await, 3);
+
+    pair.model.group.set_empty(true);
+    clients.stop_share_consumer(&format!("{name}-0")).await;
+    let group = || clients.request("shareGroup", json!({"group": name}));
+    until("an empty group", group, |group| group["members"] == json!([])).await;
+    for offset in [0, 3, 1] {
+        pair.model.alter_share_offset(0, offset);
+        clients
+            .request("alterShareOffsets", json!({"group": name, "topic": name, "partition": 0, "offset": offset}))
+            .await;
+        let model = pair.model_offsets();
+        pair.until_real_offsets(|start, lag| (start, lag) == model).await;
+    }
+
+    pair.model.group.set_empty(false);
+    clients.start_share_consumer(&format!("{name}-1"), name, name, json!({"default": "REJECT"})).await;
+    assert_eq!(pair.dead_letters().await, 5);
+    Ok(())
+}
+
 /// Makes a group fail on one aborted and one committed record, and returns the number of dead letters.
 async fn dead_letters(
     name: &'static str,

@@ -8,6 +8,7 @@ use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
 };
 use kafka_protocol::messages::*;
+use kafka_protocol::protocol::{Encodable, StrBytes};
 use std::collections::BTreeMap;
 
 /// The group types of the classic protocol and of KIP-848.
@@ -19,30 +20,52 @@ pub struct ConsumerGroup {
     pub protocol: &'static str,
     pub topic: String,
     pub is_empty: bool,
+    /// Each restart gives the member a new ID.
+    pub restarts: u32,
     pub committed: BTreeMap<usize, i64>,
 }
 
 impl ConsumerGroup {
-    fn state(&self) -> &'static str {
+    pub fn set_empty(&mut self, is_empty: bool) {
+        self.restarts += u32::from(self.is_empty && !is_empty);
+        self.is_empty = is_empty;
+    }
+
+    fn member_id(&self) -> StrBytes {
+        text(&format!("member-{}", self.restarts))
+    }
+
+    pub(super) fn state(&self) -> &'static str {
         if self.is_empty { "Empty" } else { "Stable" }
     }
 
-    /// Encodes a ConsumerProtocolSubscription in version 0.
     fn subscription(&self) -> Bytes {
-        let version = 0;
-        let topic_count = 1;
-        let no_user_data = -1;
-        let mut out = Vec::new();
-        out.put_i16(version);
-        out.put_i32(topic_count);
-        out.put_i16(self.topic.len() as i16);
-        out.put_slice(self.topic.as_bytes());
-        out.put_i32(no_user_data);
-        out.into()
+        encode_with_version(&ConsumerProtocolSubscription::default().with_topics(vec![text(&self.topic)]))
+    }
+
+    fn assignment(&self, partitions: Vec<i32>) -> Bytes {
+        let topic = consumer_protocol_assignment::TopicPartition::default().with_topic(text(&self.topic).into());
+        encode_with_version(
+            &ConsumerProtocolAssignment::default().with_assigned_partitions(vec![topic.with_partitions(partitions)]),
+        )
     }
 }
 
+fn encode_with_version(message: &impl Encodable) -> Bytes {
+    let version = 0;
+    let mut out = Vec::new();
+    out.put_i16(version);
+    message.encode(&mut out, version).expect("the message encodes");
+    out.into()
+}
+
 impl Kafka {
+    pub fn alter_consumer_offset(&mut self, id: &str, partition: usize, offset: i64) {
+        let group = self.consumer_groups.get_mut(id).expect("the group");
+        assert!(group.is_empty, "Kafka alters only the offsets of an empty group");
+        group.committed.insert(partition, offset);
+    }
+
     pub(super) fn committed_offsets(&self, broker: i32, request: &OffsetFetchRequest) -> OffsetFetchResponse {
         let groups = request.groups.iter().map(|requested| {
             let mut response = OffsetFetchResponseGroup::default()
@@ -78,8 +101,13 @@ impl Kafka {
                 return response.with_group_state(text("Dead"));
             };
             if !group.is_empty {
-                let member = describe_groups_response::DescribedGroupMember::default().with_member_id(text("member"));
-                response.members.push(member.with_member_metadata(group.subscription()));
+                let member =
+                    describe_groups_response::DescribedGroupMember::default().with_member_id(group.member_id());
+                response.members.push(
+                    member
+                        .with_member_metadata(group.subscription())
+                        .with_member_assignment(group.assignment(self.partition_ids(&group.topic))),
+                );
             }
             response.with_protocol_type(text("consumer")).with_group_state(text(group.state()))
         });
@@ -100,7 +128,14 @@ impl Kafka {
                 .with_error_code(code(&group));
             let Ok(group) = group else { return response };
             if !group.is_empty {
-                let member = consumer_group_describe_response::Member::default().with_member_id(text("member"));
+                let member = consumer_group_describe_response::Member::default().with_member_id(group.member_id());
+                let assigned = consumer_group_describe_response::TopicPartitions::default()
+                    .with_topic_id(self.topics[&group.topic].id)
+                    .with_topic_name(text(&group.topic).into())
+                    .with_partitions(self.partition_ids(&group.topic));
+                let assignment =
+                    consumer_group_describe_response::Assignment::default().with_topic_partitions(vec![assigned]);
+                let member = member.with_assignment(assignment);
                 response.members.push(member.with_subscribed_topic_names(vec![text(&group.topic).into()]));
             }
             response.with_group_state(text(group.state()))

@@ -23,12 +23,15 @@ impl Kafka {
                 .with_host(text(host))
                 .with_port(i32::from(port) + id)
         };
-        let names = request.topics.iter().flatten().filter_map(|topic| topic.name.as_ref());
+        let names: Vec<TopicName> = match &request.topics {
+            Some(topics) => topics.iter().filter_map(|topic| topic.name.clone()).collect(),
+            None => self.topics.keys().map(|name| text(name).into()).collect(),
+        };
         MetadataResponse::default()
             .with_cluster_id(Some(text(CLUSTER)))
             .with_controller_id(self.live_brokers()[0].into())
             .with_brokers(self.live_brokers().into_iter().map(broker).collect())
-            .with_topics(names.map(|name| self.describe_topic(name).with_name(Some(name.clone()))).collect())
+            .with_topics(names.iter().map(|name| self.describe_topic(name).with_name(Some(name.clone()))).collect())
     }
 
     fn describe_topic(&self, name: &str) -> MetadataResponseTopic {
@@ -65,7 +68,9 @@ impl Kafka {
             list_groups_response::ListedGroup::default().with_group_id(text(id).into()).with_group_type(text(kind))
         };
         let share = self.group_ids().iter().map(|id| listed(id, "share"));
-        let consumer = self.consumer_groups.iter().map(|(id, group)| listed(id, group.protocol));
+        let consumer = self.consumer_groups.iter().map(|(id, group)| {
+            listed(id, group.protocol).with_protocol_type(text("consumer")).with_group_state(text(group.state()))
+        });
         ListGroupsResponse::default().with_groups(share.chain(consumer).collect())
     }
 
@@ -76,6 +81,10 @@ impl Kafka {
     ) -> ShareGroupDescribeResponse {
         self.group.times_described.update(|count| count + 1);
         let described = |id: &GroupId| {
+            if !self.group_ids().contains(&id.as_str()) {
+                let error = self.check_coordinator(broker).err().unwrap_or(ResponseError::GroupIdNotFound);
+                return DescribedGroup::default().with_group_id(id.clone()).with_error_code(error.code());
+            }
             let group = self.share_group(id);
             DescribedGroup::default()
                 .with_group_id(id.clone())
@@ -89,14 +98,14 @@ impl Kafka {
     /// A consumer that comes back is a new process, so it has a new member ID.
     fn member(&self, epoch: i32) -> Member {
         let assigned =
-            TopicPartitions::default().with_topic_name(text(SOURCE).into()).with_partitions(self.source_partitions());
+            TopicPartitions::default().with_topic_name(text(SOURCE).into()).with_partitions(self.partition_ids(SOURCE));
         Member::default()
             .with_member_id(text(&format!("member-{epoch}")))
             .with_assignment(Assignment::default().with_topic_partitions(vec![assigned]))
     }
 
-    fn source_partitions(&self) -> Vec<i32> {
-        (0..self.topics[SOURCE].partitions.len() as i32).collect()
+    pub(super) fn partition_ids(&self, topic: &str) -> Vec<i32> {
+        (0..self.topics[topic].partitions.len() as i32).collect()
     }
 
     /// Encodes a DescribeShareGroupOffsets response in version 1, which includes the lag.
@@ -107,10 +116,11 @@ impl Kafka {
         put_length(&mut out, request.groups.len());
         for group in &request.groups {
             let topics = match &group.topics {
+                _ if !self.group_ids().contains(&group.group_id.as_str()) => Vec::new(),
                 Some(topics) => {
                     topics.iter().map(|topic| (topic.topic_name.as_str(), topic.partitions.clone())).collect()
                 }
-                None => vec![(SOURCE, self.source_partitions())],
+                None => vec![(SOURCE, self.partition_ids(SOURCE))],
             };
             put_text(&mut out, &group.group_id);
             put_length(&mut out, topics.len());

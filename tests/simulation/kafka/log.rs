@@ -71,6 +71,10 @@ impl Log {
         self.aborted.iter().any(|(id, offsets)| *id == record.producer_id && offsets.contains(&record.offset))
     }
 
+    pub fn is_compacted(&self, record: &Record) -> bool {
+        self.batches.iter().any(|batch| batch.bytes.is_empty() && batch.offsets.contains(&record.offset))
+    }
+
     pub fn open_transaction(&self, producer: Producer) -> Option<usize> {
         let state = self.producers.get(&producer.id).filter(|state| state.epoch == producer.epoch)?;
         state.open.map(|(_, transaction)| transaction)
@@ -182,5 +186,6 @@ pub fn encode(records: &[Record]) -> Bytes {
     let mut bytes = BytesMut::new();
     let options = RecordEncodeOptions { version: 2, compression: Compression::None };
     RecordBatchEncoder::encode(&mut bytes, records, &options).expect("the records encode");
+    super::headers::restore_names(&mut bytes, records);
     bytes.freeze()
 }

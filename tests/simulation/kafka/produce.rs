@@ -37,8 +37,10 @@ impl Kafka {
         let topics = request.v3_and_below_topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|&index| {
                 let partition = TopicPartition::new(topic.name.as_str(), index);
-                let added = self
-                    .check_coordinator(broker)
+                // A broker checks the partition before it asks whether it is the coordinator.
+                let known = if index < 0 { Err(ResponseError::UnknownTopicOrPartition) } else { Ok(()) };
+                let added = known
+                    .and(self.check_coordinator(broker))
                     .and_then(|()| self.transactions.add(id, producer, partition, self.now));
                 AddPartitionsToTxnPartitionResult::default()
                     .with_partition_index(index)
@@ -122,8 +124,8 @@ impl Kafka {
 /// Formats the record keys for the trace, omitting the topic ID prefix of ledger keys.
 fn format_keys(partition: &TopicPartition, records: &[Record]) -> String {
     let prefix_length = if partition.topic == LEDGER { uuid::fmt::Hyphenated::LENGTH + 1 } else { 0 };
-    let keys = records
-        .iter()
-        .map(|record| String::from_utf8_lossy(&record.key.as_deref().unwrap_or_default()[prefix_length..]));
+    let keys = records.iter().map(|record| {
+        String::from_utf8_lossy(record.key.as_deref().unwrap_or_default().get(prefix_length..).unwrap_or_default())
+    });
     keys.collect::<Vec<_>>().join(", ")
 }

@@ -41,6 +41,10 @@ pub struct ShareGroup {
     /// The values that the consumer releases, whatever its behavior.
     pub poison: BTreeSet<Bytes>,
     pub is_empty: bool,
+    /// The consumer stays in its group but fetches nothing until this time.
+    pub stuck_until: Millis,
+    /// The least time between two records of a partition.
+    pub pace: Millis,
     pub epoch: i32,
     /// Whether some dead letters are written twice, as can happen after a broker crash.
     pub duplicates_dead_letters: bool,
@@ -77,6 +81,7 @@ impl fmt::Display for DeadLetter {
 #[derive(Default)]
 struct SharePartition {
     next: i64,
+    next_fetch_at: Millis,
     acquired: BTreeMap<i64, Delivery>,
     /// The start offset that the broker reports, which is one state write behind.
     reported_start: i64,
@@ -177,12 +182,20 @@ impl Kafka {
         let source = &self.topics[SOURCE];
         let mut skipped = Vec::new();
         for (partition, log) in source.partitions.iter().enumerate() {
-            let reset = SharePartition { next: log.end, acquired: BTreeMap::new(), reported_start: log.end };
+            let reset =
+                SharePartition { next: log.end, acquired: BTreeMap::new(), reported_start: log.end, next_fetch_at: 0 };
             let old = self.group.partitions.insert((source.id, partition), reset).unwrap_or_default();
             let offsets = old.acquired.into_keys().chain(old.next..log.end);
             skipped.extend(offsets.map(|offset| (source.id, partition, offset)));
         }
         skipped
+    }
+
+    /// Moves the group's start offset, which also forgets what it has acknowledged.
+    pub fn alter_share_offset(&mut self, partition: usize, offset: i64) {
+        assert!(self.group.is_empty, "Kafka alters only the offsets of an empty group");
+        let share = SharePartition { next: offset, reported_start: offset, ..SharePartition::default() };
+        self.group.partitions.insert((self.topics[SOURCE].id, partition), share);
     }
 
     fn dead_letter_topic(&self, group: &str) -> Option<String> {
@@ -213,7 +226,7 @@ impl Kafka {
 
     fn acquire(&mut self, group: &str, partition: usize, share: &mut SharePartition) {
         let log = &self.topics[SOURCE].partitions[partition];
-        let behavior = self.share_group(group).behavior;
+        let ShareGroup { behavior, stuck_until, pace, .. } = *self.share_group(group);
         if share.start() < log.start {
             share.acquired = share.acquired.split_off(&log.start);
             share.next = share.next.max(log.start);
@@ -225,14 +238,18 @@ impl Kafka {
         let read_committed = self.config(Resource::Group, group, ISOLATION) == Some("read_committed");
         let new = share.next..log.end_for(read_committed);
         for record in log.records().filter(|record| new.contains(&record.offset)) {
+            if self.now < stuck_until.max(share.next_fetch_at) {
+                break;
+            }
             // When a lock expires across a transaction marker, the marker becomes a dead letter too.
             let is_gap = record.control && behavior != ConsumerBehavior::Hangs;
-            let is_hidden = read_committed && log.is_aborted(record);
+            let is_hidden = (read_committed && log.is_aborted(record)) || log.is_compacted(record);
             if !is_gap && !is_hidden {
                 let value = if record.control { None } else { record.value.clone() };
                 let is_poison = value.as_ref().is_some_and(|value| self.share_group(group).poison.contains(value));
                 let behavior = if is_poison { ConsumerBehavior::Releases } else { behavior };
                 share.acquired.insert(record.offset, behavior.deliver(value, self.now, &mut self.rng));
+                share.next_fetch_at = self.now + pace;
             }
             share.next = record.offset + 1;
         }
@@ -244,11 +261,16 @@ impl Kafka {
         let name = format!("{SOURCE}-{}@{}", source.1, source.2);
         if matches!(delivery.behavior, ConsumerBehavior::Accepts | ConsumerBehavior::AcceptsLate) {
             self.events.push(format!("{group} accepts {name}"));
-            return self.share_group_mut(group).accepted.insert(source);
+            self.share_group_mut(group).accepted.insert(source);
+            if group == GROUP {
+                self.processed.push((source, self.now));
+            }
+            return true;
         }
         let Some(topic) = self.dead_letter_topic(group) else {
             self.events.push(format!("{name} fails in {group}, and its dead letter is dropped"));
-            return self.share_group_mut(group).failed.insert(source);
+            self.share_group_mut(group).failed.insert(source);
+            return true;
         };
         let logs = &self.topics[&topic].partitions;
         let partition = source.1 % logs.len();
@@ -261,7 +283,8 @@ impl Kafka {
             self.events.push(format!("{name} fails in {group} and becomes {dead_letter}"));
             self.share_group_mut(group).dead_letters.push(dead_letter);
         }
-        self.share_group_mut(group).failed.insert(source)
+        self.share_group_mut(group).failed.insert(source);
+        true
     }
 
     fn write_dead_letter(
@@ -286,8 +309,8 @@ impl Kafka {
         let copy_records = self.config(Resource::Group, group, COPY_RECORD) == Some("true");
         let payload = if copy_records { delivery.value.clone() } else { None };
         let mut dead_letter = record(payload, self.now);
-        // A record's key is its first value, which an edit does not change.
-        dead_letter.key = super::unedited(&dead_letter.key);
+        let failed = self.record_at(source);
+        dead_letter.key = failed.key.clone().filter(|_| copy_records && !failed.control);
         dead_letter
             .headers
             .extend(headers.map(|(key, value)| (text(&format!("__dlq.errors.{key}")), Some(value.into()))));

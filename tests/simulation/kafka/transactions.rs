@@ -149,9 +149,10 @@ impl Kafka {
                 }
                 State::Prepare { is_commit } if self.now >= self.transactions.stalled_until => {
                     session.partitions.retain(|partition| {
-                        let topic =
-                            self.topics.get_mut(&partition.topic).expect("a target is recreated but never missing");
-                        let log = &mut topic.partitions[partition.partition as usize];
+                        let topic = self.topics.get_mut(&partition.topic);
+                        let log = topic.and_then(|topic| topic.partitions.get_mut(partition.partition as usize));
+                        // The coordinator drops the marker of a deleted partition.
+                        let Some(log) = log else { return false };
                         let is_pending = !self.brokers[log.leader as usize] || self.rng.one_in(4);
                         if !is_pending {
                             log.append_marker(session.producer, is_commit, self.now);

@@ -5,7 +5,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::ApiKey::{self, *};
 use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey};
-use kafka_protocol::messages::{ApiVersionsResponse, DescribeAclsResponse, RequestHeader};
+use kafka_protocol::messages::{AddPartitionsToTxnRequest, ApiVersionsResponse, DescribeAclsResponse, RequestHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
 /// The supported APIs, each with its maximum version.
@@ -136,6 +136,16 @@ pub fn with_size_prefix(bytes: &[u8]) -> Bytes {
 
 pub fn api_key(frame: &[u8]) -> ApiKey {
     ApiKey::try_from(i16::from_be_bytes([frame[4], frame[5]])).expect("a known API key")
+}
+
+/// Whether the request only checks a permission, by adding a partition to the transaction of no producer.
+pub fn is_probe(frame: &Bytes) -> bool {
+    if api_key(frame) != AddPartitionsToTxn {
+        return false;
+    }
+    let mut call = RawRequest::parse(frame);
+    let request: AddPartitionsToTxnRequest = call.read(call.header.request_api_version);
+    request.v3_and_below_producer_id.0 < 0
 }
 
 pub fn text(text: &str) -> StrBytes {

@@ -46,6 +46,10 @@ impl WrittenRecord<'_> {
         (dead_letter.partition, dead_letter.offset)
     }
 
+    pub fn dead_letter_topic(&self) -> String {
+        Coordinates::parse(self.header("redrive.dead_letter")).expect("coordinates").topic
+    }
+
     pub fn is_marked_as_edited(&self) -> bool {
         self.record.headers.contains_key(&text("redrive.edited"))
     }

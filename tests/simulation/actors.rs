@@ -1,0 +1,211 @@
+//! The workload in which Redrive is not alone. A few messages fail, a user or automatic replay sends them again, and other
+//! actors interfere. The invariants are judged by what the consumer processed.
+
+mod cast;
+mod consumer;
+mod invariants;
+mod oracle;
+mod user;
+
+use self::cast::{Actor, Moment};
+use self::consumer::Consumer;
+use self::oracle::{Facts, Oracle};
+use super::faults::{Fault, FaultPlan};
+use super::kafka::{Kafka, SOURCE};
+use super::operators::Operators;
+use super::rng::Rng;
+use super::system::{self, Millis, now, trace};
+use super::world::{Workload, World};
+use kafka_protocol::messages::ApiKey::{self, AddPartitionsToTxn, EndTxn, InitProducerId, Produce};
+use redrive::api::QueueKind;
+use redrive::controllers::{queue, replay};
+use redrive::kafka::config::CLEANUP;
+use std::marker::PhantomData;
+use std::ops::Range;
+use std::time::Duration;
+
+const RESYNC: Millis = 5000;
+/// An operator without faults has seen any state that lasts this long.
+const NOTICE_TIME: Millis = RESYNC + 2500;
+/// Whatever the workload waits for must happen within this time after the last fault.
+const TIMEOUT: Millis = 90_000;
+
+/// A kind of queue. Each has its own test and seeds.
+pub trait Kind: 'static {
+    const KIND: QueueKind;
+    const TEST_NAME: &str;
+}
+
+pub struct ShareGroups;
+pub struct ConsumerGroups;
+
+impl Kind for ShareGroups {
+    const KIND: QueueKind = QueueKind::ShareGroupDLQ;
+    const TEST_NAME: &str = "simulation::share_group_actor_invariants_hold";
+}
+
+impl Kind for ConsumerGroups {
+    const KIND: QueueKind = QueueKind::ConsumerGroupDLQ;
+    const TEST_NAME: &str = "simulation::consumer_group_actor_invariants_hold";
+}
+
+pub struct Actors<K> {
+    consumer: Consumer,
+    cast: Vec<(Actor, Moment)>,
+    facts: Facts,
+    /// Whether the user has turned automatic replay on yet.
+    has_policy: bool,
+    /// The last number that was used in a value or a UID.
+    serial: u32,
+    kind: PhantomData<K>,
+}
+
+impl<K: Kind> Actors<K> {
+    fn world(mut rng: Rng) -> World<Self> {
+        let mut kafka = Kafka::new(1, rng.fork());
+        kafka.create_topic(SOURCE, rng.pick(&[1, 1, 1, 2]));
+        let consumer = Consumer::deploy(K::KIND, &mut kafka, &mut rng);
+        let is_automatic = consumer.has_coordinates() && !rng.one_in(3);
+        let cast = cast::choose(&consumer, &mut rng);
+        trace(format!("automatic replay: {is_automatic}; actors: {cast:?}"));
+        let is_compacted = cast.iter().any(|(actor, _)| *actor == Actor::Update);
+        if is_compacted {
+            kafka.configure_topic(SOURCE, CLEANUP, "compact");
+        }
+        let mut operators = Operators::new(Duration::from_millis(RESYNC as u64), |context, shutdown| {
+            Box::pin(async move {
+                let queues = queue::run(context.clone(), shutdown.clone());
+                tokio::join!(queues, replay::controller::run(context, shutdown));
+            })
+        });
+        operators.config.resync_seconds = (RESYNC / 1000) as u32;
+        operators.config.ledger_partitions = 1;
+        let facts = Facts { is_automatic, is_compacted, ..Facts::default() };
+        let workload = Self { consumer, cast, facts, has_policy: false, serial: 0, kind: PhantomData };
+        let mut world = World::new(workload, kafka, operators, rng);
+        world.network.latency = world.rng.pick(&[10, 30, 30]);
+        world
+    }
+}
+
+impl<K: Kind> Workload for Actors<K> {
+    const TEST_NAME: &str = K::TEST_NAME;
+    const DEFAULT_SEEDS: Range<u64> = 0..36;
+    const EXPECTED_OUTCOMES: &[&str] = &[
+        "Migration",
+        "Script",
+        "Rewind",
+        "Skip",
+        "SecondTopic",
+        "Hang",
+        "Lag",
+        "Update",
+        "Restore",
+        "LedgerLoss",
+        "every message was processed",
+        "a message stayed open",
+        "a returned message was resent",
+    ];
+    const FAULTS: &[Fault<Self>] = &[];
+    const COVERS_ALL_FAULTS: bool = false;
+    const WRITE_APIS: &[ApiKey] = &[InitProducerId, AddPartitionsToTxn, Produce, EndTxn];
+    const IDLE_TICK: Millis = 250;
+
+    fn run(rng: Rng) -> World<Self> {
+        let mut world = Self::world(rng);
+        world.fail_messages();
+        world.act(Moment::BeforeQueue);
+        system::advance(world.rng.pick(&[15_000, 3_600_000]));
+        world.declare_queue();
+        if !world.rng.one_in(4) {
+            world.fix_consumer();
+        }
+        world.act(Moment::BeforeReplay);
+        world.faults = FaultPlan::new(world.rng.pick(&[0, 0, 0, 0, 1, 2]), 8, 4);
+        world.start_replaying();
+        world.wait_until("the first send", |world| !world.kafka.messages().is_empty() || world.has_tried());
+        world.act(Moment::DuringReplay);
+        world.wait_until("the end of the first replay", World::has_tried);
+        world.act(Moment::AfterReplay);
+        world.end_faults();
+        world.drain();
+        if !world.workload.cast.is_empty() && world.rng.one_in(8) {
+            world.fail_later_message();
+            world.drain();
+        }
+        world.check_end();
+        world
+    }
+
+    fn check_step(world: &mut World<Self>) {
+        world.workload.consumer.advance(&mut world.kafka);
+        world.workload.facts.had_faults |= world.faults.any_injected();
+        world.read_statuses();
+    }
+}
+
+impl<K: Kind> World<Actors<K>> {
+    fn oracle(&self) -> Oracle<'_> {
+        Oracle::new(&self.kafka, &self.workload.consumer, &self.workload.facts)
+    }
+
+    fn next_serial(&mut self) -> u32 {
+        self.workload.serial += 1;
+        self.workload.serial
+    }
+
+    /// Fails up to three messages among healthy ones. Neighbors share their key or their timestamp, but never both.
+    fn fail_messages(&mut self) {
+        let key = (!self.workload.facts.is_compacted && self.rng.one_in(3)).then_some("key");
+        let interval = if key.is_some() { 5 } else { self.rng.pick(&[0, 5]) };
+        let mut failures = vec![false; 4];
+        for _ in 0..self.rng.pick(&[1, 2, 2, 3]) {
+            failures.insert(1 + self.rng.index(failures.len()), true);
+        }
+        for fails in failures {
+            system::advance(interval);
+            self.produce_message(key, fails);
+        }
+        self.consume_without_operator();
+    }
+
+    /// Whatever happened before, a queue must still deliver a message that fails afterward.
+    fn fail_later_message(&mut self) {
+        self.run_for(oracle::CLOCK_MARGIN);
+        self.produce_message(None, true);
+        self.wait_until("the later failure", |world| world.workload.consumer.is_idle(&world.kafka));
+    }
+
+    fn consume_without_operator(&mut self) {
+        while !self.workload.consumer.is_idle(&self.kafka) {
+            system::advance(200);
+            self.kafka.advance(now());
+            self.workload.consumer.advance(&mut self.kafka);
+            self.kafka.events.drain(..).for_each(trace);
+        }
+    }
+
+    fn end_faults(&mut self) {
+        self.workload.facts.had_faults |= self.faults.any_injected();
+        let ended_at = std::mem::take(&mut self.faults).all_ended_at;
+        self.run_for(ended_at - now());
+        self.operators.all.iter_mut().for_each(|operator| operator.skew = 0);
+    }
+
+    fn wait_until(&mut self, goal: &str, is_reached: impl Fn(&Self) -> bool) {
+        assert!(self.reaches(is_reached), "termination: timed out before {goal}");
+    }
+
+    /// Returns false after a timeout. A wrong send is reported first, because it is often the cause.
+    fn reaches(&mut self, is_reached: impl Fn(&Self) -> bool) -> bool {
+        let start = now();
+        while !is_reached(self) {
+            if now() > start.max(self.faults.all_ended_at) + TIMEOUT {
+                self.oracle().check_sends();
+                return false;
+            }
+            self.step();
+        }
+        true
+    }
+}

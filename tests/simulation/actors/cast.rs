@@ -1,0 +1,272 @@
+//! The other actors. Each records in [`Facts`](super::oracle::Facts) what it did, and what Redrive could know of it.
+
+use super::consumer::Consumer;
+use super::{Actors, Kind, NOTICE_TIME};
+use crate::simulation::applications::framework::Framework;
+use crate::simulation::kafka::log::{Log, record};
+use crate::simulation::kafka::share_group::DeadLetter;
+use crate::simulation::kafka::{GROUP, LEDGER, SOURCE};
+use crate::simulation::rng::Rng;
+use crate::simulation::system::{now, trace};
+use crate::simulation::world::World;
+use kafka_protocol::records::Record;
+use redrive::kafka::config::{DLQ_ENABLED, TOPIC_NAME};
+
+/// The name that Spring's `exceptionBasedDltRouting` would choose.
+const ROUTED_TOPIC: &str = "orders-timeout-dlt";
+const SECOND_SHARE_TOPIC: &str = "dlq.billing-v2";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Actor {
+    Migration,
+    Script,
+    Rewind,
+    Restart,
+    Skip,
+    SecondTopic,
+    Hang,
+    Lag,
+    Update,
+    Restore,
+    LedgerLoss,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Moment {
+    BeforeQueue,
+    BeforeReplay,
+    /// Just after the first record was written, while its transaction is open.
+    DuringReplay,
+    AfterReplay,
+}
+
+use Actor::*;
+use Moment::*;
+
+impl Actor {
+    const ALL: [Self; 11] =
+        [Migration, Script, Rewind, Restart, Skip, SecondTopic, Hang, Lag, Update, Restore, LedgerLoss];
+
+    fn moments(self) -> &'static [Moment] {
+        match self {
+            Migration => &[BeforeQueue],
+            Script => &[BeforeQueue, BeforeQueue, BeforeReplay, DuringReplay, AfterReplay],
+            Rewind => &[BeforeReplay, BeforeReplay, BeforeReplay, DuringReplay, AfterReplay],
+            Skip | Hang => &[DuringReplay],
+            Lag | Restart => &[BeforeReplay],
+            SecondTopic | Update => &[BeforeReplay, DuringReplay],
+            Restore => &[BeforeReplay, DuringReplay, DuringReplay, AfterReplay],
+            LedgerLoss => &[DuringReplay, AfterReplay, AfterReplay],
+        }
+    }
+
+    /// Whether the actor applies to the consumer, and its dead letters hold enough to tell what the actor did.
+    fn is_detectable(self, consumer: &Consumer) -> bool {
+        match self {
+            Migration => consumer.copies_exactly() || consumer.framework().is_some_and(Framework::is_spring),
+            Restart => consumer.framework() == Some(Framework::Spring),
+            Rewind => consumer.has_coordinates(),
+            // Such a copy keeps the first failure's position, and skips the retries.
+            Script => consumer.framework() != Some(Framework::SpringRetryTopics),
+            _ => true,
+        }
+    }
+}
+
+pub fn choose(consumer: &Consumer, rng: &mut Rng) -> Vec<(Actor, Moment)> {
+    let mut actors: Vec<_> = Actor::ALL.into_iter().filter(|actor| actor.is_detectable(consumer)).collect();
+    let mut cast = Vec::new();
+    for _ in 0..rng.pick(&[0, 1, 1, 1, 1, 1, 2, 2, 2, 3]) {
+        let actor = actors.remove(rng.index(actors.len()));
+        cast.push((actor, rng.pick(actor.moments())));
+    }
+    cast
+}
+
+impl<K: Kind> World<Actors<K>> {
+    pub(super) fn act(&mut self, moment: Moment) {
+        for (actor, _) in self.workload.cast.clone().into_iter().filter(|(_, at)| *at == moment) {
+            trace(format!("ACTOR {actor:?} ({moment:?})"));
+            match actor {
+                Migration => self.migrate(),
+                Script => self.run_script(),
+                Rewind => self.rewind(),
+                Restart => self.restart_below_failure(),
+                Skip => self.skip_to_end(),
+                SecondTopic => self.route_to_second_topic(),
+                Hang => self.hang(),
+                Lag => self.lag(),
+                Update => self.update_key(),
+                Restore => self.restore(),
+                LedgerLoss => self.lose_ledger(),
+            }
+            if moment == BeforeQueue {
+                self.consume_without_operator();
+            }
+        }
+    }
+
+    fn dead_letters(&self) -> Vec<DeadLetter> {
+        self.workload.consumer.dead_letters(&self.kafka).to_vec()
+    }
+
+    /// Copies the source without its first records, so that each dead letter names a neighbor or lies past the end.
+    fn migrate(&mut self) {
+        let shift = self.rng.pick(&[1, 1, 2]);
+        let old = &self.kafka.topics[SOURCE];
+        let configs = old.configs.clone();
+        let copies: Vec<Vec<_>> =
+            old.partitions.iter().map(|log| log.records().skip(shift).cloned().collect()).collect();
+        self.set_stopped(true);
+        self.kafka.create_topic(SOURCE, copies.len()).configs = configs;
+        for (partition, records) in copies.into_iter().enumerate() {
+            for record in records {
+                self.append(partition, record);
+            }
+        }
+        self.reset_to_end();
+        self.set_stopped(false);
+    }
+
+    /// Sends some failed messages back with the headers of their dead letters. A corrected value fails too.
+    fn run_script(&mut self) {
+        let dead_letters = self.dead_letters();
+        for dead_letter in &dead_letters[self.rng.index(dead_letters.len())..] {
+            let (partition, offset) = dead_letter.location;
+            let mut copy = record(dead_letter.value.clone(), now());
+            copy.key = self.kafka.record_at(dead_letter.source).key.clone();
+            copy.headers = self.kafka.record_at((dead_letter.topic, partition as usize, offset)).headers.clone();
+            if self.rng.one_in(4) {
+                let corrected = self.new_value();
+                self.poison().insert(corrected.clone());
+                copy.value = Some(corrected);
+            }
+            let position = self.append(dead_letter.source.1, copy);
+            if self.workload.consumer.keeps_headers() {
+                self.workload.facts.copies.insert(position, dead_letter.source);
+            }
+        }
+    }
+
+    /// Moves the group back over a failed record. A quick rewind can fall between two of Redrive's samples.
+    fn rewind(&mut self) {
+        let dead_letters = self.dead_letters();
+        let (topic, partition, failed) = dead_letters[self.rng.index(dead_letters.len())].source;
+        let offset = if topic == self.kafka.topics[SOURCE].id { self.rng.within(0..failed + 1) } else { 0 };
+        let is_quick = self.rng.one_in(5);
+        self.set_stopped(true);
+        self.run_for(if is_quick { 0 } else { NOTICE_TIME });
+        self.alter_offset(partition, offset);
+        self.run_for(if is_quick { 0 } else { NOTICE_TIME });
+        let facts = &mut self.workload.facts;
+        if !is_quick && !facts.had_faults {
+            facts.seen_rewinds.push(((self.kafka.topics[SOURCE].id, partition, offset), now()));
+        }
+        self.set_stopped(false);
+        if !self.rng.one_in(4) {
+            self.wait_until("the consumer catches up", |world| world.workload.consumer.is_idle(&world.kafka));
+        }
+    }
+
+    /// A message fails without a commit, so the application receives it again when it is fixed and restarted.
+    fn restart_below_failure(&mut self) {
+        self.wait_until("the consumer catches up", |world| world.workload.consumer.is_idle(&world.kafka));
+        self.workload.consumer.application().withholds_commits = true;
+        let position = self.produce_message(None, true);
+        self.run_for(2 * NOTICE_TIME);
+        self.set_stopped(true);
+        self.run_for(3000);
+        self.fix_consumer();
+        let application = self.workload.consumer.application();
+        application.withholds_commits = false;
+        application.rewind(&self.kafka);
+        self.workload.facts.seen_rewinds.push((position, now()));
+        self.set_stopped(false);
+        self.run_for(1000);
+    }
+
+    /// Resets the group to the end while replayed records wait for it. Sometimes the objects that watch them go first.
+    fn skip_to_end(&mut self) {
+        self.set_stopped(true);
+        self.run_for(1500);
+        if self.rng.one_in(2) {
+            self.restore_objects();
+            self.run_for(NOTICE_TIME);
+        }
+        self.reset_to_end();
+        let oracle = self.oracle();
+        let positions = oracle.sends.iter().map(|send| send.position);
+        self.workload.facts.skipped = positions.filter(|position| !oracle.has_result(*position, now())).collect();
+        self.run_for(NOTICE_TIME);
+        self.set_stopped(false);
+    }
+
+    /// The failed messages now fail into another topic. The operator soon reverts a share group's config.
+    fn route_to_second_topic(&mut self) {
+        let failed = self.dead_letters().into_iter().filter_map(|dead_letter| dead_letter.value);
+        self.poison().extend(failed);
+        let Consumer::Application(application) = &mut self.workload.consumer else {
+            self.kafka.create_topic(SECOND_SHARE_TOPIC, 1);
+            self.kafka.configure_topic(SECOND_SHARE_TOPIC, DLQ_ENABLED, true);
+            self.kafka.configure_group(GROUP, TOPIC_NAME, SECOND_SHARE_TOPIC);
+            self.workload.facts.was_watch_disturbed = true;
+            return;
+        };
+        self.kafka.create_topic(ROUTED_TOPIC, 1);
+        application.dead_letter_topic = ROUTED_TOPIC;
+        if self.rng.one_in(2) {
+            self.create_queue("timeouts", ROUTED_TOPIC);
+        }
+    }
+
+    /// The consumer stays a member, for longer than a step's timeout and the pause before the next run.
+    fn hang(&mut self) {
+        self.hang_consumer(i64::MAX);
+        let duration = self.rng.pick(&[NOTICE_TIME, 18_000]);
+        self.run_for(duration);
+        self.check_nothing_is_hidden();
+        trace("the consumer continues");
+        self.hang_consumer(0);
+    }
+
+    /// The consumer makes progress, but is behind by more than a step's timeout.
+    fn lag(&mut self) {
+        self.set_pace(700);
+        for _ in 0..10 {
+            self.produce_message(Some("traffic"), false);
+        }
+    }
+
+    /// Gives a failed key of the compacted source a new value or a tombstone.
+    fn update_key(&mut self) {
+        let dead_letters = self.dead_letters();
+        let source = dead_letters[self.rng.index(dead_letters.len())].source;
+        let key = self.kafka.record_at(source).key.clone();
+        let value = (!self.rng.one_in(3)).then(|| self.new_value());
+        let position = self.append(source.1, Record { key, ..record(value, now()) });
+        self.workload.facts.update = Some((position, now()));
+        if self.rng.one_in(2) {
+            trace(format!("{SOURCE} is compacted"));
+            self.kafka.logs(SOURCE).iter_mut().for_each(Log::compact);
+        }
+    }
+
+    fn restore(&mut self) {
+        let delay = self.rng.pick(&[0, 300, 1000]);
+        self.run_for(delay);
+        self.restore_objects();
+    }
+
+    /// The user accepts the loss when a status asks for that, or recreates the queue.
+    fn lose_ledger(&mut self) {
+        if !self.kafka.topics.contains_key(LEDGER) {
+            return;
+        }
+        self.kafka.delete_topic(LEDGER);
+        self.workload.facts.ledger_lost_at = Some(now());
+        if self.rng.one_in(3) {
+            self.restore_objects();
+        }
+        self.run_for(2 * NOTICE_TIME);
+    }
+}

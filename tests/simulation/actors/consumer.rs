@@ -1,0 +1,163 @@
+//! The group's consumer and the producer that feeds it, with the same controls for both kinds of group.
+
+use super::{Actors, Kind};
+use crate::simulation::applications::consumer::{Application, Behavior};
+use crate::simulation::applications::framework::Framework::{self, *};
+use crate::simulation::kafka::log::record;
+use crate::simulation::kafka::share_group::{ConsumerBehavior, DeadLetter, RecordPosition};
+use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
+use crate::simulation::rng::Rng;
+use crate::simulation::system::{Millis, now, trace};
+use crate::simulation::world::World;
+use bytes::Bytes;
+use kafka_protocol::records::Record;
+use redrive::api::QueueKind;
+use std::collections::BTreeSet;
+
+pub enum Consumer {
+    /// The state of a share consumer is in [`Kafka::group`].
+    Share {
+        copy_records: bool,
+    },
+    Application(Box<Application>),
+}
+
+impl Consumer {
+    /// The consumer accepts everything except its poison values.
+    pub fn deploy(kind: QueueKind, kafka: &mut Kafka, rng: &mut Rng) -> Self {
+        if kind == QueueKind::ShareGroupDLQ {
+            let copy_records = !rng.one_in(3);
+            trace(format!("embedded payloads: {copy_records}"));
+            kafka.create_topic(DEAD_LETTERS, 1);
+            kafka.enable_dead_letters(GROUP, rng.one_in(2), copy_records);
+            kafka.group.behavior = ConsumerBehavior::Accepts;
+            return Self::Share { copy_records };
+        }
+        // These take several times as long to settle.
+        let slow = rng.pick(&[SpringRetryTopics, SmallRye, Connect, Streams]);
+        let framework = rng.pick(&[Spring, Spring, Spring, Spring, PositionOnly, BareCopy, slow, slow]);
+        let mut application = Application::deploy(framework, kafka, rng.fork());
+        application.behavior = Behavior::Accepts;
+        Self::Application(Box::new(application))
+    }
+
+    pub fn framework(&self) -> Option<Framework> {
+        match self {
+            Self::Share { .. } => None,
+            Self::Application(application) => Some(application.framework),
+        }
+    }
+
+    pub fn application(&mut self) -> &mut Application {
+        let Self::Application(application) = self else { panic!("a share group has no application") };
+        application
+    }
+
+    pub fn has_coordinates(&self) -> bool {
+        self.framework().is_none_or(Framework::has_coordinates)
+    }
+
+    pub fn copies_exactly(&self) -> bool {
+        matches!(self, Self::Share { copy_records: true }) || matches!(self.framework(), Some(Connect | Streams))
+    }
+
+    pub fn keeps_headers(&self) -> bool {
+        self.framework().is_some_and(|framework| !framework.drops_headers())
+    }
+
+    pub fn advance(&mut self, kafka: &mut Kafka) {
+        if let Self::Application(application) = self {
+            application.advance(kafka);
+        }
+    }
+
+    pub fn is_idle(&self, kafka: &Kafka) -> bool {
+        if let Self::Application(application) = self {
+            return application.is_idle(kafka);
+        }
+        let source = &kafka.topics[SOURCE];
+        source.partitions.iter().enumerate().all(|(index, log)| kafka.group.offsets(source.id, index, log).1 == 0)
+    }
+
+    pub fn dead_letters<'a>(&'a self, kafka: &'a Kafka) -> &'a [DeadLetter] {
+        match self {
+            Self::Share { .. } => &kafka.group.dead_letters,
+            Self::Application(application) => &application.dead_letters,
+        }
+    }
+}
+
+impl<K: Kind> World<Actors<K>> {
+    /// Writes a message with a unique value, which is also its default key.
+    pub(super) fn produce_message(&mut self, key: Option<&'static str>, fails: bool) -> RecordPosition {
+        let value = self.new_value();
+        if fails {
+            self.poison().insert(value.clone());
+        }
+        let partition = if key.is_some() { 0 } else { self.rng.index(self.kafka.logs(SOURCE).len()) };
+        let key = Some(key.map_or(value.clone(), Bytes::from));
+        self.append(partition, Record { key, ..record(Some(value), now()) })
+    }
+
+    pub(super) fn new_value(&mut self) -> Bytes {
+        format!("m{}", self.next_serial()).into()
+    }
+
+    pub(super) fn append(&mut self, partition: usize, record: Record) -> RecordPosition {
+        let content = format!("{:?} = {:?}", record.key, record.value);
+        let offset = self.kafka.logs(SOURCE)[partition].append_plain(record);
+        trace(format!("{SOURCE}-{partition}@{offset} is {content}"));
+        (self.kafka.topics[SOURCE].id, partition, offset)
+    }
+
+    pub(super) fn poison(&mut self) -> &mut BTreeSet<Bytes> {
+        match &mut self.workload.consumer {
+            Consumer::Share { .. } => &mut self.kafka.group.poison,
+            Consumer::Application(application) => &mut application.poison,
+        }
+    }
+
+    pub(super) fn fix_consumer(&mut self) {
+        trace("the consumer is fixed");
+        self.poison().clear();
+    }
+
+    pub(super) fn hang_consumer(&mut self, until: Millis) {
+        match &mut self.workload.consumer {
+            Consumer::Share { .. } => self.kafka.group.stuck_until = until,
+            Consumer::Application(application) => application.stuck = (0, until),
+        }
+    }
+
+    pub(super) fn set_pace(&mut self, pace: Millis) {
+        match &mut self.workload.consumer {
+            Consumer::Share { .. } => self.kafka.group.pace = pace,
+            Consumer::Application(application) => application.pace = pace,
+        }
+    }
+
+    pub(super) fn set_stopped(&mut self, is_stopped: bool) {
+        trace(if is_stopped { "the consumer stops" } else { "the consumer starts" });
+        self.kafka.group.set_empty(is_stopped);
+        self.kafka.consumer_groups.values_mut().for_each(|group| group.set_empty(is_stopped));
+    }
+
+    /// The consumer must be stopped.
+    pub(super) fn alter_offset(&mut self, partition: usize, offset: i64) {
+        trace(format!("the group's offset is set to {SOURCE}-{partition}@{offset}"));
+        match &mut self.workload.consumer {
+            Consumer::Share { .. } => self.kafka.alter_share_offset(partition, offset),
+            Consumer::Application(application) => {
+                self.kafka.alter_consumer_offset(GROUP, partition, offset);
+                application.rewind(&self.kafka);
+            }
+        }
+    }
+
+    pub(super) fn reset_to_end(&mut self) {
+        for partition in 0..self.kafka.logs(SOURCE).len() {
+            let end = self.kafka.logs(SOURCE)[partition].end;
+            self.alter_offset(partition, end);
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! The invariants that hold among other actors. Each assertion message starts with the name that docs/design/simulation.md
+//! gives the invariant.
+
+use super::oracle::{Message, Oracle};
+use super::{Actors, Kind, NOTICE_TIME};
+use crate::simulation::kafka::share_group::RecordPosition;
+use crate::simulation::replays::oracle::WrittenRecord;
+use crate::simulation::system::{Millis, now, trace};
+use crate::simulation::world::World;
+use redrive::api::DLQReplayStatus;
+use redrive::api::outcome;
+
+impl<K: Kind> World<Actors<K>> {
+    pub(super) fn check_end(&mut self) {
+        // An outdated count can be right by chance.
+        if !self.oracle().unprocessed().is_empty() {
+            self.run_for(NOTICE_TIME);
+        }
+        self.check_nothing_is_hidden();
+        if self.workload.cast.is_empty() && !self.workload.facts.had_faults {
+            let is_empty = self.reaches(|world| world.shown() == 0);
+            assert!(is_empty, "drains: {} messages are shown after a clean incident", self.shown());
+            self.oracle().check_key_order();
+        }
+        let oracle = self.oracle();
+        oracle.check_sends();
+        trace(if oracle.unprocessed().is_empty() {
+            "END every message was processed"
+        } else {
+            "END a message stayed open"
+        });
+    }
+
+    pub(super) fn check_nothing_is_hidden(&mut self) {
+        let is_shown =
+            self.reaches(|world| world.is_counted() && world.shown() >= world.oracle().must_be_shown().len());
+        assert!(
+            is_shown,
+            "nothing is hidden: {:?} are unprocessed, but the queues show {}",
+            self.oracle().must_be_shown(),
+            self.shown()
+        );
+    }
+
+    /// Counts the messages that the queues show as open or unsettled.
+    fn shown(&self) -> usize {
+        let backlogs = self.statuses().filter_map(|status| status?.backlog.as_ref());
+        backlogs
+            .flat_map(|backlog| [backlog.not_replayed, serde_json::json!(backlog)["unsettled"].as_i64()])
+            .flatten()
+            .sum::<i64>() as usize
+    }
+}
+
+impl Oracle<'_> {
+    pub fn check_settled(&self, uid: &str, status: &DLQReplayStatus) {
+        let settled = status.progress.as_ref().map_or(0, |progress| progress.settled);
+        // Only a final status has the warning about an empty group.
+        let may_warn_later = !outcome::is_finished(&status.conditions);
+        let sends = self.sends.iter().filter(|send| send.replay() == uid && send.is_committed);
+        let may_settle = sends.filter(|send| {
+            self.was_processed(send.position, now())
+                || self.may_be_missed(send)
+                || (may_warn_later && self.facts.skipped.contains(&send.position))
+        });
+        let processed = may_settle.count() as i64;
+        assert!(
+            settled <= processed,
+            "confirmed means processed: {uid} reports {settled} settled, of {processed} processed"
+        );
+    }
+
+    /// Whether a reset skipped the record, and Redrive either said that this may have happened or could not watch.
+    fn may_be_missed(&self, send: &WrittenRecord<'_>) -> bool {
+        let facts = self.facts;
+        facts.skipped.contains(&send.position) && (facts.had_faults || facts.runs[send.replay()].warned_of_empty_group)
+    }
+
+    fn must_be_shown(&self) -> Vec<String> {
+        let mut messages = self.unprocessed();
+        messages.retain(|message| !self.sends_of(*message).any(|send| self.may_be_missed(send)));
+        messages.into_iter().map(|message| self.describe(message)).collect()
+    }
+
+    pub fn check_drained(&self) {
+        let owed = self.owed();
+        assert!(owed.is_empty(), "drains: the consumer is healthy, but never processed {owed:?}");
+    }
+
+    pub fn check_sends(&self) {
+        for (index, send) in self.sends.iter().enumerate() {
+            let earlier = &self.sends[..index];
+            self.check_right_record(send);
+            // A user who replays after the ledger was lost has been warned of duplicates.
+            if self.facts.is_automatic || self.facts.ledger_lost_at.is_none_or(|at| send.origin.at <= at) {
+                self.check_no_second_send(send, earlier);
+                self.facts.seen_rewinds.iter().for_each(|rewind| self.check_no_send_after_rewind(send, *rewind));
+            }
+            if self.facts.is_automatic {
+                self.check_no_overwrite(send, earlier);
+                self.check_waits(send, earlier);
+            }
+        }
+    }
+
+    fn run_created_at(&self, send: &WrittenRecord<'_>) -> Millis {
+        self.facts.runs[send.replay()].created_at
+    }
+
+    fn check_right_record(&self, send: &WrittenRecord<'_>) {
+        let source = self.dead_letter_of(send).source;
+        let failed = self.kafka.record_at(source);
+        let sent = self.describe(send.position);
+        assert!(
+            (&send.record.key, &send.record.value) == (&failed.key, &failed.value),
+            "right record: {sent} was sent for {}",
+            self.describe(source)
+        );
+        // The transaction of a dead letter can stay open for a while.
+        let is_outdated = self.was_corrected(self.message_at(source), self.run_created_at(send) - 3000);
+        assert!(!is_outdated, "right record: {sent} was sent although its correction had failed too");
+    }
+
+    fn check_no_second_send(&self, send: &WrittenRecord<'_>, earlier: &[WrittenRecord<'_>]) {
+        let message = self.message_at(send.position);
+        let Some(previous) = earlier.iter().rfind(|other| self.message_at(other.position) == message) else { return };
+        assert!(
+            self.has_failed(previous.position, send.origin.at),
+            "no known duplicate: {} was sent although {} had not failed",
+            self.describe(send.position),
+            self.describe(previous.position)
+        );
+        trace("END a returned message was resent");
+    }
+
+    /// The group receives a record again after a rewind, so its message is due only if that fails too.
+    fn check_no_send_after_rewind(&self, send: &WrittenRecord<'_>, rewind: (RecordPosition, Millis)) {
+        let ((topic, partition, offset), seen_at) = rewind;
+        let dead_letter = self.dead_letter_of(send);
+        let source = dead_letter.source;
+        let was_passed_over = (source.0, source.1) == (topic, partition) && source.2 >= offset;
+        if was_passed_over
+            && dead_letter.written_at <= seen_at - 2 * NOTICE_TIME
+            && self.run_created_at(send) >= seen_at
+        {
+            assert!(
+                !self.kafka.processed.iter().any(|(position, at)| *position == source && *at >= seen_at),
+                "no known duplicate: {} was sent although a rewind delivered {} again",
+                self.describe(send.position),
+                self.describe(source)
+            );
+        }
+    }
+
+    /// A run can see every record that was written before it was created, or before its previous step was sent.
+    fn check_no_overwrite(&self, send: &WrittenRecord<'_>, earlier: &[WrittenRecord<'_>]) {
+        let Some((update, written_at)) = self.facts.update else { return };
+        let previous_step = earlier.iter().rfind(|other| other.replay() == send.replay() && other.is_committed);
+        let checked_at = previous_step.map_or(self.run_created_at(send), |previous| previous.origin.at);
+        // A script can have put the old value back on top.
+        let failed = self.dead_letter_of(send).source;
+        let is_older = failed.0 != update.0 || failed.2 < update.2;
+        assert!(
+            !(self.has_same_key(update, send.position) && is_older && written_at <= checked_at),
+            "no overwrite: {} replaced {}",
+            self.describe(send.position),
+            self.describe(update)
+        );
+    }
+
+    fn check_waits(&self, send: &WrittenRecord<'_>, earlier: &[WrittenRecord<'_>]) {
+        if self.facts.was_watch_disturbed || self.facts.ledger_lost_at.is_some() {
+            return;
+        }
+        let of_same_queue = earlier.iter().filter(|other| other.dead_letter_topic() == send.dead_letter_topic());
+        for other in of_same_queue.filter(|other| other.is_committed && other.replay() != send.replay()) {
+            assert!(
+                self.has_result(other.position, send.origin.at) || self.facts.skipped.contains(&other.position),
+                "waits for the consumer: a new run sent {} before {} had a result",
+                self.describe(send.position),
+                self.describe(other.position)
+            );
+        }
+    }
+
+    /// An automatic run sends a message only after the earlier ones of its key, unless those have been processed.
+    fn check_key_order(&self) {
+        if !self.facts.is_automatic {
+            return;
+        }
+        for send in &self.sends {
+            let message = self.message_at(send.position);
+            let failed = self.dead_letters.iter().map(|dead_letter| self.message_at(dead_letter.source));
+            for older in failed.filter(|older| *older < message && self.has_same_key(*older, message)) {
+                assert!(
+                    self.is_ahead_of(older, send),
+                    "key order: {} overtook {}",
+                    self.describe(send.position),
+                    self.describe(older)
+                );
+            }
+        }
+    }
+
+    fn is_ahead_of(&self, message: Message, send: &WrittenRecord<'_>) -> bool {
+        let last = self.sends_of(message).filter(|other| other.position < send.position).last();
+        last.is_some_and(|last| !self.has_failed(last.position, send.origin.at))
+    }
+}

@@ -1,0 +1,151 @@
+//! What happened to each message, according to the consumer and the logs. The oracle never reads the ledger.
+
+use super::consumer::Consumer;
+use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
+use crate::simulation::kafka::{Kafka, SOURCE};
+use crate::simulation::replays::oracle::WrittenRecord;
+use crate::simulation::system::{Millis, now};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Redrive compares a dead letter's timestamp with its own clock, so it cannot order events that are closer than this.
+pub const CLOCK_MARGIN: Millis = 15_000;
+
+/// A message, as the position of the first record that anyone could trace it to.
+pub type Message = RecordPosition;
+
+/// What the user and the other actors did.
+#[derive(Default)]
+pub struct Facts {
+    pub is_automatic: bool,
+    pub is_compacted: bool,
+    pub had_faults: bool,
+    /// The dead-letter topic of each queue.
+    pub queues: BTreeMap<&'static str, &'static str>,
+    /// Every DLQReplay so far, by UID.
+    pub runs: BTreeMap<String, Run>,
+    /// For each copy by a script, the record that had failed. Only if a dead letter of the copy would name that record.
+    pub copies: BTreeMap<RecordPosition, RecordPosition>,
+    /// Where the group was moved back to, and by when Redrive must have seen that.
+    pub seen_rewinds: Vec<(RecordPosition, Millis)>,
+    /// The replayed records that an offset reset skipped.
+    pub skipped: BTreeSet<RecordPosition>,
+    /// The newer record of a failed key, and when it was written.
+    pub update: Option<(RecordPosition, Millis)>,
+    /// Whether Redrive had a reason to give up on messages in flight, and to leave them unconfirmed.
+    pub was_watch_disturbed: bool,
+    pub restored_at: Option<Millis>,
+    pub ledger_lost_at: Option<Millis>,
+    pub ledger_accepted_at: Option<Millis>,
+}
+
+pub struct Run {
+    pub created_at: Millis,
+    pub warned_of_empty_group: bool,
+}
+
+pub struct Oracle<'w> {
+    pub kafka: &'w Kafka,
+    pub consumer: &'w Consumer,
+    pub facts: &'w Facts,
+    pub dead_letters: &'w [DeadLetter],
+    /// The records that Redrive wrote, oldest first.
+    pub sends: Vec<WrittenRecord<'w>>,
+}
+
+impl<'w> Oracle<'w> {
+    pub fn new(kafka: &'w Kafka, consumer: &'w Consumer, facts: &'w Facts) -> Self {
+        let mut sends = kafka.messages();
+        sends.sort_by_key(|send| send.origin.at);
+        Self { kafka, consumer, facts, dead_letters: consumer.dead_letters(kafka), sends }
+    }
+
+    pub fn dead_letter_of(&self, send: &WrittenRecord<'_>) -> &DeadLetter {
+        let named = (self.kafka.topics[&send.dead_letter_topic()].id, send.dead_letter());
+        let found = self.dead_letters.iter().find(|dead_letter| (dead_letter.topic, dead_letter.location) == named);
+        found.expect("right record: a replayed record names a dead letter")
+    }
+
+    pub fn message_at(&self, position: RecordPosition) -> Message {
+        if let Some(send) = self.sends.iter().find(|send| send.position == position) {
+            return self.message_at(self.dead_letter_of(send).source);
+        }
+        match self.facts.copies.get(&position) {
+            Some(failed) if self.has_same_value(*failed, position) => self.message_at(*failed),
+            _ => position,
+        }
+    }
+
+    pub fn sends_of(&self, message: Message) -> impl Iterator<Item = &WrittenRecord<'w>> {
+        self.sends.iter().filter(move |send| self.message_at(send.position) == message)
+    }
+
+    pub fn describe(&self, position: RecordPosition) -> String {
+        let value = self.kafka.record_at(position).value.clone().unwrap_or_default();
+        format!("{} ({SOURCE}-{}@{})", String::from_utf8_lossy(&value), position.1, position.2)
+    }
+
+    fn has_same_value(&self, one: RecordPosition, other: RecordPosition) -> bool {
+        self.kafka.record_at(one).value == self.kafka.record_at(other).value
+    }
+
+    pub fn has_same_key(&self, one: RecordPosition, other: RecordPosition) -> bool {
+        self.kafka.record_at(one).key == self.kafka.record_at(other).key
+    }
+
+    pub fn was_processed(&self, position: RecordPosition, by: Millis) -> bool {
+        self.kafka.processed.iter().any(|(processed, at)| *processed == position && *at <= by)
+    }
+
+    pub fn has_failed(&self, position: RecordPosition, by: Millis) -> bool {
+        self.dead_letters.iter().any(|dead_letter| dead_letter.source == position && dead_letter.written_at <= by)
+    }
+
+    pub fn has_result(&self, position: RecordPosition, by: Millis) -> bool {
+        self.was_processed(position, by) || self.has_failed(position, by)
+    }
+
+    /// Whether a script sent the message with another value, and that had failed by this time.
+    pub fn was_corrected(&self, message: Message, by: Millis) -> bool {
+        self.facts.copies.iter().any(|(copy, failed)| {
+            self.message_at(*failed) == message && !self.has_same_value(*copy, *failed) && self.has_failed(*copy, by)
+        })
+    }
+
+    /// Returns the messages that have failed into a queue's topic, and whose value the consumer has never processed.
+    pub fn unprocessed(&self) -> BTreeSet<Message> {
+        let topics: Vec<_> = self.facts.queues.values().map(|topic| self.kafka.topics[*topic].id).collect();
+        let declared = self.dead_letters.iter().filter(|dead_letter| topics.contains(&dead_letter.topic));
+        let mut messages: BTreeSet<_> = declared.map(|dead_letter| self.message_at(dead_letter.source)).collect();
+        messages.retain(|message| !self.kafka.processed.iter().any(|(at, _)| self.has_same_value(*at, *message)));
+        messages
+    }
+
+    /// Returns the unprocessed messages that Redrive has no reason to leave to a person.
+    pub fn owed(&self) -> Vec<String> {
+        let owed = self.unprocessed().into_iter().filter(|message| !self.may_be_held(*message));
+        owed.map(|message| self.describe(message)).collect()
+    }
+
+    fn may_be_held(&self, message: Message) -> bool {
+        let facts = self.facts;
+        let may_be_unconfirmed = self.sends_of(message).last().is_some_and(|send| {
+            !send.is_committed || facts.skipped.contains(&send.position) || facts.was_watch_disturbed
+        });
+        let is_shifted = message.0 != self.kafka.topics[SOURCE].id;
+        let loss_noticed_at =
+            facts.ledger_lost_at.and(facts.ledger_lost_at.max(facts.ledger_accepted_at).max(facts.restored_at));
+        let predates_ledger = loss_noticed_at.is_some_and(|at| self.has_failed(message, at + CLOCK_MARGIN));
+        may_be_unconfirmed
+            || self.was_corrected(message, now())
+            || (facts.is_compacted && (is_shifted || self.has_newer_record(message)))
+            || (facts.is_automatic && (predates_ledger || (is_shifted && !self.consumer.copies_exactly())))
+    }
+
+    /// Whether anything but the message's own replays has followed it under its key.
+    fn has_newer_record(&self, message @ (topic, partition, offset): Message) -> bool {
+        let end = self.kafka.topic_by_id(topic).partitions[partition].end;
+        let mut later = (offset + 1..end).map(|offset| (topic, partition, offset));
+        later
+            .any(|newer| self.has_same_key(newer, message) && self.sends_of(message).all(|send| send.position != newer))
+    }
+}
