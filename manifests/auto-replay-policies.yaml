@@ -68,7 +68,7 @@ spec:
       != (oldObject == null ? '' : oldObject.metadata.?labels[?'redrive.dev/auto-replay-run'].orValue(''))
   validations:
   - expression: "!variables.changed || request.userInfo.username.startsWith('system:serviceaccount:') && authorizer.group('redrive.dev').resource('dlqreplays').subresource('status').check('patch').allowed()"
-    message: "only the operator sets or changes the label redrive.dev/auto-replay-run; leave it out of a copied DLQReplay"
+    message: "only the operator sets or changes the label redrive.dev/auto-replay-run; leave it out of a copied DLQReplay, and exclude DLQReplays from a restore"
     reason: Forbidden
 ---
 # Source: redrive/templates/auto-replay-policies.yaml

@@ -16,6 +16,7 @@ use kube::api::{ApiResource, DeleteParams, Object, Preconditions};
 use kube::core::PartialObjectMeta;
 use kube::runtime::controller::Action;
 use kube::{Api, ResourceExt};
+use redrive_core::backlog::LastCount;
 use redrive_core::cache::IdleCache;
 use redrive_core::query::{self, Page, QueryError, SupersededCache, discover};
 use redrive_core::queue::Queue;
@@ -175,7 +176,8 @@ async fn read(
         return discover::answer(&admin, &settings, &context.config.required_prefix, request, recipient.as_ref()).await;
     }
     let queue = resolve_queue(context, dlq).await?;
-    query::answer(spec, recipient.as_ref(), &queue, &context.backlogs, superseded, &context.edit_key).await
+    let last_count = LastCount::of(dlq);
+    query::answer(spec, recipient.as_ref(), &queue, &context.backlogs, &last_count, superseded, &context.edit_key).await
 }
 
 /// Resolves the queue even if it is not Ready, because a broken queue is the one that users want to inspect.

@@ -5,6 +5,7 @@ mod consumer;
 mod share;
 
 use self::common::observe::CountService;
+use self::common::observe::owners::AllQueues;
 use super::context::Context;
 use super::runner::Runner;
 use crate::api::QueueKind;
@@ -16,16 +17,17 @@ use tokio_util::sync::CancellationToken;
 /// Runs until `shutdown`, then finishes the reconciles in flight.
 pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
     let (outdated_sender, mut outdated) = mpsc::unbounded_channel();
-    let counts = CountService::new(outdated_sender);
-
     let share_runner = Runner::new(&context);
     let share_queues = share_runner.objects();
+    let consumer_runner = Runner::new(&context);
+    let consumer_queues = consumer_runner.objects();
+    let queues = AllQueues { share: share_queues.stores.clone(), consumer: consumer_queues.stores.clone() };
+    let counts = CountService::new(outdated_sender, queues);
+
     context.metrics.watch_queues(share_queues.stores.clone());
     let share = share::controller::Controller::new(context.clone(), share_queues.clone(), counts.clone());
     let share = task::spawn(share_runner.run(Arc::new(share), shutdown.clone()));
 
-    let consumer_runner = Runner::new(&context);
-    let consumer_queues = consumer_runner.objects();
     context.metrics.watch_consumer_queues(consumer_queues.stores.clone());
     context.queues.set(share_queues.stores.clone(), consumer_queues.stores.clone());
     let consumer = consumer::controller::Controller::new(context.clone(), consumer_queues.clone(), counts.clone());

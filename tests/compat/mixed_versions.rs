@@ -9,13 +9,13 @@ use std::process::{Output, Stdio};
 use tokio::process::Child;
 
 /// Replaces the scenario's operator with the released one, which runs until the result is dropped.
-async fn start_released_operator(scenario: &Scenario) -> Child {
+pub async fn start_released_operator(scenario: &Scenario, port: u16) -> Child {
     scenario.operator.terminate();
     scenario.operator.until_exited().await;
     let mut command = Cluster::shared().await.user_command(&cache("released").join("redrive"));
     command.args(["run", "--namespaces", &scenario.namespace, "--lease-namespace", &scenario.namespace]);
     command.args(["--ledger-topic", &scenario.ledger(), "--ledger-partitions", "1"]);
-    command.args(["--resync-seconds", "2", "--listen", "127.0.0.1:0"]).env("RUST_LOG", "warn");
+    command.args(["--resync-seconds", "2", "--listen", &format!("127.0.0.1:{port}")]).env("RUST_LOG", "warn");
     command.stdin(Stdio::null()).stdout(Stdio::null()).kill_on_drop(true).spawn().expect("the released operator runs")
 }
 
@@ -46,7 +46,7 @@ fn expect_exit(output: Output, code: i32) -> String {
 async fn assert_current_plugin_works(name: &str, kind: QueueKind) {
     let queue = Queue::start(name, kind).await;
     let scenario = &queue.scenario;
-    let _operator = start_released_operator(scenario).await;
+    let _operator = start_released_operator(scenario, 0).await;
     queue.fill(10, 0).await;
     let mut session = Session::new(current_plugin(), name);
     let dashboard = Dashboard::local(name).await;

@@ -1,15 +1,16 @@
 //! Checks the promises of docs/reference/compatibility.md against fixtures that released versions produced.
 
-mod dashboard;
+pub mod dashboard;
 mod interface;
 mod mixed_versions;
 mod plugin;
-mod queue;
+pub mod queue;
 #[rustfmt::skip]
 mod released_api;
 #[rustfmt::skip]
 #[path = "fixtures/1a606706/api.rs"]
 mod released_api_1a606706;
+mod requests;
 mod stored;
 
 use redrive::api::QueueKind;

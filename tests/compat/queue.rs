@@ -3,7 +3,7 @@
 use crate::support::apply::merge_patch;
 use crate::support::{Cluster, ConsumedRecord, Kafka, Scenario, accept_except, base64, until};
 use base64::{Engine, prelude::BASE64_STANDARD};
-use redrive::api::QueueKind;
+use redrive::api::{QueueKind, ShareGroupDLQStatus, conditions};
 use serde_json::{Value, json};
 
 /// The queue, its namespace, its group and its source topic share one name. Each topic has one partition.
@@ -15,9 +15,55 @@ pub struct Queue {
 impl Queue {
     /// Creates the source topic and starts the current operator.
     pub async fn start(name: &str, kind: QueueKind) -> Self {
-        let kafka = Kafka::shared().await;
+        Self::start_on(Kafka::shared().await, name, kind).await
+    }
+
+    pub async fn start_on(kafka: &'static Kafka, name: &str, kind: QueueKind) -> Self {
         kafka.clients().create_topic(name, 1, json!({})).await;
-        Self { scenario: Scenario::start_with_topic(kafka, name, 1).await, kind }
+        Self::of(Scenario::start_with_topic(kafka, name, 1).await, kind)
+    }
+
+    pub fn of(scenario: Scenario, kind: QueueKind) -> Self {
+        Self { scenario, kind }
+    }
+
+    /// Applies a merge patch to the queue's spec.
+    pub async fn patch(&self, spec: Value) {
+        let name = &self.scenario.name;
+        let patch = [
+            "-n",
+            name,
+            "patch",
+            &self.kind.to_string(),
+            name,
+            "--type=merge",
+            "-p",
+            &json!({"spec": spec}).to_string(),
+        ];
+        Cluster::shared().await.kubectl(&patch).await.expect("the patch is accepted");
+    }
+
+    /// Waits until a field of `status.backlog` has the value.
+    pub async fn until_backlog(&self, field: &str, value: impl Into<Value>) {
+        let value = value.into();
+        until(&format!("{field}: {value}"), || self.object(), |queue| queue["status"]["backlog"][field] == value).await;
+    }
+
+    /// Waits until the condition, written as `STATUS REASON: MESSAGE`, contains the text. Returns all of it.
+    pub async fn until_condition(&self, type_: &str, text: &str) -> String {
+        let get = async || {
+            let status: ShareGroupDLQStatus =
+                serde_json::from_value(self.object().await["status"].take()).expect("a status");
+            let found = conditions::find(&status.conditions, type_);
+            found.map(|found| format!("{} {}: {}", found.status, found.reason, found.message)).unwrap_or_default()
+        };
+        until(&format!("{type_}: {text}"), get, |condition| condition.contains(text)).await
+    }
+
+    /// Deletes the first dead letters, as retention does.
+    pub async fn expire(&self, before: i64) {
+        let request = json!({"topic": self.scenario.dead_letter_topic(), "partition": 0, "before": before});
+        self.scenario.clients.request("deleteRecords", request).await;
     }
 
     /// Declares the queue, and writes `failed` records that become dead letters followed by `good` ones. The consumer
@@ -59,7 +105,7 @@ impl Queue {
     }
 
     /// Writes dead letters as Spring does.
-    async fn dead_letter(&self, records: &[ConsumedRecord]) {
+    pub async fn dead_letter(&self, records: &[ConsumedRecord]) {
         let Scenario { name, clients, .. } = &self.scenario;
         let records: Vec<_> = records.iter().map(|record| spring_dead_letter(name, record)).collect();
         clients.request("produce", json!({"topic": self.scenario.dead_letter_topic(), "records": records})).await;
@@ -119,7 +165,7 @@ pub fn order(id: usize, currency: &str) -> Value {
     })
 }
 
-fn spring_dead_letter(name: &str, record: &ConsumedRecord) -> Value {
+pub fn spring_dead_letter(name: &str, record: &ConsumedRecord) -> Value {
     let encode = |bytes: &Option<Vec<u8>>| bytes.as_ref().map(|bytes| BASE64_STANDARD.encode(bytes));
     let mut headers: Vec<_> =
         record.headers.iter().map(|(name, value)| json!([String::from_utf8_lossy(name), encode(value)])).collect();

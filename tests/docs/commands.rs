@@ -26,6 +26,7 @@ const RUN_ELSEWHERE: &[(&str, &str)] = &[
     ("docs/reference/kubectl-redrive.md: ", "plugin::replaying"),
     ("docs/how-to/read-and-export.md: ", "plugin::exporting"),
     ("docs/reference/filters.md: ", "plugin::filtering"),
+    ("docs/how-to/backup.md: ", "queue::backup"),
     ("docs/how-to/edit.md: ", "plugin::editing"),
     ("kubectl redrive dashboard$", "dashboard"),
     ("kubectl .*ACCEPT_CLUSTER", "queue::states"),

@@ -4,6 +4,7 @@ use super::world::{DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, ready};
 use crate::support::{ApiGate, Cluster, Kafka, KafkaOptions, Operator, until};
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::Secret;
+use kafka_protocol::messages::ApiKey;
 use kube::Api;
 use kube::api::ListParams;
 use serde_json::{Value, json};
@@ -62,6 +63,8 @@ async fn requests_are_batched_and_idle_objects_write_nothing() {
     kafka.proxy.take_request_counts();
     wait_for_resyncs(&operator, 3).await;
     let kafka_requests = kafka.proxy.take_request_counts();
+    let probes = kafka_requests.get(&(ApiKey::AddPartitionsToTxn as i16)).copied().unwrap_or(0);
+    assert!(probes <= 5, "the objects should share the check of transactions, but it ran {probes} times");
     let total: usize = kafka_requests.values().sum();
     assert!(
         total <= 5 * 40,

@@ -1,6 +1,7 @@
 //! End-to-end tests of ShareGroupDLQ: the operator binary against a real API server and real brokers.
 
 mod backlog;
+mod backup;
 mod brokers;
 mod bulk;
 mod deletion;
@@ -11,10 +12,12 @@ mod leader_election;
 pub mod obstacles;
 mod ownership;
 mod panics;
+mod replayable;
 mod spec_input;
 mod states;
 mod suspend;
 mod topics;
+mod uncounted;
 mod unparsable;
 mod warnings;
 mod world;

@@ -65,10 +65,15 @@ fn parse_command(command: &str) -> Vec<Acl> {
 
 /// Starts a scenario on a broker on which Redrive's user has no ACLs yet.
 pub async fn start_with_authorizer(name: &str) -> (Scenario, SecuredKafka) {
+    start_with_authorizer_and_partitions(name, 2).await
+}
+
+pub async fn start_with_authorizer_and_partitions(name: &str, partitions: usize) -> (Scenario, SecuredKafka) {
     let properties =
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS\n";
     let secured = SecuredKafka::start(properties).await;
-    let scenario = Scenario::start_on(secured.kafka, name).await;
+    secured.kafka.clients().create_topic(name, partitions as i32, json!({})).await;
+    let scenario = Scenario::start_with_topic(secured.kafka, name, partitions).await;
     let api: Api<Secret> = Api::namespaced(Cluster::shared().await.client().await, name);
     for (name, data) in
         [("ca", json!({"ca.crt": secured.ca})), ("user", json!({"username": USER, "password": PASSWORD}))]

@@ -80,7 +80,7 @@ spec:
   {{- else }}
   - expression: "!variables.changed || request.userInfo.username.startsWith('system:serviceaccount:') && authorizer.group('redrive.dev').resource('dlqreplays').subresource('status').check('patch').allowed()"
   {{- end }}
-    message: "only the operator sets or changes the label redrive.dev/auto-replay-run; leave it out of a copied DLQReplay"
+    message: "only the operator sets or changes the label redrive.dev/auto-replay-run; leave it out of a copied DLQReplay, and exclude DLQReplays from a restore"
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

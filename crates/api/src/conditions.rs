@@ -8,6 +8,7 @@ pub const SUPPORTED: &str = "Supported";
 pub const TOPIC_READY: &str = "TopicReady";
 pub const GROUP_CONFIGURED: &str = "GroupConfigured";
 pub const SCHEMAS_READY: &str = "SchemasReady";
+pub const REPLAYABLE: &str = "Replayable";
 pub const READY: &str = "Ready";
 pub const DEGRADED: &str = "Degraded";
 

@@ -8,13 +8,18 @@ mod changes;
 mod chunk;
 mod counter;
 mod deadline;
+mod expired;
+mod uncounted;
 
 pub use self::attempts::{AttemptGroup, Attempts};
 pub use self::changes::COMPACTION_CHECK_INTERVAL;
 use self::counter::Counter;
 pub use self::deadline::{Deadline, UNLIMITED_RETENTION};
+pub use self::expired::{Expired, LastCount, open_ranges};
+pub use self::uncounted::{OtherOwners, held_back};
 use crate::api::AutoReplaySelection;
 use crate::cache::IdleCache;
+use crate::kafka::TopicId;
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::PositionSet;
 use crate::queue::Queue;
@@ -23,7 +28,7 @@ use crate::scan::identity::MessageSet;
 use crate::scan::scope::ScanError;
 use crate::task;
 use crate::time::Millis;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, Semaphore};
@@ -40,6 +45,15 @@ pub struct OpenMessages {
     pub pending: u64,
     pub unconfirmed: u64,
     pub lost: u64,
+    /// The messages that were sent and have no verdict yet. They are not open.
+    pub unsettled: u64,
+    /// The records that an open transaction hides.
+    pub held_back: u64,
+    pub is_held_back_for_long: bool,
+    pub other_owners: OtherOwners,
+    pub dlq_id: TopicId,
+    /// By dead-letter partition.
+    pub log_starts: BTreeMap<i32, i64>,
     pub messages: MessageSet,
     /// The dead letters of the open messages. A message may have several.
     pub dead_letters: PartitionSets,
@@ -81,6 +95,7 @@ fn key(queue: &Queue) -> Key {
 pub struct Backlogs {
     ledger_topic: Arc<str>,
     counters: IdleCache<Key, Arc<Mutex<Counter>>>,
+    counters_without_ledger: IdleCache<Key, Arc<Mutex<Counter>>>,
     readers: Arc<Semaphore>,
 }
 
@@ -89,6 +104,7 @@ impl Backlogs {
         Self {
             ledger_topic: ledger_topic.into(),
             counters: IdleCache::default(),
+            counters_without_ledger: IdleCache::default(),
             readers: Arc::new(Semaphore::new(MAX_READERS)),
         }
     }
@@ -97,7 +113,14 @@ impl Backlogs {
     pub async fn count(&self, queue: &Queue) -> Result<Arc<OpenMessages>, ScanError> {
         let counter = self.counters.get_or_insert_with(key(queue), Arc::default);
         let mut counter = counter.lock().await;
-        counter.refresh(queue, &self.ledger_topic, &self.readers).await
+        counter.refresh(queue, Some(&self.ledger_topic), &self.readers).await
+    }
+
+    /// Counts as if nothing had been replayed or dismissed, for a Kafka user that may not read the ledger.
+    pub async fn count_without_ledger(&self, queue: &Queue) -> Result<Arc<OpenMessages>, ScanError> {
+        let counter = self.counters_without_ledger.get_or_insert_with(key(queue), Arc::default);
+        let mut counter = counter.lock().await;
+        counter.refresh(queue, None, &self.readers).await
     }
 
     /// Keeps what has been counted in memory, so that the next count does not start over.

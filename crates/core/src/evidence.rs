@@ -3,6 +3,8 @@
 //!
 //! Evidence of harm holds a message or blocks a replay until a user overrides it. An unknown answer is never reported as a good one.
 
+pub mod readers;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
     Yes,

@@ -26,6 +26,7 @@ pub mod leadership;
 pub mod preview;
 pub mod query;
 pub mod queue;
+pub mod replayable;
 pub mod scan;
 pub mod schemas;
 pub mod task;

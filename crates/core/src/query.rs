@@ -32,7 +32,7 @@ pub use self::superseded::SupersededCache;
 use self::snapshot::Snapshot;
 use crate::api::Time;
 use crate::api::dlq_query::{DLQQuerySpec, Recipient};
-use crate::backlog::Backlogs;
+use crate::backlog::{Backlogs, LastCount};
 use crate::queue::Queue;
 use crate::scan::edit::EditKey;
 use jiff::Timestamp;
@@ -43,10 +43,12 @@ pub async fn answer(
     recipient: Option<&Recipient>,
     queue: &Queue,
     backlogs: &Backlogs,
+    last_count: &LastCount,
     superseded: &SupersededCache,
     edit_key: &EditKey,
 ) -> Result<Page, QueryError> {
-    let snapshot = &Snapshot::read(queue, backlogs, superseded, edit_key).await?;
+    let needs_ledger = spec.activity.is_some() || spec.sent.is_some();
+    let snapshot = &Snapshot::read(queue, backlogs, last_count, superseded, edit_key, needs_ledger).await?;
     match (spec, recipient) {
         (DLQQuerySpec { messages: Some(request), .. }, Some(recipient)) => {
             messages::answer(snapshot, request, recipient).await

@@ -20,7 +20,7 @@ type Labels = Vec<(&'static str, String)>;
 type BacklogValue = fn(&Backlog) -> Option<i64>;
 type AutoReplayValue = fn(&AutoReplayStatus) -> Option<i64>;
 
-const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 7] = [
+const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 12] = [
     ("backlog_messages", "Dead letters in the topic of a queue.", |backlog| Some(backlog.messages)),
     ("open_messages", "Messages that are neither replayed nor dismissed.", |backlog| backlog.not_replayed),
     ("unconfirmed_messages", "Open messages that were sent but may never have been processed.", |backlog| {
@@ -28,6 +28,21 @@ const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 7] = [
     }),
     ("lost_messages", "Open messages whose original is gone and whose dead letter has no payload.", |backlog| {
         backlog.not_replayed.map(|_| backlog.lost.unwrap_or(0))
+    }),
+    ("unsettled_messages", "Messages that were sent and have neither settled nor returned.", |backlog| {
+        backlog.not_replayed.map(|_| backlog.unsettled.unwrap_or(0))
+    }),
+    ("held_back_records", "Records that an open transaction hides from the open count.", |backlog| {
+        backlog.not_replayed.map(|_| backlog.held_back.unwrap_or(0))
+    }),
+    ("unowned_dead_letters", "Dead letters in the topic that no queue owns.", |backlog| {
+        backlog.not_replayed.map(|_| backlog.unowned.unwrap_or(0))
+    }),
+    ("expired_messages", "Messages that Kafka recently deleted while they were open.", |backlog| {
+        Some(backlog.expired.unwrap_or(0))
+    }),
+    ("last_expired_timestamp_seconds", "When open messages were last found deleted.", |backlog| {
+        backlog.last_expired_time.as_ref().map(seconds)
     }),
     ("open_count_provisional", "1 while the numbers of open messages may be out of date.", |backlog| {
         Some(backlog.provisional.into())
@@ -118,6 +133,8 @@ fn encode_queues(encoder: &mut DescriptorEncoder, queues: &[&dyn QueueResource])
     gauge(encoder, "open_expiry_info", help, queues.iter().filter_map(|&queue| expiry_topic(queue)))?;
     let help = "Always 1. The group joins the queue to the metrics of brokers and consumers.";
     gauge(encoder, "queue_info", help, queues.iter().map(|&queue| queue_info(queue)))?;
+    let help = "1 while Kafka permits replays and 0 while it does not, with the reason.";
+    gauge(encoder, "queue_replayable", help, queues.iter().filter_map(|&queue| replayable(queue)))?;
     for (name, help, type_) in CONDITION_GAUGES {
         gauge(encoder, name, help, queues.iter().filter_map(|&queue| condition(queue, type_)))?;
     }
@@ -160,6 +177,14 @@ fn condition(queue: &dyn QueueResource, type_: &str) -> Option<(Labels, i64)> {
     // The encoder does not escape label values, and another client could have written the status.
     labels.push(("reason", condition.reason.chars().filter(char::is_ascii_alphanumeric).collect()));
     Some((labels, (condition.status == "True").into()))
+}
+
+/// An unknown answer has no sample, so that it raises no alert.
+fn replayable(queue: &dyn QueueResource) -> Option<(Labels, i64)> {
+    if conditions::find(queue.conditions(), conditions::REPLAYABLE)?.status == "Unknown" {
+        return None;
+    }
+    condition(queue, conditions::REPLAYABLE)
 }
 
 fn queue_labels(queue: &dyn QueueResource) -> Labels {

@@ -225,3 +225,32 @@ tests:
     eval_time: 18m
     exp_samples:
     - {value: 1, labels: '{alertname="RedriveNoLeader",namespace="default"}'}
+
+- name: nothing is open, but not everything is handled
+  interval: 1m
+  input_series:
+  - {series: redrive_leader, values: 1x70}
+  - {series: 'redrive_expired_messages{namespace="shop",name="expired"}', values: 5x70}
+  - {series: 'redrive_last_expired_timestamp_seconds{namespace="shop",name="expired"}', values: 0x70}
+  - {series: 'redrive_expired_messages{namespace="shop",name="long-ago"}', values: 5x70}
+  - {series: 'redrive_last_expired_timestamp_seconds{namespace="shop",name="long-ago"}', values: -86400x70}
+  - {series: 'redrive_unsettled_messages{namespace="shop",name="hung"}', values: 1x70}
+  - {series: 'redrive_unsettled_messages{namespace="shop",name="sending"}', values: 9x70}
+  - {series: 'redrive_replays{namespace="shop",name="sending",state="Working"}', values: 1x70}
+  - {series: 'redrive_held_back_records{namespace="shop",name="hanging"}', values: 6x70}
+  - {series: 'redrive_held_back_records{namespace="shop",name="brief"}', values: 0x60 6x9}
+  - {series: 'redrive_unowned_dead_letters{namespace="shop",name="shared"}', values: 3x70}
+  - {series: 'redrive_queue_replayable{namespace="shop",name="denied",reason="NotAuthorized"}', values: 0x70}
+  - {series: 'redrive_queue_replayable{namespace="shop",name="fine",reason="Replayable"}', values: 1x70}
+  - {series: 'redrive_auto_replay_overdue_timestamp_seconds{namespace="shop",name="late"}', values: 600x70}
+  - {series: 'redrive_auto_replay_overdue_timestamp_seconds{namespace="shop",name="on-time"}', values: 9000x70}
+  promql_expr_test:
+  - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
+    eval_time: 65m
+    exp_samples:
+    - {value: 1, labels: '{alertname="RedriveMessagesExpired",name="expired"}'}
+    - {value: 1, labels: '{alertname="RedriveMessagesUnsettled",name="hung"}'}
+    - {value: 1, labels: '{alertname="RedriveOpenCountHeldBack",name="hanging"}'}
+    - {value: 1, labels: '{alertname="RedriveDeadLettersUnowned",name="shared"}'}
+    - {value: 1, labels: '{alertname="RedriveQueueNotReplayable",name="denied"}'}
+    - {value: 1, labels: '{alertname="RedriveAutoReplayOverdue",name="late"}'}

@@ -82,7 +82,7 @@
   for: 5m
   labels: {severity: warning}
   annotations:
-    summary: Messages have failed every automatic attempt.
+    summary: Automatic replay has left messages for a user.
     description: "Fix the cause and replay them, or dismiss them: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
 
 - alert: RedriveAutoReplayBlocked
@@ -92,6 +92,57 @@
   annotations:
     summary: Automatic replay can't send the messages that are waiting for it.
     description: "For the cause and the remedy: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
+
+- alert: RedriveMessagesExpired
+  expr: |-
+    max by (namespace, name, kind) (redrive_expired_messages)
+    and on (namespace, name, kind) time() - redrive_last_expired_timestamp_seconds < 86400
+  labels: {severity: warning}
+  annotations:
+    summary: Kafka deleted messages that nobody had replayed or dismissed.
+    description: "{{ $value | humanize }} expired unhandled: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
+
+- alert: RedriveMessagesUnsettled
+  expr: |-
+    max by (namespace, name, kind) (redrive_unsettled_messages) > 0
+    unless on (namespace, name, kind) redrive_replays{state="Working"}
+  for: 1h
+  labels: {severity: warning}
+  annotations:
+    summary: Replayed messages are still waiting for their consumers.
+    description: "Check the consumers, and do not send the messages again: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
+
+- alert: RedriveOpenCountHeldBack
+  expr: max by (namespace, name, kind) (redrive_held_back_records) > 0
+  for: 20m
+  labels: {severity: warning}
+  annotations:
+    summary: An open transaction hides dead letters from the open count.
+    description: "Find the producer that left it open: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
+
+- alert: RedriveDeadLettersUnowned
+  expr: max by (namespace, name, kind) (redrive_unowned_dead_letters) > 0
+  for: 30m
+  labels: {severity: warning}
+  annotations:
+    summary: A topic has dead letters that no queue counts or replays.
+    description: "For their group and the remedy: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
+
+- alert: RedriveQueueNotReplayable
+  expr: max by (namespace, name, kind, reason) (redrive_queue_replayable) == 0
+  for: 30m
+  labels: {severity: warning}
+  annotations:
+    summary: Kafka would not let a replay of this queue run.
+    description: "{{ $labels.reason }}. For the remedy: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
+
+- alert: RedriveAutoReplayOverdue
+  expr: time() > max by (namespace, name, kind) (redrive_auto_replay_overdue_timestamp_seconds)
+  for: 15m
+  labels: {severity: warning}
+  annotations:
+    summary: Messages have waited for automatic replay longer than maxDelay.
+    description: "For what it is waiting for: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
 
 - alert: RedriveOpenCountStale
   expr: max by (namespace, name, kind) (redrive_open_count_provisional) == 1

@@ -22,6 +22,9 @@ pub struct MessagesAnswer {
     /// `None` if the operator is still counting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub open: Option<OpenCount>,
+    /// The ledger is lost or may not be read, so messages that were replayed or dismissed appear as open.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub states_unknown: bool,
 }
 
 /// The open messages of the whole queue at the time of the query, regardless of the selection.
@@ -32,7 +35,13 @@ pub struct OpenCount {
     pub messages: u64,
     pub unconfirmed: u64,
     pub lost: u64,
-    /// These four are as in `status.backlog` of the queue.
+    /// This and the remaining fields are as in `status.backlog` of the queue.
+    #[serde(default)]
+    pub unsettled: u64,
+    #[serde(default)]
+    pub held_back: u64,
+    #[serde(default)]
+    pub expired: u64,
     pub oldest_open_time: Option<Time>,
     pub expiry_time: Option<Time>,
     pub expiry_topic: Option<String>,
@@ -165,6 +174,9 @@ pub struct MessageAnswer {
     /// Present if the query asked for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub draft: Option<Draft>,
+    /// As in [`MessagesAnswer`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub states_unknown: bool,
 }
 
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -229,6 +241,9 @@ pub struct GroupsAnswer {
     /// `None` if the operator is still counting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub open: Option<OpenCount>,
+    /// As in [`MessagesAnswer`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub states_unknown: bool,
 }
 
 /// Messages with the same error and source topic.

@@ -37,6 +37,7 @@ pub struct ExportQuestion {
 }
 
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
 pub struct ExportAnswer {
     /// Oldest first.
     pub messages: Vec<ExportedMessage>,
@@ -47,6 +48,9 @@ pub struct ExportAnswer {
     pub filters: Option<FilterReport>,
     /// The unconfirmed messages of the whole queue, which a default selection leaves out. Only the first page counts them.
     pub unconfirmed: u64,
+    /// As in [`MessagesAnswer`](super::MessagesAnswer).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub states_unknown: bool,
 }
 
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]

@@ -49,6 +49,9 @@ pub struct WhyAnswer {
     /// Set if the selection has `where` or `contains`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filters: Option<FilterReport>,
+    /// As in [`MessagesAnswer`](super::MessagesAnswer).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub states_unknown: bool,
 }
 
 impl WhyAnswer {

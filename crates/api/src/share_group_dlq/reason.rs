@@ -55,7 +55,7 @@ pub enum DlqReason {
     FormatMismatch,
     /// The dead letters do not say where their messages came from.
     CoordinatesMissing,
-    /// The newest dead letters belong to another group or connector.
+    /// The topic has dead letters that no queue owns. Also a warning of a ShareGroupDLQ.
     OtherOwner,
     // SchemasReady. The last two are also reasons of Degraded.
     SchemasAvailable,
@@ -63,6 +63,12 @@ pub enum DlqReason {
     SchemaRegistryUnavailable,
     /// A user has to correct `spec.payload`, or a Secret or ConfigMap that it names.
     PayloadConfigInvalid,
+    // Replayable
+    Replayable,
+    /// The brokers offer no transactions, or would accept the writes of a fenced producer.
+    TransactionsUnavailable,
+    /// The group has no known source topic, so the right to write to it cannot be checked.
+    TargetsUnknown,
     // Ready
     Ready,
     ResourceConflict,
@@ -101,6 +107,12 @@ pub enum DlqReason {
     BrokerConfigsHidden,
     /// Strimzi's Topic Operator has set a Warning condition on the KafkaTopic.
     TopicOperatorWarning,
+    /// Kafka has deleted open messages.
+    MessagesExpired,
+    /// An open transaction hides records of the dead-letter topic.
+    CountHeldBack,
+    /// ACLs may hide groups that would also receive replayed messages.
+    HiddenReaders,
     NoWarnings,
     // Reconciling
     Progressing,

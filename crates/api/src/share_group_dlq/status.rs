@@ -14,7 +14,7 @@ pub struct ShareGroupDLQStatus {
     #[schemars(range(min = -1))]
     pub observed_generation: Option<i64>,
 
-    /// The condition types are Supported, TopicReady, GroupConfigured, Ready, Suspended, Degraded, Reconciling and Stalled.
+    /// The condition types are Supported, TopicReady, GroupConfigured, Ready, Replayable, Suspended, Degraded, Reconciling and Stalled.
     /// With spec.payload, there is also SchemasReady.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
@@ -223,6 +223,30 @@ pub struct Backlog {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub lost: Option<i64>,
+    /// Messages that were sent and have neither settled nor returned yet. They are not open. Omitted if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub unsettled: Option<i64>,
+    /// Records that cannot be counted until an open transaction on the topic ends. Omitted if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub held_back: Option<i64>,
+    /// Dead letters of other groups that no queue on this topic owns. Omitted if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub unowned: Option<i64>,
+    /// Messages that Kafka deleted while they were open. Omitted from seven days after lastExpiredTime.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub expired: Option<i64>,
+    /// When Redrive last found that Kafka had deleted open messages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::DateTime>")]
+    pub last_expired_time: Option<Time>,
+    /// Where the open dead letters are, in up to 256 partitions. Redrive uses this to notice their deletion, even after a restart.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 256), extend("x-kubernetes-list-type" = "atomic"))]
+    pub open_ranges: Vec<OpenRange>,
 
     /// True while the operator is still counting, as after a restart. The numbers of open messages may then be out of date.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -273,6 +297,23 @@ pub struct Backlog {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 25), extend("x-kubernetes-list-type" = "atomic"))]
     pub trend: Vec<TrendPoint>,
+}
+
+/// The open dead letters of one partition.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OpenRange {
+    /// Partition of the dead-letter topic.
+    #[schemars(range(min = 0))]
+    pub partition: i32,
+    /// Offset of the first one.
+    #[schemars(range(min = 0))]
+    pub from: i64,
+    /// Offset after the last one.
+    #[schemars(range(min = 0))]
+    pub until: i64,
+    /// How many there are.
+    #[schemars(range(min = 0))]
+    pub count: i64,
 }
 
 /// The number of open dead letters during one hour.

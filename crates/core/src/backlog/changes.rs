@@ -71,6 +71,7 @@ impl<'a> LedgerChanges<'a> {
             {
                 changes.reopened_dead_letters.add(&entry.expired);
                 changes.reopened_dead_letters.add(&entry.skipped);
+                changes.reopened_dead_letters.add(&entry.reopened);
             }
         }
         changes

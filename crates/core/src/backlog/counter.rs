@@ -5,6 +5,7 @@ use super::attempts::AttemptTally;
 use super::changes::{self, LedgerChanges, Revisions};
 use super::chunk::Chunk;
 use super::deadline::{self, OriginalTimes};
+use super::uncounted::{OpenTransactions, OtherOwners, held_back};
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::{Span, TopicId};
@@ -40,6 +41,9 @@ pub struct Counter {
     lineage_revision: u64,
     /// By partition and first offset. A range without a chunk has yet to be read.
     chunks: BTreeMap<(i32, i64), Chunk>,
+    /// Has the keys of the chunks that hold dead letters of other groups.
+    other_owners: BTreeMap<(i32, i64), OtherOwners>,
+    transactions: OpenTransactions,
     original_times: OriginalTimes,
 }
 
@@ -56,10 +60,9 @@ impl Counter {
     pub async fn refresh(
         &mut self,
         queue: &Queue,
-        ledger_topic: &str,
+        ledger_topic: Option<&str>,
         readers: &Semaphore,
     ) -> Result<Arc<OpenMessages>, ScanError> {
-        let scope = Scope::new(queue);
         let admin = &queue.admin;
         let name = &queue.dead_letter_topic;
         // The dead-letter topic comes first, so that the source logs and the ledger are at least as new as its dead letters.
@@ -71,14 +74,35 @@ impl Counter {
                 lookup: topics.remove(name).map(|info| info.lookup),
             });
         };
+        let held_back = held_back(&log, queue.format.isolation());
+        let is_held_back_for_long = self.transactions.observe(&log, now()) && held_back > 0;
         let log = readable(log, queue.format.isolation());
-        if log.values().all(|range| range.start == range.end) {
-            *self = Self::default();
-            return Ok(Arc::default());
-        }
+        let open = if log.values().all(|range| range.start == range.end) {
+            self.reset(Basis::default());
+            OpenMessages::default()
+        } else {
+            self.count_log(queue, (dlq_id, &log), topics, ledger_topic, readers).await?
+        };
+        let log_starts = log.iter().map(|(partition, range)| (*partition, range.start)).collect();
+        Ok(Arc::new(OpenMessages { held_back, is_held_back_for_long, dlq_id, log_starts, ..open }))
+    }
+
+    async fn count_log(
+        &mut self,
+        queue: &Queue,
+        (dlq_id, log): (TopicId, &BTreeMap<i32, LogRange>),
+        mut topics: BTreeMap<String, TopicInfo>,
+        ledger_topic: Option<&str>,
+        readers: &Semaphore,
+    ) -> Result<OpenMessages, ScanError> {
+        let scope = Scope::new(queue);
+        let admin = &queue.admin;
         let source_names = self.source_names(queue);
         let read_past = async {
-            let ledger = Ledger::find(admin, ledger_topic).await?;
+            let ledger = match ledger_topic {
+                Some(topic) => Ledger::find(admin, topic).await?,
+                None => None,
+            };
             let past = Past::read(&scope, dlq_id, ledger.as_ref(), &queue.connector.services.histories).await?;
             Ok((ledger.map(|ledger| ledger.id), past))
         };
@@ -86,42 +110,55 @@ impl Counter {
         topics.extend(sources);
 
         self.set_basis(Basis { dlq_id, ledger_id, sources: source_basis(queue, &topics) });
-        self.drop_outdated(&past, &queue.group, &log, &topics);
+        self.drop_outdated(&past, &queue.group, log, &topics);
         let mut classifier = Classifier::new(&scope, &past);
         classifier.topics = topics;
         classifier.traces_first_failure = true;
         let auto_replay = queue.auto_replay.as_ref().map(|selection| Matcher::new(Some(&selection.to_selection())));
         let auto_replay = auto_replay.transpose()?;
         loop {
-            let spans = self.next_spans(&log);
+            let spans = self.next_spans(log);
             if spans.is_empty() {
                 break;
             }
             self.check_size(MAX_BYTES)?;
             let _permit = readers.acquire().await;
-            read(&mut classifier, spans, auto_replay.as_ref())
-                .await?
-                .into_values()
-                .for_each(|chunk| self.add_chunk(chunk));
+            let mut other_owners = BTreeMap::new();
+            for (key, chunk) in read(&mut classifier, spans, auto_replay.as_ref(), &mut other_owners).await? {
+                let merged_key = self.add_chunk(chunk);
+                if let Some(owners) = other_owners.get(&key) {
+                    self.other_owners.entry(merged_key).or_default().merge(owners);
+                }
+            }
         }
-        self.add_up(queue, &classifier.topics).await.map(Arc::new)
+        let unsettled = past.history.unsettled(&queue.group).count();
+        Ok(OpenMessages { unsettled, ..self.add_up(queue, &classifier.topics).await? })
+    }
+
+    fn reset(&mut self, basis: Basis) {
+        *self = Self { basis, transactions: std::mem::take(&mut self.transactions), ..Self::default() };
     }
 
     fn check_size(&self, max_bytes: usize) -> Result<(), ScanError> {
-        if self.chunks.values().map(Chunk::size).sum::<usize>() > max_bytes {
+        let sizes = self.chunks.values().map(Chunk::size).chain(self.other_owners.values().map(OtherOwners::size));
+        if sizes.sum::<usize>() > max_bytes {
             return Err(ScanError::TooManyToCount { mebibytes: max_bytes >> 20 });
         }
         Ok(())
     }
 
     /// Extends the previous chunk where possible. A queue that grows steadily would otherwise gain a chunk with every count, and
-    /// small chunks take several times more memory for each message.
-    fn add_chunk(&mut self, chunk: Chunk) {
+    /// small chunks take several times more memory for each message. Returns the key that the chunk ends up under.
+    fn add_chunk(&mut self, chunk: Chunk) -> (i32, i64) {
         let Span { partition, from, .. } = chunk.span;
         match chunk_at(&mut self.chunks, partition, from) {
-            Some(previous) if previous.span.until == from && from % CHUNK_OFFSETS != 0 => previous.append(&chunk),
+            Some(previous) if previous.span.until == from && from % CHUNK_OFFSETS != 0 => {
+                previous.append(&chunk);
+                (partition, previous.span.from)
+            }
             _ => {
                 self.chunks.insert((partition, from), chunk);
+                (partition, from)
             }
         }
     }
@@ -136,7 +173,7 @@ impl Counter {
         // The first replay creates the ledger, which changes nothing by itself.
         self.basis.ledger_id = self.basis.ledger_id.or(basis.ledger_id);
         if self.basis != basis {
-            *self = Self { basis, ..Self::default() };
+            self.reset(basis);
         }
     }
 
@@ -154,12 +191,14 @@ impl Counter {
             chunk.clear_if_closed(|offset| past.closed_by(*partition, offset).is_some());
             let Span { from, until, .. } = chunk.span;
             let log = log.get(partition);
-            let is_deleted = log.is_some_and(|log| until <= log.start);
+            let has_other_owners = self.other_owners.contains_key(&(*partition, from));
+            let is_deleted = log.is_some_and(|log| until <= log.start || (has_other_owners && from < log.start));
             let can_grow = until - from < MIN_CHUNK_OFFSETS
                 && until % CHUNK_OFFSETS != 0
                 && log.is_some_and(|log| until < log.end);
             !is_deleted && !can_grow && !changes.affect(chunk) && !changes::has_lost_records(chunk, log, topics, now)
         });
+        self.other_owners.retain(|key, _| self.chunks.contains_key(key));
         self.revisions = Revisions::new(&past.history, group);
         self.lineage_revision = past.lineage.revision();
     }
@@ -202,6 +241,7 @@ impl Counter {
             chunk.needed_originals.iter().for_each(|(at, offsets)| needed.add(at, offsets));
         }
         chunks().flat_map(|chunk| chunk.failed.iter()).for_each(|(at, offsets)| open.failed.add(at, offsets));
+        self.other_owners.values().for_each(|owners| open.other_owners.merge(owners));
         open.pending = open.messages.count();
         let unconfirmed = union(chunks().map(|chunk| &chunk.unconfirmed));
         let lost = union(chunks().map(|chunk| &chunk.lost));
@@ -250,6 +290,7 @@ async fn read(
     classifier: &mut Classifier<'_>,
     spans: Vec<Span>,
     auto_replay: Option<&Matcher>,
+    other_owners: &mut BTreeMap<(i32, i64), OtherOwners>,
 ) -> Result<BTreeMap<(i32, i64), Chunk>, ScanError> {
     let scope = classifier.scope;
     let mut chunks: BTreeMap<_, _> =
@@ -260,24 +301,24 @@ async fn read(
         let mut dead_letters = Vec::new();
         let mut open_records: Vec<Record> = Vec::new();
         for record in records? {
+            let Some(chunk) = chunk_at(&mut chunks, record.partition, record.offset) else { continue };
             let dead_letter = match scope.format.parse(&record) {
                 Ok(dead_letter) if dead_letter.group == scope.group => dead_letter,
-                Ok(_) => continue,
+                Ok(other) => {
+                    other_owners.entry((record.partition, chunk.span.from)).or_default().add(&other.group, 1);
+                    continue;
+                }
                 Err(error) => {
-                    if let Some(chunk) = chunk_at(&mut chunks, record.partition, record.offset) {
-                        chunk
-                            .first_unreadable
-                            .get_or_insert_with(|| format!("{}@{}: {error}", record.partition, record.offset));
-                    }
+                    chunk
+                        .first_unreadable
+                        .get_or_insert_with(|| format!("{}@{}: {error}", record.partition, record.offset));
                     continue;
                 }
             };
             let is_closed = classifier.rules().closed_by(&dead_letter).is_some();
-            if let Some(chunk) = chunk_at(&mut chunks, record.partition, record.offset) {
-                chunk.note_failure(record.timestamp);
-                if is_closed && classifier.rules().age(&dead_letter) != Age::Earlier {
-                    chunk.note_failed_record(dead_letter.source.record());
-                }
+            chunk.note_failure(record.timestamp);
+            if is_closed && classifier.rules().age(&dead_letter) != Age::Earlier {
+                chunk.note_failed_record(dead_letter.source.record());
             }
             if !is_closed {
                 dead_letters.push(dead_letter);

@@ -8,16 +8,17 @@ pub mod samples;
 
 pub use self::application::Application;
 pub use self::required_headers::RequiredHeaders;
-use crate::backlog::{Backlogs, OpenMessages};
-use crate::kafka::admin::{Admin, AdminError, BrokerError, Configs, Topic};
+use crate::backlog::{Backlogs, OpenMessages, held_back};
+use crate::kafka::admin::{Admin, AdminError, BrokerError, Configs, GroupVisibility, Topic};
 use crate::kafka::config;
-use crate::kafka::share_groups::{GroupKind, Reader as GroupReader, ShareGroup};
+use crate::kafka::share_groups::{GroupKind, GroupListing, Reader as GroupReader, ShareGroup};
 use crate::kafka::{Span, TopicPartition};
 use crate::ledger::{History, Ledger, Lineage};
 use crate::queue::Queue;
 use crate::queue::format::Format;
 use crate::queue::internal_topics::{RequiredTopic, UncreatableTopic, uncreatable_topics};
 use crate::queue::loss::{BrokerState, Loss, losses_with_broker_state, read_broker_state};
+use crate::replayable::verification;
 use crate::scan::newer_records::{Search, Superseded};
 use crate::scan::past::Past;
 use crate::scan::received::Received;
@@ -26,7 +27,7 @@ use crate::scan::scanner::Scanner;
 use crate::scan::scope::{ScanError, Scope};
 use crate::scan::select::Matcher;
 use crate::scan::topics::{
-    LogRange, TopicInfo, dead_letter_log, find_dead_letter_topic, full_spans, has_original_timestamps, look_up,
+    LogRange, TopicInfo, find_dead_letter_topic, full_spans, has_original_timestamps, log_ranges, look_up, readable,
 };
 use crate::time::Millis;
 use jiff::{SignedDuration, SpanRelativeTo};
@@ -76,6 +77,9 @@ pub struct PreviewObservation {
     pub required_headers: BTreeMap<String, RequiredHeaders>,
     /// The groups that read the targets.
     pub readers: Vec<GroupReader>,
+    pub group_visibility: GroupVisibility,
+    /// The records of the dead-letter topic that an open transaction hides.
+    pub held_back: u64,
     /// The readers that seem abandoned: they have no members and are more than a day behind.
     pub dormant: BTreeSet<String>,
     /// The queue's own group and the candidates for settling.
@@ -158,7 +162,9 @@ pub async fn observe(
     let dead_letter_topic = find_dead_letter_topic(&scope).await?;
     let ledger = Ledger::find(admin, &services.ledger.topic).await?;
     // The log comes first, so that the ledger explains every returned message in it.
-    let log = dead_letter_log(&scope, &dead_letter_topic).await?;
+    let log = log_ranges(admin, &dead_letter_topic).await?;
+    let held_back = held_back(&log, scope.format.isolation());
+    let log = readable(log, scope.format.isolation());
     let past = Past::read(&scope, dead_letter_topic.id, ledger.as_ref(), &services.histories).await?;
     keep_unsent_skips(&mut scope, &past.history);
     let bounds = bounds.unwrap_or_else(|| full_spans(&log));
@@ -183,7 +189,8 @@ pub async fn observe(
     };
     let readers = if targets.is_empty() { Vec::new() } else { admin.readers(&targets).await? };
     let partitions = partitions(&topics, &targets);
-    let groups = groups(&scope, settling_group, &readers, &partitions).await?;
+    let listed = admin.groups().await?;
+    let groups = groups(&scope, settling_group, &listed, &readers, &partitions).await?;
     let dead_letter_topic_names = groups.values().filter_map(dead_letter_topic_of).map(str::to_string).collect();
     let mut uncreatable_topics = uncreatable_topics(admin, &services.ledger).await?;
     uncreatable_topics.retain(|topic| !commits || topic.kind != RequiredTopic::ShareState);
@@ -195,6 +202,8 @@ pub async fn observe(
         required_headers: required_headers::find(scope.settings, &scan.payloads.embedded_by_topic, &topics).await?,
         dormant: dormant::find(admin, &readers, &partitions).await?,
         verification: verification(admin).await?,
+        group_visibility: admin.group_visibility(&listed).await?,
+        held_back,
         dead_letter_topics: look_up(admin, &dead_letter_topic_names).await?,
         uncreatable_topics,
         groups,
@@ -319,6 +328,7 @@ fn partitions(topics: &BTreeMap<String, TopicInfo>, names: &BTreeSet<String>) ->
 async fn groups(
     scope: &Scope<'_>,
     settling_group: Option<&str>,
+    listed: &[GroupListing],
     readers: &[GroupReader],
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<BTreeMap<String, GroupInfo>, ScanError> {
@@ -329,8 +339,7 @@ async fn groups(
     } else if scope.target().is_some() {
         names.extend(readers.iter().filter(|reader| reader.members > 0).map(|reader| reader.group.clone()));
     }
-    let kinds: BTreeMap<String, GroupKind> =
-        admin.groups().await?.into_iter().map(|group| (group.id, group.kind)).collect();
+    let kinds: BTreeMap<_, _> = listed.iter().map(|group| (&group.id, group.kind)).collect();
     // A group that does not exist yet is taken for one of the queue's own type. The cluster may not have share groups at all.
     let default_kind = scope.settlement.commits().map(|_| GroupKind::Classic);
     let kind = |name: &String| kinds.get(name).copied().or(default_kind);
@@ -365,13 +374,6 @@ async fn losses(admin: &Admin, brokers: &BrokerState, group: &str) -> Result<Vec
         Err(error) if error.is_not_authorized() => Ok(Vec::new()),
         result => result,
     }
-}
-
-async fn verification(admin: &Admin) -> Result<BTreeMap<i32, Option<bool>>, AdminError> {
-    const VERIFICATION: &str = "transaction.partition.verification.enable";
-    let is_enabled = |configs: Configs| configs.value(VERIFICATION).map(|_| configs.is_true(VERIFICATION));
-    let brokers = admin.broker_configs(&[VERIFICATION]).await?;
-    Ok(brokers.into_iter().map(|(id, configs)| (id, configs.ok().and_then(is_enabled))).collect())
 }
 
 #[cfg(test)]

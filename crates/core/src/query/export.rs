@@ -42,6 +42,7 @@ pub async fn answer(
         unsearchable: position.unsearchable,
         filters: position.filters.clone(),
         unconfirmed,
+        states_unknown: snapshot.are_states_unknown(),
     })?;
     Ok(Page { cursor: page.cursor.map(|position| format!("{position}/{ends}")), ..page })
 }

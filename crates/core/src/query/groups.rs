@@ -24,7 +24,7 @@ pub async fn answer(
     let audience = if recipient.is_some() { Audience::Sealed } else { Audience::Public };
     let (counted, (open, uncertain)) = tokio::join!(count_groups(snapshot, request, audience), snapshot.count_open());
     let (answer, end) = counted?;
-    let answer = GroupsAnswer { open, uncertain, ..answer };
+    let answer = GroupsAnswer { open, uncertain, states_unknown: snapshot.are_states_unknown(), ..answer };
     fit(recipient, 1, |_| end.page(&answer))
 }
 

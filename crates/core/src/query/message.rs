@@ -38,6 +38,7 @@ pub async fn answer(
         .ok_or_else(|| not_found("the record belongs to another group, or lacks valid dead-letter headers".into()))?;
     let decoding = snapshot.decoding([&resolved]).await;
     let mut full_message = view.message(&resolved, &decoding)?;
+    full_message.states_unknown = snapshot.are_states_unknown();
     if request.draft {
         full_message.draft = Some(edit::draft(&resolved, &decoding, snapshot.edit_key.public(), snapshot.queue_name()));
     }

@@ -43,6 +43,7 @@ pub async fn answer(
         filters: position.filters.clone(),
         uncertain: uncertain.clone(),
         open: open.clone(),
+        states_unknown: snapshot.are_states_unknown(),
     })
 }
 

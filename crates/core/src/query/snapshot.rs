@@ -7,10 +7,11 @@ use super::time;
 use super::view::Decoding;
 use crate::api::Time;
 use crate::api::dlq_query::{OpenCount, Uncertain};
-use crate::backlog::{Backlogs, OpenMessages};
+use crate::backlog::{Backlogs, LastCount, OpenMessages};
 use crate::kafka::record::Record;
-use crate::kafka::{Coordinates, Span};
-use crate::ledger::{Ledger, StartedReplay};
+use crate::kafka::share_groups::ShareOffsets;
+use crate::kafka::{Coordinates, ErrorKind, Span, TopicId, parse_topic_id};
+use crate::ledger::{Ledger, LedgerError, StartedReplay};
 use crate::queue::Queue;
 use crate::scan::edit::{self, EditKey};
 use crate::scan::past::Past;
@@ -32,20 +33,65 @@ pub struct Snapshot<'a> {
     /// The offset range of each partition, from log start to log end.
     pub spans: Vec<Span>,
     pub past: Past,
+    ledger: LedgerState,
     pub superseded: &'a SupersededCache,
     pub edit_key: &'a EditKey,
     has_original_timestamps: bool,
     queue: &'a Queue,
     backlogs: &'a Backlogs,
+    last_count: &'a LastCount,
     /// The topics that the group reads or has read.
     sources: BTreeSet<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LedgerState {
+    Complete,
+    /// It is not the one that the queue has recorded.
+    Lost,
+    Denied,
+}
+
+/// Unless the query `needs_ledger`, a ledger that may not be read counts as empty.
+async fn read_past(queue: &Queue, dlq_id: TopicId, needs_ledger: bool) -> Result<(Past, LedgerState), ScanError> {
+    let scope = Scope::new(queue);
+    let services = queue.services();
+    let read = async {
+        let ledger = Ledger::find(&queue.admin, &services.ledger.topic).await?;
+        let past = Past::read(&scope, dlq_id, ledger.as_ref(), &services.histories).await?;
+        let recorded = queue.recorded_ledger_id.as_deref().and_then(parse_topic_id);
+        let is_lost = recorded.is_some() && recorded != ledger.map(|ledger| ledger.id);
+        Ok((past, if is_lost { LedgerState::Lost } else { LedgerState::Complete }))
+    };
+    match read.await {
+        Err(ScanError::ReadLedger(error)) if is_denied(&error) && !needs_ledger => {
+            Ok((Past::read(&scope, dlq_id, None, &services.histories).await?, LedgerState::Denied))
+        }
+        result => result,
+    }
+}
+
+fn is_denied(error: &LedgerError) -> bool {
+    match error {
+        LedgerError::NotAuthorized { .. } => true,
+        LedgerError::ReadFailed(error) => error.kind() == ErrorKind::Denied,
+        _ => false,
+    }
+}
+
+/// Returns no offsets if ACLs hide the group. Its dead letters can still be read, and the queue reports the missing ACL.
+async fn group_offsets(queue: &Queue) -> Result<ShareOffsets, ScanError> {
+    match queue.settlement.offsets(&queue.admin, &queue.group).await {
+        Err(error) if error.is_not_authorized() => Ok(ShareOffsets::default()),
+        offsets => Ok(offsets?),
+    }
 }
 
 async fn source_topics(queue: &Queue) -> Result<BTreeSet<String>, ScanError> {
     if !queue.declared_sources.is_empty() {
         return Ok(queue.declared_sources.iter().cloned().collect());
     }
-    let current = queue.settlement.offsets(&queue.admin, &queue.group).await?.into_keys().map(|at| at.topic);
+    let current = group_offsets(queue).await?.into_keys().map(|at| at.topic);
     Ok(queue.sources.iter().map(|source| source.topic.clone()).chain(current).collect())
 }
 
@@ -53,22 +99,23 @@ impl<'a> Snapshot<'a> {
     pub async fn read(
         queue: &'a Queue,
         backlogs: &'a Backlogs,
+        last_count: &'a LastCount,
         superseded: &'a SupersededCache,
         edit_key: &'a EditKey,
+        needs_ledger: bool,
     ) -> Result<Self, ScanError> {
-        let admin = &queue.admin;
         let scope = Scope::new(queue);
         let topic = find_dead_letter_topic(&scope).await?;
-        let past = async {
-            let ledger = Ledger::find(admin, &queue.services().ledger.topic).await?;
-            Past::read(&scope, topic.id, ledger.as_ref(), &queue.services().histories).await
-        };
-        let (log, sources, past) = tokio::try_join!(dead_letter_log(&scope, &topic), source_topics(queue), past)?;
+        let past = read_past(queue, topic.id, needs_ledger);
+        let (log, sources, (past, ledger)) =
+            tokio::try_join!(dead_letter_log(&scope, &topic), source_topics(queue), past)?;
         let has_original_timestamps = has_original_timestamps(&scope).await?;
         Ok(Self {
             scope,
             spans: full_spans(&log),
             past,
+            ledger,
+            last_count,
             superseded,
             edit_key,
             has_original_timestamps,
@@ -103,18 +150,43 @@ impl<'a> Snapshot<'a> {
         Coordinates::new(self.scope.dead_letter_topic, partition, offset)
     }
 
+    /// Whether messages that were replayed or dismissed may appear as open.
+    pub fn are_states_unknown(&self) -> bool {
+        self.ledger != LedgerState::Complete
+    }
+
+    pub async fn group_offsets(&self) -> Result<ShareOffsets, ScanError> {
+        group_offsets(self.queue).await
+    }
+
     /// Waits for the open count, however long it takes.
     pub async fn open_messages(&self) -> Result<Arc<OpenMessages>, ScanError> {
+        if self.ledger == LedgerState::Denied {
+            return self.backlogs.count_without_ledger(self.queue).await;
+        }
         self.backlogs.count(self.queue).await
     }
 
-    /// Counts the open and the unconfirmed messages. Both are `None` if that would hold up the query.
+    /// Counts the open and the unconfirmed messages. Both are `None` if they are unknown, or would hold up the query.
     pub async fn count_open(&self) -> (Option<OpenCount>, Option<Uncertain>) {
+        if self.are_states_unknown() {
+            return (None, None);
+        }
         let Some(open) = self.backlogs.count_within(self.queue, COUNT_TIMEOUT).await else { return (None, None) };
+        let expired = match self.last_count.expired(self.queue, &open).await {
+            Ok(expired) => expired.map_or(0, |expired| expired.messages),
+            Err(error) => {
+                tracing::warn!(%error, self.queue.group, "cannot count the expired messages");
+                return (None, None);
+            }
+        };
         let count = OpenCount {
             messages: open.count,
             unconfirmed: open.unconfirmed,
             lost: open.lost,
+            unsettled: open.unsettled,
+            held_back: open.held_back,
+            expired,
             oldest_open_time: open.oldest_failure.map(time),
             expiry_time: open
                 .deadline

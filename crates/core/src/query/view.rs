@@ -68,6 +68,7 @@ impl View {
             trace: resolved.error.trace.clone(),
             attempts: Vec::new(),
             draft: None,
+            states_unknown: false,
         })
     }
 

@@ -30,7 +30,7 @@ pub async fn answer(snapshot: &Snapshot<'_>, request: &WhyQuestion, recipient: &
         scanner.exclude(&superseded::find(snapshot, &selection, true).await?.messages);
     }
     // The offsets come first, so that the count includes every failure below them.
-    let progress = snapshot.scope.group_offsets().await?;
+    let progress = snapshot.group_offsets().await?;
     let open = snapshot.open_messages().await?;
     let choice = choose::choose(snapshot, &mut scanner, &selection, &open).await?;
     let filters = scanner.filter_report(Audience::Sealed);
@@ -38,10 +38,15 @@ pub async fn answer(snapshot: &Snapshot<'_>, request: &WhyQuestion, recipient: &
     let loaded = Loader::new(snapshot, &matcher, &logs).load(&mut scanner, &choice.messages).await?;
     let exceptions = exceptions::group(snapshot, &mut scanner, &choice.messages).await?;
 
+    let states_unknown = snapshot.are_states_unknown();
     let scanned = choice.scanned.cast_signed();
     // The comparison can take a few hundred milliseconds, which would delay other tasks.
-    let compare =
-        move || WhyAnswer { filters, exceptions, ..build_answer(&choice, &loaded, explain_loaded(&loaded, &logs)) };
+    let compare = move || WhyAnswer {
+        filters,
+        exceptions,
+        states_unknown,
+        ..build_answer(&choice, &loaded, explain_loaded(&loaded, &logs))
+    };
     let answer = crate::task::spawn_blocking(compare).await;
     fit(Some(recipient), 1, |_| Page { answer: &answer, cursor: None, scanned, remaining: 0 })
 }
@@ -82,6 +87,7 @@ fn build_answer(choice: &Choice, loaded: &Loaded, explanation: Explanation) -> W
         unexplained: explanation.unexplained.len() as u64,
         unexplained_offsets: ranges.collect(),
         filters: None,
+        states_unknown: false,
     }
 }
 

@@ -20,7 +20,7 @@ impl Cluster {
         Ok(results)
     }
 
-    /// Checks the versions, a test query, the schemas and the user's permissions on one queue or on all.
+    /// Checks the versions, a test query, the schemas, what Kafka permits and the user's permissions on one queue or on all.
     pub async fn check(&self, typed: Option<&TypedName>) -> Result<Vec<CheckResult>, Failure> {
         let mut results = self.versions().await?;
         let (named, queues) = match typed {
@@ -33,6 +33,7 @@ impl Cluster {
         };
         results.push(self.check_query(named.as_ref()).await);
         results.extend(check::schemas(&queues));
+        results.extend(check::replayable(queues.as_deref().unwrap_or_default()));
         let subjects = named.map_or_else(|| kinds_in_use(queues.as_deref().unwrap_or_default()), |queue| vec![queue]);
         results.push(Verdict::Ok.of("login", format!("{} in namespace {}", self.whoami().await?, self.namespace)));
         for permission in [

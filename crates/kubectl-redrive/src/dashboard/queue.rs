@@ -64,7 +64,7 @@ pub struct OpenHeadline {
     is_empty: bool,
     /// The label and URL of each part of the count that needs a decision.
     parts: Vec<(String, String)>,
-    caveat: Option<&'static str>,
+    caveat: Option<String>,
 }
 
 pub async fn page(context: RequestContext) -> Result<Response, Failure> {
@@ -137,7 +137,7 @@ impl OpenHeadline {
             count: if open.is_some() { format!("{} open", summary.count()) } else { "Open count unknown".into() },
             is_empty: open.as_ref().is_some_and(|open| open.messages == 0),
             parts,
-            caveat: open.as_ref().and_then(|open| open::freshness_note(open.freshness)),
+            caveat: open.as_ref().and_then(open::caveat),
         }
     }
 }

@@ -10,6 +10,7 @@ use crate::failure::{Failure, FailureKind};
 use crate::terminal::{Page, Stream, Tone};
 use crate::views::json_lines;
 use crate::views::messages::{self, EmptyColumns};
+use crate::views::open::STATES_UNKNOWN;
 use crate::views::payload::{self, Part, position};
 use crate::views::text::{counted, number};
 use jiff::Timestamp;
@@ -42,6 +43,7 @@ struct Counts {
     without_payload: i64,
     unsearchable: u64,
     unconfirmed: u64,
+    states_unknown: bool,
     filters: Option<FilterReport>,
     empty_columns: EmptyColumns,
 }
@@ -101,6 +103,7 @@ impl Export<'_> {
         loop {
             let has_more = self.next_page(&mut pager).await?;
             let page = pager.answer.as_mut().map(std::mem::take).unwrap_or_default();
+            self.counts.states_unknown |= page.states_unknown;
             self.counts.unsearchable += page.unsearchable;
             FilterReport::join(&mut self.counts.filters, page.filters);
             self.counts.unconfirmed = self.counts.unconfirmed.max(page.unconfirmed);
@@ -203,6 +206,9 @@ impl Export<'_> {
             }
             exported => page.text(format!("Exported {}.", counted(exported, "message"))),
         };
+        if self.counts.states_unknown {
+            page.colored(Tone::Warning, STATES_UNKNOWN);
+        }
         if undecodable > 0 {
             let remedy =
                 if self.is_csv { "Export without -o csv for the reasons" } else { "See valueError and valueBase64" };

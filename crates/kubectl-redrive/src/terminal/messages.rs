@@ -60,6 +60,9 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
             shell_quote(before)
         ));
     }
+    if let Some(uncounted) = view.open(answer.open.as_ref(), false).and_then(|open| open.uncounted.sentence()) {
+        page.text(uncounted);
+    }
     if list.has_original_timestamps {
         page.text(application::ORIGINAL_TIMESTAMPS);
     }
@@ -79,6 +82,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         "unsearchable": answer.unsearchable,
         "filters": answer.filters,
         "uncertain": answer.uncertain,
+        "statesUnknown": answer.states_unknown,
     });
     session.printer.print(&page, &data, answer.messages.iter().map(position))?;
     Ok(Exit::Success)

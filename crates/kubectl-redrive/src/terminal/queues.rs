@@ -162,7 +162,8 @@ fn add_freshness(page: &mut Page, cluster: &Cluster, rows: &[QueriedRow<'_>]) {
 
 fn add_problems(page: &mut Page, cluster: &Cluster, row: &QueriedRow<'_>) {
     let parts = row.view.other_parts();
-    if row.view.notice.is_none() && parts.is_empty() {
+    let uncounted = row.view.uncounted();
+    if row.view.notice.is_none() && parts.is_empty() && uncounted.is_none() {
         return;
     }
     let name = format!("{}/{}", cluster.namespace, row.queue().id().label());
@@ -170,6 +171,9 @@ fn add_problems(page: &mut Page, cluster: &Cluster, row: &QueriedRow<'_>) {
     if let Some(notice) = &row.view.notice {
         let tone = if notice.is_severe { Tone::Bad } else { Tone::Warning };
         page.colored(tone, format!("{name}: {}. {}", notice.title, cluster.with_connection_flags(&notice.text)));
+    }
+    if let Some(uncounted) = uncounted {
+        page.text(format!("{name}: {uncounted}"));
     }
     if !parts.is_empty() {
         page.colored(
@@ -232,6 +236,10 @@ impl QueriedRow<'_> {
             "open": open.map(|open| open.messages),
             "unconfirmed": open.map(|open| open.unconfirmed),
             "lost": open.map(|open| open.lost),
+            "unsettled": open.map(|open| open.uncounted.unsettled),
+            "heldBack": open.map(|open| open.uncounted.held_back),
+            "unowned": open.map(|open| open.uncounted.unowned),
+            "expired": open.map(|open| open.uncounted.expired),
             "parked": queue.auto_replay_policy().map(|_| queue.parked_count()),
             "freshness": open.map(|open| open.freshness),
             "mainCause": cause,

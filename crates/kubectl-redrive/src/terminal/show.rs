@@ -10,6 +10,7 @@ use crate::views::application;
 use crate::views::auto_replay::AutoReplaySummary;
 use crate::views::causes::{CauseTable, MAX_CAUSES};
 use crate::views::open::OpenSummary;
+use crate::views::open::STATES_UNKNOWN;
 use crate::views::queue::{QueueSummary, notices};
 use crate::views::text::{ago, exact_time, number, shell_quote};
 use crate::views::why::WhyReport;
@@ -52,10 +53,14 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
     let summary = QueueSummary::new(&queue, open, now);
     let is_truncated = matches!(result, Ok((_, Some(_))));
     let uncertain = result.as_ref().ok().and_then(|(answer, _)| answer.uncertain.clone());
+    let are_states_unknown = result.as_ref().is_ok_and(|(answer, _)| answer.states_unknown);
     let groups = result.map(|(answer, _)| answer.groups);
     let replays = queue.replays(&all);
     let mut page = Page::new();
     page.text(summary.paragraph(now));
+    if are_states_unknown {
+        page.colored(Tone::Warning, STATES_UNKNOWN);
+    }
     match &groups {
         Ok(groups) => {
             let max_rows = if report.is_some() { MAX_CAUSES - why::SUMMARY_LINES } else { MAX_CAUSES };

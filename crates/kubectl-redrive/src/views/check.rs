@@ -63,6 +63,27 @@ pub fn schemas(queues: &Result<Vec<QueueView>, Failure>) -> Vec<CheckResult> {
     }
 }
 
+/// Returns one result for all queues that are replayable, and one for each of the others. An older operator reports none.
+pub fn replayable(queues: &[QueueView]) -> Vec<CheckResult> {
+    let mut results = Vec::new();
+    let mut passed = 0_u64;
+    for queue in queues {
+        let Some(condition) = queue.condition(conditions::REPLAYABLE) else { continue };
+        if condition.status == "True" {
+            passed += 1;
+            continue;
+        }
+        let verdict = if condition.status == "False" { Verdict::Failed } else { Verdict::Unknown };
+        results.push(
+            verdict.of("replayable", format!("{}: {}", queue.id().label(), condition.message.replace('\n', ". "))),
+        );
+    }
+    if passed > 0 {
+        results.push(Verdict::Ok.of("replayable", format!("Kafka permits replays for {}", counted(passed, "queue"))));
+    }
+    results
+}
+
 fn schemas_result(queue: &QueueView) -> Option<CheckResult> {
     let condition = queue.condition(conditions::SCHEMAS_READY)?;
     let verdict = match condition.status.as_str() {

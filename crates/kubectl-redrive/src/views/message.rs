@@ -1,6 +1,7 @@
 //! One message in full: why it failed, where its payload comes from, and what has happened to it.
 
 use super::messages::MessageLabel;
+use super::open::STATES_UNKNOWN;
 use super::text::{by_user, valid_time};
 use super::{application, causes, uncertain};
 use crate::api::QueueView;
@@ -95,6 +96,9 @@ fn root_cause_first(trace: &str) -> String {
 fn notes(answer: &MessageAnswer, has_exception: bool, is_source_known: bool) -> Vec<String> {
     let message = &answer.message;
     let mut notes = Vec::new();
+    if answer.states_unknown {
+        notes.push(STATES_UNKNOWN.into());
+    }
     if !has_exception {
         notes.push(format!("The broker records no reason. Search the consumer's log for {}.", message.source));
     }

@@ -1,6 +1,7 @@
 //! A list of messages, and how every list names a message.
 
 use super::application;
+use super::open::STATES_UNKNOWN;
 use super::payload::{self, Part, position};
 use super::text::{self, counted, number, sentence};
 use jiff::Timestamp;
@@ -76,6 +77,9 @@ impl<'a> MessageList<'a> {
         }
         let mut warnings = empty.warnings(&answer.columns, chosen);
         warnings.extend(unsearchable(answer.unsearchable));
+        if answer.states_unknown {
+            warnings.push(STATES_UNKNOWN.into());
+        }
         Self {
             rows: messages.iter().map(|message| MessageRow::new(message, has_causes, answer.columns.len())).collect(),
             columns: &answer.columns,

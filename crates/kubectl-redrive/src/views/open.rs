@@ -23,7 +23,43 @@ pub struct OpenSummary {
     /// A topic whose `retention.bytes` may delete an open message sooner.
     pub size_limited_topic: Option<String>,
     pub freshness: Freshness,
+    #[serde(flatten)]
+    pub uncounted: Uncounted,
 }
+
+/// What is not open, and yet not known to be handled. The fields are as in `status.backlog`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Uncounted {
+    pub unsettled: i64,
+    pub held_back: i64,
+    pub unowned: i64,
+    pub expired: i64,
+}
+
+impl Uncounted {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    pub fn sentence(&self) -> Option<String> {
+        let counts = [
+            (self.unsettled, "message", "sent but not settled"),
+            (self.expired, "message", "that expired unhandled"),
+            (self.held_back, "record", "held back by an open transaction"),
+            (self.unowned, "dead letter", "that no queue owns"),
+        ];
+        let mut parts = Vec::new();
+        for (count, noun, state) in counts {
+            if count > 0 {
+                parts.push(format!("{} {state}", counted(count, noun)));
+            }
+        }
+        (!parts.is_empty()).then(|| format!("Not counted as open: {}.", parts.join(", ")))
+    }
+}
+
+pub const STATES_UNKNOWN: &str = "Replay states are unknown, because the ledger is lost or may not be read. Messages that were already replayed or dismissed appear as open.";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Freshness {
@@ -56,6 +92,9 @@ impl QueueView {
 impl OpenSummary {
     /// Returns the count to show above a table of causes. `is_whole_queue` means that the table is complete and unfiltered.
     pub fn above_table(queue: &QueueView, table: &GroupsAnswer, is_whole_queue: bool) -> Option<Self> {
+        if table.states_unknown {
+            return None;
+        }
         let open = queue.open(table.open.as_ref(), false);
         // A final status has no count only if the ledger was lost, and the table then includes closed messages.
         let is_unknown = open.is_none() && queue.backlog().is_some_and(|backlog| !backlog.provisional);
@@ -84,7 +123,12 @@ impl OpenSummary {
     /// Prefers the live count. Returns `None` if neither source has a count.
     fn new(live: Option<&OpenCount>, backlog: Option<&Backlog>, is_stale: bool) -> Option<Self> {
         match live {
-            Some(live) => Some(Self::from_live(live)),
+            Some(live) => {
+                let mut open = Self::from_live(live);
+                // A query does not know the other queues.
+                open.uncounted.unowned = backlog.and_then(|backlog| backlog.unowned).unwrap_or(0);
+                Some(open)
+            }
             None => Self::from_status(backlog?, is_stale),
         }
     }
@@ -96,7 +140,7 @@ impl OpenSummary {
         open.unconfirmed = table.uncertain.as_ref().map_or(0, |uncertain| uncertain.count.cast_signed());
         open.messages = table.messages.cast_signed() + open.unconfirmed;
         if open.messages == 0 {
-            return Self::from_live(&OpenCount::default());
+            return Self { uncounted: open.uncounted, ..Self::from_live(&OpenCount::default()) };
         }
         open.lost = open.lost.min(open.messages);
         open.oldest_time = open.oldest_time.into_iter().chain(table.groups.iter().map(|group| group.first.0)).min();
@@ -116,6 +160,12 @@ impl OpenSummary {
             expiry_topic: live.expiry_topic.clone(),
             size_limited_topic: live.size_limited_topic.clone(),
             freshness: Freshness::Live,
+            uncounted: Uncounted {
+                unsettled: live.unsettled.cast_signed(),
+                held_back: live.held_back.cast_signed(),
+                unowned: 0,
+                expired: live.expired.cast_signed(),
+            },
         }
     }
 
@@ -136,6 +186,12 @@ impl OpenSummary {
             expiry_topic: backlog.expiry_topic.clone(),
             size_limited_topic: backlog.size_limited_topic.clone(),
             freshness,
+            uncounted: Uncounted {
+                unsettled: backlog.unsettled.unwrap_or(0),
+                held_back: backlog.held_back.unwrap_or(0),
+                unowned: backlog.unowned.unwrap_or(0),
+                expired: backlog.expired.unwrap_or(0),
+            },
         })
     }
 }
@@ -143,11 +199,17 @@ impl OpenSummary {
 /// Counts all open messages of the queue.
 pub fn total(open: &OpenSummary, queue: &str) -> String {
     let count = match (open.messages, open.freshness) {
-        (0, Freshness::Live) => format!("Nothing is open in {queue}."),
-        (0, _) => format!("Nothing was open in {queue} when it was last counted."),
+        (0, Freshness::Live) if open.uncounted.is_empty() => format!("Nothing is open in {queue}."),
+        (0, _) if open.uncounted.is_empty() => format!("Nothing was open in {queue} when it was last counted."),
         (count, _) => format!("{} open in {queue}.", number(count)),
     };
-    freshness_note(open.freshness).map_or(count.clone(), |note| format!("{count} {note}"))
+    caveat(open).map_or(count.clone(), |note| format!("{count} {note}"))
+}
+
+/// Says whether the count may be out of date, and what it leaves out.
+pub fn caveat(open: &OpenSummary) -> Option<String> {
+    let notes = freshness_note(open.freshness).map(str::to_owned).into_iter().chain(open.uncounted.sentence());
+    notes.reduce(|first, second| format!("{first} {second}"))
 }
 
 /// Says when retention makes the first open message impossible to replay, and which topic's retention that is.
@@ -234,6 +296,7 @@ mod tests {
             expiry_topic: Some("orders".into()),
             size_limited_topic: None,
             freshness: Freshness::Live,
+            uncounted: Uncounted::default(),
         };
         assert_eq!(deadline(&open, now).as_deref(), Some("Kafka may delete the first one from orders in 50 min."));
         open.size_limited_topic = Some("dlq.orders".into());

@@ -113,6 +113,13 @@ pub fn notices(queue: &QueueView, shows_lost: bool) -> Vec<Notice> {
     } else if let Some(ready) = queue.condition(conditions::READY).filter(|ready| ready.reason != conditions::READY) {
         notices.push(Notice { title: "Ready, with a warning".into(), text: sentence(&ready.message), is_severe: true });
     }
+    if let Some(replayable) = queue.condition(conditions::REPLAYABLE).filter(|condition| condition.status == "False") {
+        for text in replayable.message.lines().map(sentence) {
+            if notices.iter().all(|notice| notice.text != text) {
+                notices.push(Notice { title: "Not replayable".into(), text, is_severe: true });
+            }
+        }
+    }
     if let Some(degraded) = queue.condition(conditions::DEGRADED).filter(|degraded| degraded.status == "True") {
         // The message has one warning on each line, and the reason is that of the first.
         let skips_first = shows_lost && degraded.reason == DlqReason::MessagesLost.to_string();

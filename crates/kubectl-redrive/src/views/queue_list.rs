@@ -24,6 +24,8 @@ pub enum Health {
     ReplayFailed,
     Unconfirmed,
     Lost,
+    /// Messages have expired, or no queue owns them.
+    Uncounted,
     Parked,
     FailingNow,
     Failing,
@@ -32,6 +34,8 @@ pub enum Health {
     /// The dead letters do not say when their messages failed, so it may be right now.
     Undated,
     Open,
+    /// Nothing is open, but messages are unsettled or held back.
+    Waiting,
     Empty,
 }
 
@@ -110,6 +114,14 @@ impl<'a> QueueRow<'a> {
         others.map(|(_, label)| label.as_str()).collect()
     }
 
+    /// Says what the count leaves out, unless the notice or a running replay does.
+    pub fn uncounted(&self) -> Option<String> {
+        if matches!(self.health, Health::Uncounted | Health::Waiting | Health::Replaying) {
+            return None;
+        }
+        self.summary.open.as_ref()?.uncounted.sentence()
+    }
+
     /// Returns the replay if it is what the row is about.
     pub fn running_replay(&self) -> Option<&'a DLQReplay> {
         self.replay.filter(|_| matches!(self.health, Health::Replaying | Health::ReplayStalled))
@@ -138,6 +150,7 @@ impl Health {
             .auto_replay_status()
             .zip(open)
             .is_some_and(|(status, open)| auto_replay::is_recovering(status, open.messages));
+        let uncounted = open.map(|open| open.uncounted).unwrap_or_default();
         let rules = [
             (is_running && is_stuck, Self::ReplayStalled),
             (is_running && !is_automatic, Self::Replaying),
@@ -151,7 +164,9 @@ impl Health {
             (is_open && quiet_time < FAILING_NOW, Self::FailingNow),
             (is_open && quiet_time < RECENT, Self::Failing),
             (is_open && queue.has_original_timestamps(), Self::Undated),
+            (uncounted.expired + uncounted.unowned > 0, Self::Uncounted),
             (is_open, Self::Open),
+            (!uncounted.is_empty(), Self::Waiting),
         ];
         rules.into_iter().find(|(applies, _)| *applies).map_or(Self::Empty, |(_, health)| health)
     }
@@ -165,6 +180,7 @@ impl Health {
             Self::Recovering => (Tone::Running, "Recovering automatically"),
             Self::Undated => (Tone::Attention, "Failed at an unknown time"),
             Self::Open => (Tone::Plain, "Failed earlier"),
+            Self::Waiting => (Tone::Plain, "Outcome not known yet"),
             Self::Empty => (Tone::Plain, "Quiet"),
             _ => (Tone::Attention, "Needs attention"),
         }
@@ -183,6 +199,9 @@ impl Health {
                 "Send or dismiss the unconfirmed messages.".into(),
             ),
             Self::Lost => ("Retention has deleted originals".into(), open::lost(summary.open.as_ref()?.lost)),
+            Self::Uncounted | Self::Waiting => {
+                ("Not everything is handled".into(), summary.open.as_ref()?.uncounted.sentence()?)
+            }
             _ => return None,
         };
         Some(Notice { title, text, is_severe: false })
@@ -197,7 +216,7 @@ pub fn replay_sentence(replay: &DLQReplay) -> String {
 pub fn title(rows: &[QueueRow<'_>], has_uncovered_groups: bool) -> String {
     match rows.iter().filter(|row| row.health.heading().0 == Tone::Attention).count() {
         0 if has_uncovered_groups => "Not every group has a queue".into(),
-        0 if rows.iter().any(|row| matches!(row.health, Health::Open | Health::Recovering)) => {
+        0 if rows.iter().any(|row| matches!(row.health, Health::Open | Health::Recovering | Health::Waiting)) => {
             "Nothing is urgent".into()
         }
         0 => "Nothing needs attention".into(),

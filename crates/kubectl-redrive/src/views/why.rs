@@ -2,6 +2,7 @@
 
 use super::application;
 use super::messages::filter_notes;
+use super::open::STATES_UNKNOWN;
 use super::text::{self, counted, exact_time};
 use crate::api::QueueView;
 use jiff::{SignedDuration, Timestamp};
@@ -198,6 +199,9 @@ fn basis(answer: &WhyAnswer, queue: &QueueView, is_filtered: bool) -> String {
 
 fn warnings(answer: &WhyAnswer, queue: &QueueView) -> Vec<String> {
     let mut warnings = filter_notes(answer.filters.as_ref());
+    if answer.states_unknown {
+        warnings.push(STATES_UNKNOWN.into());
+    }
     if answer.unreadable > 0 {
         let unreadable = counted(answer.unreadable, "message");
         warnings.push(format!("{unreadable} could not be compared: the original records are no longer readable."));

@@ -1,5 +1,6 @@
 //! Reads the backlog, the open count, the source topics and the health of the schemas.
 
+mod access;
 mod arrivals;
 pub mod backlog;
 pub mod count_inputs;
@@ -7,35 +8,47 @@ mod count_state;
 pub mod ledger_cache;
 mod ledger_poll;
 pub mod open_counts;
+pub mod owners;
 pub mod snapshot;
 pub mod sources;
 
+use self::access::AccessCache;
 use self::arrivals::Arrivals;
 use self::count_inputs::{CountInputs, Retention};
 use self::ledger_cache::{LedgerCache, LedgerView};
 use self::open_counts::{OpenCounts, QueueName};
+use self::owners::AllQueues;
 use self::snapshot::{OpenCount, OpenSummary, QueueState};
 use crate::api::QueueResource;
 use crate::controllers::context::Context;
 use crate::kafka::settings::Settings;
+use redrive_core::backlog::LastCount;
 use redrive_core::queue::Queue;
 use redrive_core::schemas::SchemaHealth;
 use std::collections::BTreeMap;
 use tokio::sync::mpsc;
 
-/// Counts the open messages of all queues. Clones share their state.
+/// Counts the open messages of all queues, and checks what their replays may do. Clones share their state.
 #[derive(Clone)]
 pub struct CountService {
     pub ledgers: LedgerCache,
     pub open_counts: OpenCounts,
+    pub access: AccessCache,
     arrivals: Arrivals,
+    queues: AllQueues,
 }
 
 impl CountService {
     /// A queue is sent to `outdated` when it needs a reconcile.
-    pub fn new(outdated: mpsc::UnboundedSender<QueueName>) -> Self {
+    pub fn new(outdated: mpsc::UnboundedSender<QueueName>, queues: AllQueues) -> Self {
         let arrivals = Arrivals::new(outdated.clone());
-        Self { ledgers: LedgerCache::default(), open_counts: OpenCounts::new(outdated), arrivals }
+        Self {
+            ledgers: LedgerCache::default(),
+            open_counts: OpenCounts::new(outdated),
+            access: AccessCache::default(),
+            arrivals,
+            queues,
+        }
     }
 
     /// Notices new dead letters and ledger entries between resyncs. Runs until it is dropped.
@@ -80,7 +93,8 @@ impl CountService {
             group: object.group_id().into(),
         };
         self.arrivals.record(name.clone(), &settings, &topic.name, &stats.spans);
-        if stats.messages == 0 {
+        let last_count = LastCount::of(object);
+        if stats.messages == 0 && !last_count.has_open_messages() {
             self.forget(object);
             return OpenCount::Counted { summary: OpenSummary::default(), is_provisional: false };
         }
@@ -100,9 +114,13 @@ impl CountService {
                 source_ids: kafka.source_ids.clone(),
                 needed_sources: BTreeMap::new(),
             };
-            self.open_counts.get(context, name, queue, topic.id, inputs).await
+            self.open_counts.get(context, name, queue, topic.id, inputs, last_count).await
         };
-        Box::pin(count).await
+        let mut count = Box::pin(count).await;
+        if let OpenCount::Counted { summary, .. } = &mut count {
+            self.queues.remove_declared(&mut summary.other_owners, kafka);
+        }
+        count
     }
 
     pub fn forget(&self, object: &dyn QueueResource) {

@@ -4,8 +4,10 @@ pub mod backlog;
 pub mod checks;
 pub mod expiry;
 pub mod identity;
+pub mod replayable;
 pub mod schemas;
 pub mod source_ids;
+pub mod uncounted;
 
 use self::checks::{Check, Warning};
 use crate::api::{DlqReason as Reason, Time};

@@ -58,6 +58,12 @@ pub fn publish_events(
     if let Some(degraded) = condition(conditions::DEGRADED) {
         events::publish_degraded(context, object, current, degraded);
     }
+    if let Some(replayable) = condition(conditions::REPLAYABLE) {
+        events::publish_replayable(context, object, current, replayable);
+    }
+    if let Some(current) = current {
+        events::publish_deleted_messages(context, object, current, status);
+    }
     if current != Some(status)
         && let Some(after) = &status.auto_replay
     {

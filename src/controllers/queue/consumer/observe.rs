@@ -4,8 +4,8 @@ use super::KIND;
 use crate::api::{ConsumerGroupDLQ, QueueResource};
 use crate::connect::ConnectError;
 use crate::controllers::context::Context;
-use crate::controllers::queue::common::observe::snapshot::{BacklogStats, QueueState};
-use crate::controllers::queue::common::observe::sources::{source_configs, source_ids};
+use crate::controllers::queue::common::observe::snapshot::{BacklogStats, Denials, QueueState};
+use crate::controllers::queue::common::observe::sources::describe_sources;
 use crate::controllers::queue::common::observe::{CountService, backlog, schema_health};
 use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, TopicLookup};
 use crate::kafka::reader::ReadError;
@@ -14,6 +14,7 @@ use crate::kafka::share_groups::GroupKind;
 use crate::kafka::{TopicId, config};
 use redrive_core::cache::Cache;
 use redrive_core::queue::samples::{SampleCache, Samples};
+use redrive_core::replayable::Prerequisites;
 use redrive_core::scan::topics::TIMESTAMP_TYPE;
 use redrive_core::schemas::SchemaHealth;
 use redrive_core::time::{Millis, now};
@@ -83,6 +84,9 @@ pub struct KafkaState {
     pub sources: BTreeSet<String>,
     pub source_configs: BTreeMap<String, Configs>,
     pub source_ids: BTreeMap<String, TopicId>,
+    pub source_denials: Denials,
+    /// `None` if they could not be checked.
+    pub prerequisites: Option<Arc<Prerequisites>>,
 }
 
 impl KafkaState {
@@ -102,6 +106,8 @@ impl KafkaState {
             sources: &self.sources,
             source_configs: &self.source_configs,
             source_ids: &self.source_ids,
+            source_denials: &self.source_denials,
+            prerequisites: self.prerequisites.as_deref(),
             backlog: self.backlog.as_ref(),
         }
     }
@@ -134,6 +140,7 @@ async fn observe_kafka(
     let cluster = caches.clusters.get_or_fetch(settings.clone(), read_cluster(&settings, &admin, ledger)).await;
     let cluster = cluster.map_err(ObserveError::Failed)?;
     let mut kafka = Box::new(read_kafka_state(context, &admin, cluster, object).await.map_err(ObserveError::Failed)?);
+    kafka.prerequisites = caches.counts.access.get(context, &settings, &kafka.topic).await;
     if let (Some(topic), Some(stats)) = (kafka.topic.found(), &kafka.backlog) {
         kafka.samples = Box::pin(caches.samples.get(&settings, object, topic.id, &stats.spans)).await;
     }
@@ -179,7 +186,7 @@ async fn read_kafka_state(
     if sources.is_empty() {
         sources.extend(committed.into_keys().map(|partition| partition.topic).filter(|topic| *topic != topic_name));
     }
-    let (source_configs, source_ids) = tokio::try_join!(source_configs(admin, &sources), source_ids(admin, &sources))?;
+    let described = describe_sources(admin, &sources).await?;
     let (topic_configs, backlog) = match topic.found() {
         Some(topic) => {
             let configs = admin.topic_config(&topic.name, ConfigNames::only(TOPIC_CONFIGS));
@@ -199,7 +206,9 @@ async fn read_kafka_state(
         group_error,
         reads_topic,
         sources,
-        source_configs,
-        source_ids,
+        source_configs: described.configs,
+        source_ids: described.ids,
+        source_denials: described.denials,
+        prerequisites: None,
     })
 }

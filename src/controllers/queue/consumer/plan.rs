@@ -13,7 +13,7 @@ use crate::api::{
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::{Check, Checks};
 use crate::controllers::queue::common::plan::identity::{accepted_ledger, check_cluster_id};
-use crate::controllers::queue::common::plan::{StatusUpdate, backlog, schemas, source_ids};
+use crate::controllers::queue::common::plan::{StatusUpdate, backlog, replayable, schemas, source_ids};
 use crate::controllers::queue::common::status::set_conditions;
 use crate::kafka::admin::{TopicLookup, required_acl};
 use crate::kafka::share_groups::GroupKind;
@@ -97,6 +97,7 @@ fn plan_with_state(object: &ConsumerGroupDLQ, observed: &ConsumerQueueObservatio
         supported: Check::passed(Reason::Supported, "Kafka is reachable"),
         topic,
         group: check_group(object, kafka),
+        replayable: replayable::check(object, &state),
         schemas: None,
         conflict: None,
         warnings: warnings::collect(object, observed, kafka, backlog::after(object, &backlog)),

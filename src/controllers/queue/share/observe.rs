@@ -18,7 +18,7 @@ use crate::api::{Condition, DeletionPolicy, DlqReason, QueueKind, ShareGroupDLQ,
 use crate::connect::ConnectError;
 use crate::controllers::context::Context;
 use crate::controllers::queue::common::observe::snapshot::Ownership;
-use crate::controllers::queue::common::observe::sources::{source_configs, source_ids};
+use crate::controllers::queue::common::observe::sources::describe_sources;
 use crate::controllers::queue::common::observe::{CountService, backlog, schema_health};
 use crate::kafka::admin::{Admin, AdminError, BrokerError, ConfigNames, Configs, TopicLookup};
 use crate::kafka::config;
@@ -115,6 +115,7 @@ async fn observe_kafka(context: &Context, caches: &Caches, object: &ShareGroupDL
         Ok(kafka) => Box::new(kafka),
         Err(error) => return KafkaObservation::Failed(Arc::new(error)),
     };
+    kafka.prerequisites = caches.counts.access.get(context, &settings, &kafka.topic).await;
     if let Some(view) = caches.counts.ledger_view(context, object, &settings, &kafka.state()).await {
         // If the ledger was deleted after the cluster was read, ownership is unknown. That keeps it from being silently recreated.
         let is_gone = view.ledger_id.is_none() && kafka.cluster.ledger.is_some();
@@ -186,10 +187,9 @@ async fn read_kafka_state(
         }
         _ => (None, None),
     };
-    let (group_config_error, source_configs, source_ids, topic_users) = tokio::try_join!(
+    let (group_config_error, described, topic_users) = tokio::try_join!(
         group_config_error(admin, object, &group_configs),
-        source_configs(admin, &sources),
-        source_ids(admin, &sources),
+        describe_sources(admin, &sources),
         Box::pin(topic_users(admin, object, &topic_name))
     )?;
     Ok(KafkaState {
@@ -206,8 +206,10 @@ async fn read_kafka_state(
         group_config_error,
         sources,
         hidden_sources,
-        source_configs,
-        source_ids,
+        source_configs: described.configs,
+        source_ids: described.ids,
+        source_denials: described.denials,
+        prerequisites: None,
         backlog,
     })
 }

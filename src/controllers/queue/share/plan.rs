@@ -40,7 +40,7 @@ use crate::api::{
 };
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::identity::{accepted_ledger, check_cluster_id, previous_status};
-use crate::controllers::queue::common::plan::{backlog, schemas, source_ids};
+use crate::controllers::queue::common::plan::{backlog, replayable, schemas, source_ids};
 use crate::kafka::admin::{ConfigChange, NewTopic, TopicLookup};
 use crate::kafka::{TopicId, parse_topic_id, topic_id_text};
 use redrive_core::queue::loss::{LossCause, MIN_SHARE_VERSION};
@@ -231,6 +231,7 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kaf
         supported,
         topic: topic_check,
         group,
+        replayable: replayable::check(object, &kafka.state()),
         schemas: None,
         conflict: hold.as_ref().and_then(conflict),
         warnings: warnings::collect(object, observed, kafka, backlog::after(object, &backlog)),

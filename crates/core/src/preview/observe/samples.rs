@@ -51,6 +51,8 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> PreviewObservation {
             topic_info("dlq.orders", 0..100, &[(config::DLQ_ENABLED, "true")]),
         )]),
         verification: BTreeMap::new(),
+        group_visibility: Default::default(),
+        held_back: 0,
         uncreatable_topics: Vec::new(),
     }
 }

@@ -53,7 +53,8 @@ impl CountState {
             return false;
         }
         let may_be_compacted = inputs.needs_compacted_source() && now - last.ended_at > COMPACTION_CHECK_INTERVAL;
-        may_be_compacted || !last.attempt.inputs.covers(inputs)
+        // Only another count shows whether a transaction stays open.
+        last.summary.held_back > 0 || may_be_compacted || !last.attempt.inputs.covers(inputs)
     }
 
     /// Returns when the count may begin.

@@ -9,7 +9,7 @@ use crate::kafka::TopicId;
 use crate::kafka::settings::Settings;
 use futures::FutureExt;
 use parking_lot::Mutex;
-use redrive_core::backlog::Backlogs;
+use redrive_core::backlog::{Backlogs, LastCount};
 use redrive_core::queue::Queue;
 use redrive_core::scan::scope::ScanError;
 use redrive_core::task::{self, Task};
@@ -107,6 +107,7 @@ impl OpenCounts {
         queue: Queue,
         dlq_id: TopicId,
         mut inputs: CountInputs,
+        last_count: LastCount,
     ) -> OpenCount {
         context.backlogs.keep_alive(&queue);
         let needed_sources = self.with_entry(&name, dlq_id, |entry| {
@@ -129,7 +130,7 @@ impl OpenCounts {
         let can_start_at_once = self.permits.available_permits() > 0;
         let done = self.with_entry(&name, dlq_id, |entry| {
             let is_due = entry.state.is_due(&inputs, Instant::now());
-            is_due.then(|| self.start(context, entry, queue, inputs.clone()))
+            is_due.then(|| self.start(context, entry, queue, inputs.clone(), last_count))
         });
         if let Some(done) = done
             && can_start_at_once
@@ -196,6 +197,7 @@ impl OpenCounts {
         entry: &mut QueueCount,
         queue: Queue,
         inputs: CountInputs,
+        last_count: LastCount,
     ) -> oneshot::Receiver<()> {
         let (result_sender, result) = oneshot::channel();
         let (done_sender, done) = oneshot::channel();
@@ -208,7 +210,8 @@ impl OpenCounts {
         let outdated = self.outdated.clone();
         let task = task::spawn(async move {
             sleep_until(start_at).await;
-            let counted = AssertUnwindSafe(count_in_turns(&backlogs, &queue, &permits)).catch_unwind().await;
+            let counted =
+                AssertUnwindSafe(count_in_turns(&backlogs, &queue, &last_count, &permits)).catch_unwind().await;
             if let Ok(Err(error)) = &counted {
                 tracing::warn!(queue.group, %error, "cannot count the open messages");
                 metrics.failed(controller, "ReadDeadLetter");
@@ -223,13 +226,19 @@ impl OpenCounts {
     }
 }
 
-async fn count_in_turns(backlogs: &Backlogs, queue: &Queue, permits: &Semaphore) -> Result<OpenSummary, ScanError> {
+async fn count_in_turns(
+    backlogs: &Backlogs,
+    queue: &Queue,
+    last_count: &LastCount,
+    permits: &Semaphore,
+) -> Result<OpenSummary, ScanError> {
     let mut turn = FIRST_TURN;
     loop {
         let _permit = permits.acquire().await;
         // The future is boxed so that the counts that wait for a permit stay small.
         if let Ok(counted) = timeout(turn, Box::pin(backlogs.count(queue))).await {
-            return counted.map(|open| OpenSummary::new(&open));
+            let open = counted?;
+            return Ok(OpenSummary::new(&open, Box::pin(last_count.expired(queue, &open)).await?));
         }
         turn = turn.saturating_mul(2);
     }

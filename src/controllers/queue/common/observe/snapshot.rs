@@ -1,9 +1,14 @@
 //! The observed state that both kinds of queue have. This module does no I/O.
 
+use crate::api::OpenRange;
 use crate::kafka::admin::{Configs, TopicLookup};
 use crate::kafka::{Span, TopicId};
-use redrive_core::backlog::{Attempts, Deadline, OpenMessages};
+use redrive_core::backlog::{Attempts, Deadline, Expired, OpenMessages, OtherOwners, open_ranges};
+use redrive_core::replayable::Prerequisites;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The operations that a replay needs and that ACLs deny, by topic.
+pub type Denials = BTreeMap<String, Vec<&'static str>>;
 
 /// A view of one controller's observation of Kafka.
 #[derive(Clone, Copy, Debug)]
@@ -20,8 +25,20 @@ pub struct QueueState<'a> {
     pub sources: &'a BTreeSet<String>,
     pub source_configs: &'a BTreeMap<String, Configs>,
     pub source_ids: &'a BTreeMap<String, TopicId>,
+    pub source_denials: &'a Denials,
+    /// `None` if they could not be checked.
+    pub prerequisites: Option<&'a Prerequisites>,
     /// `None` if the offsets of any partition are unavailable.
     pub backlog: Option<&'a BacklogStats>,
+}
+
+impl QueueState<'_> {
+    pub fn summary(&self) -> Option<&OpenSummary> {
+        match &self.backlog?.open {
+            OpenCount::Counted { summary, .. } => Some(summary),
+            OpenCount::Unknown | OpenCount::Counting => None,
+        }
+    }
 }
 
 /// The ownership of a dead-letter topic according to the ledger.
@@ -50,6 +67,7 @@ pub struct BacklogStats {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[allow(clippy::large_enum_variant, reason = "nearly every value is the large variant")]
 pub enum OpenCount {
     /// The ledger is unreadable, or the topic is not a dead-letter topic.
     #[default]
@@ -69,6 +87,13 @@ pub struct OpenSummary {
     pub pending: u64,
     pub unconfirmed: u64,
     pub lost: u64,
+    pub unsettled: u64,
+    pub held_back: u64,
+    pub is_held_back_for_long: bool,
+    /// A plan sees only those that have no queue on the topic.
+    pub other_owners: OtherOwners,
+    pub expired: Option<Expired>,
+    pub ranges: Vec<OpenRange>,
     pub oldest_failure: Option<i64>,
     pub newest_failure: Option<i64>,
     pub attempts: Attempts,
@@ -79,12 +104,18 @@ pub struct OpenSummary {
 }
 
 impl OpenSummary {
-    pub fn new(open: &OpenMessages) -> Self {
+    pub fn new(open: &OpenMessages, expired: Option<Expired>) -> Self {
         Self {
             count: open.count,
             pending: open.pending,
             unconfirmed: open.unconfirmed,
             lost: open.lost,
+            unsettled: open.unsettled,
+            held_back: open.held_back,
+            is_held_back_for_long: open.is_held_back_for_long,
+            other_owners: open.other_owners.clone(),
+            expired,
+            ranges: open_ranges(open),
             oldest_failure: open.oldest_failure,
             newest_failure: open.newest_failure,
             attempts: open.attempts.clone(),

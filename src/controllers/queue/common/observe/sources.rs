@@ -1,21 +1,35 @@
 //! Describes the topics that a group reads.
 
+use super::snapshot::Denials;
 use crate::kafka::admin::{Admin, AdminError, BrokerError, ConfigNames, Configs};
 use crate::kafka::{TopicId, config};
 use futures::future::try_join_all;
+use redrive_core::replayable::denied_operations;
 use std::collections::{BTreeMap, BTreeSet};
 
-pub async fn source_configs(
-    admin: &Admin,
-    sources: &BTreeSet<String>,
-) -> Result<BTreeMap<String, Configs>, AdminError> {
+#[derive(Default)]
+pub struct SourceTopics {
+    pub configs: BTreeMap<String, Configs>,
+    pub ids: BTreeMap<String, TopicId>,
+    pub denials: Denials,
+}
+
+pub async fn describe_sources(admin: &Admin, sources: &BTreeSet<String>) -> Result<SourceTopics, AdminError> {
     let names = ConfigNames::only([config::MAX_MESSAGE, config::CLEANUP, config::RETENTION]);
-    let configs = try_join_all(sources.iter().map(|topic| admin.topic_config(topic, names.clone()))).await?;
-    Ok(sources
-        .iter()
-        .zip(configs)
-        .filter_map(|(topic, configs)| Some((topic.clone(), readable_configs(configs)?)))
-        .collect())
+    let (configs, lookups) = tokio::try_join!(
+        try_join_all(sources.iter().map(|topic| admin.topic_config(topic, names.clone()))),
+        try_join_all(sources.iter().map(|topic| admin.topic(topic)))
+    )?;
+    let mut described = SourceTopics::default();
+    for ((name, configs), lookup) in sources.iter().zip(configs).zip(lookups) {
+        let denied = denied_operations(&lookup, configs.as_ref().is_err_and(BrokerError::is_not_authorized));
+        if !denied.is_empty() {
+            described.denials.insert(name.clone(), denied);
+        }
+        described.configs.extend(readable_configs(configs).map(|configs| (name.clone(), configs)));
+        described.ids.extend(lookup.found().map(|topic| (name.clone(), topic.id)));
+    }
+    Ok(described)
 }
 
 /// Treats a deleted topic as having no configs to compare, rather than as unreadable.
@@ -24,11 +38,6 @@ fn readable_configs(configs: Result<Configs, BrokerError>) -> Option<Configs> {
         Err(broker_error) if broker_error.is_unknown() => Some(Configs::default()),
         configs => configs.ok(),
     }
-}
-
-pub async fn source_ids(admin: &Admin, sources: &BTreeSet<String>) -> Result<BTreeMap<String, TopicId>, AdminError> {
-    let lookups = try_join_all(sources.iter().map(|topic| admin.topic(topic))).await?;
-    Ok(sources.iter().zip(lookups).filter_map(|(name, lookup)| Some((name.clone(), lookup.found()?.id))).collect())
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use crate::api::{Backlog, QueueResource, TrendPoint};
 use crate::controllers::queue::common::observe::snapshot::{BacklogStats, OpenCount, OpenSummary, QueueState};
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::topic_id_text;
+use redrive_core::backlog::Expired;
 
 const HOUR: i64 = 3_600_000;
 
@@ -42,11 +43,15 @@ fn build(object: &dyn QueueResource, kafka: &QueueState<'_>, stats: &BacklogStat
         OpenCount::Counting if has_ledger => {
             Backlog { provisional: true, ..previous(object, kafka).unwrap_or_default() }
         }
-        _ => Backlog::default(),
+        _ => Backlog { open_ranges: previous(object, kafka).unwrap_or_default().open_ranges, ..Backlog::default() },
     };
     let before = object.queue_status().and_then(|status| status.backlog.clone()).unwrap_or_default();
+    let recounted = kafka.summary().filter(|_| has_ledger).and_then(|summary| summary.expired);
+    let expired = Expired::in_status(&before).max(recounted).filter(|expired| expired.is_recent(now));
     Backlog {
         messages: stats.messages,
+        expired: expired.map(|expired| expired.messages.cast_signed()),
+        last_expired_time: expired.and_then(|expired| to_time(expired.last_at)),
         last_hour: stats.last_hour,
         oldest_time: stats.oldest.and_then(to_time),
         newest_time: stats.newest.and_then(to_time),
@@ -62,6 +67,10 @@ fn counted(summary: &OpenSummary, provisional: bool) -> Backlog {
         not_replayed: Some(summary.count.cast_signed()),
         unconfirmed: unless_zero(summary.unconfirmed),
         lost: unless_zero(summary.lost),
+        unsettled: unless_zero(summary.unsettled),
+        held_back: unless_zero(summary.held_back),
+        unowned: unless_zero(summary.other_owners.count()),
+        open_ranges: summary.ranges.clone(),
         provisional,
         oldest_open_time: summary.oldest_failure.and_then(to_time),
         expiry_time: deadline.and_then(|deadline| to_time(deadline.at)),

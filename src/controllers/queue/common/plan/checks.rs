@@ -146,6 +146,8 @@ pub struct Checks {
     pub supported: Check,
     pub topic: Check,
     pub group: Check,
+    /// It does not contribute to Ready.
+    pub replayable: Check,
     /// Only with `spec.payload`. It does not contribute to Ready.
     pub schemas: Option<Check>,
     pub conflict: Option<Check>,
@@ -171,6 +173,7 @@ impl Checks {
         let group = Check::unknown(&cause);
         Self {
             kind,
+            replayable: Check::unknown(&cause),
             supported: cause,
             topic,
             group,
@@ -217,6 +220,7 @@ impl Checks {
             planned(conditions::SUPPORTED, &self.supported),
             planned(conditions::TOPIC_READY, &self.topic),
             planned(conditions::GROUP_CONFIGURED, &self.group),
+            planned(conditions::REPLAYABLE, &self.replayable(&ready)),
             self.degraded(),
             self.suspension(),
             PlannedCondition::reconciling(&ready),
@@ -228,6 +232,11 @@ impl Checks {
         });
         all.extend(self.schemas.as_ref().map(|schemas| planned(conditions::SCHEMAS_READY, schemas)));
         all
+    }
+
+    /// A replay waits while its queue is not ready, whatever Kafka permits.
+    fn replayable(&self, ready: &Check) -> Check {
+        if self.replayable.is_true() && !ready.is_true() { Check::unknown(ready) } else { self.replayable.clone() }
     }
 
     /// Degraded is unknown if Kafka could not be checked for warnings.

@@ -1,6 +1,7 @@
-//! Publishes Events for changes to the Ready and Degraded conditions.
+//! Publishes Events for changes to a queue's conditions, and for open messages that were deleted.
 
-use crate::api::{Condition, QueueResource, ShareGroupDLQStatus, conditions};
+use crate::api::text::counted;
+use crate::api::{Condition, DlqReason, QueueResource, ShareGroupDLQStatus, conditions};
 use crate::controllers::context::Context;
 
 /// Publishes an Event when Ready changes, and on every retry while Kafka is unreachable. The retries form one Event series.
@@ -36,6 +37,48 @@ pub fn publish_degraded(
 ) {
     if degraded.status == "True" && has_changed(current, degraded, false) {
         context.events.warning(&object.object_reference(), &degraded.reason, "Warn", degraded.message.as_str());
+    }
+}
+
+pub fn publish_replayable(
+    context: &Context,
+    object: &dyn QueueResource,
+    current: Option<&ShareGroupDLQStatus>,
+    replayable: &Condition,
+) {
+    if replayable.status == "False" && has_changed(current, replayable, false) {
+        context.events.warning(&object.object_reference(), "NotReplayable", "Warn", replayable.message.as_str());
+    }
+}
+
+pub fn publish_deleted_messages(
+    context: &Context,
+    object: &dyn QueueResource,
+    before: &ShareGroupDLQStatus,
+    after: &ShareGroupDLQStatus,
+) {
+    let (Some(topic), Some(backlog)) = (&before.topic, &before.backlog) else { return };
+    let expired =
+        after.backlog.as_ref().and_then(|backlog| backlog.expired).unwrap_or(0) - backlog.expired.unwrap_or(0);
+    if expired > 0 {
+        let note = format!("{} expired unhandled in {}", counted(expired, "open message"), topic.name);
+        context.events.warning(&object.object_reference(), "DeadLettersExpired", "Count", note);
+    }
+    // A ShareGroupDLQ reports the loss of its topic when it recreates it.
+    if object.application().is_none() {
+        return;
+    }
+    let is_missing = conditions::find(&after.conditions, conditions::TOPIC_READY)
+        .is_some_and(|ready| ready.reason == DlqReason::TopicMissing.to_string());
+    let is_recreated = after.topic.as_ref().is_some_and(|current| current.id != topic.id);
+    let is_same_cluster = before.broker.as_ref().map(|broker| &broker.cluster_id)
+        == after.broker.as_ref().map(|broker| &broker.cluster_id);
+    if (is_missing || is_recreated)
+        && is_same_cluster
+        && let Some(open @ 1..) = backlog.not_replayed
+    {
+        let note = format!("topic {} was deleted, and {} with it", topic.name, counted(open, "open message"));
+        context.events.warning(&object.object_reference(), "DeadLettersLost", "Count", note);
     }
 }
 

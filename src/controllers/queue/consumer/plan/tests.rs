@@ -2,9 +2,11 @@ use super::super::observe::ClusterInfo;
 use super::*;
 use crate::api::{DeadLetterFormat, conditions};
 use crate::controllers::queue::common::observe::snapshot::{BacklogStats, OpenSummary};
-use crate::kafka::admin::{ConfigChange, Configs, Operations, Topic};
+use crate::kafka::admin::{ConfigChange, Configs, Operations, Topic, TransactionAccess};
 use crate::kafka::{TopicId, config};
+use redrive_core::backlog::Expired;
 use redrive_core::queue::samples::{Sample, Samples};
+use redrive_core::replayable::Prerequisites;
 use serde_json::json;
 use std::sync::Arc;
 
@@ -25,7 +27,7 @@ fn status(format: &str, samples: Vec<Sample>, change: impl FnOnce(&mut KafkaStat
         name: "orders-dlt".into(),
         id: TopicId::from_u128(1),
         partitions: vec![],
-        operations: Operations::default(),
+        operations: Operations { read: true, write: false },
     };
     let open = OpenCount::Counted { summary: OpenSummary::default(), is_provisional: false };
     let mut kafka = KafkaState {
@@ -40,6 +42,8 @@ fn status(format: &str, samples: Vec<Sample>, change: impl FnOnce(&mut KafkaStat
         sources: ["orders".to_owned()].into(),
         source_configs: [("orders".to_owned(), configs(config::MAX_MESSAGE, "1000"))].into(),
         source_ids: Default::default(),
+        source_denials: Default::default(),
+        prerequisites: Some(Arc::default()),
     };
     change(&mut kafka);
     let observed = ConsumerQueueObservation {
@@ -112,7 +116,12 @@ fn source_topic_is_not_taken_for_dead_letters_without_headers() {
 #[test]
 fn other_owner_is_named_only_if_it_is_a_listed_group() {
     for (owner, is_named) in [("audit", true), ("card 4111", false)] {
-        let status = status("Spring", vec![Sample::OtherOwner(format!("{owner:?}"))], |_| {});
+        let mut summary = OpenSummary::default();
+        summary.other_owners.add(&format!("{owner:?}"), 1);
+        let open = OpenCount::Counted { summary, is_provisional: false };
+        let status = status("Spring", vec![Sample::Own], |kafka| {
+            kafka.backlog = Some(BacklogStats { open, ..BacklogStats::default() })
+        });
         assert_eq!(reasons(&status), ["Ready", "OtherOwner"]);
         assert_eq!(message(&status, conditions::DEGRADED).contains(owner), is_named);
     }
@@ -135,4 +144,48 @@ fn original_timestamps_are_not_shown_as_failures() {
     assert_eq!(times("Connect", "CreateTime"), Some((true, None)));
     assert_eq!(times("Connect", "LogAppendTime"), Some((false, Some(3))));
     assert_eq!(times("Spring", "CreateTime"), Some((false, Some(3))));
+}
+
+fn prerequisites(kafka: &mut KafkaState) -> &mut Prerequisites {
+    Arc::make_mut(kafka.prerequisites.get_or_insert_default())
+}
+
+#[test]
+fn replayable_never_changes_ready() {
+    type Change = fn(&mut KafkaState);
+    let table: [(Change, [&str; 2]); 9] = [
+        (|_| {}, ["True", "Replayable"]),
+        (|kafka| prerequisites(kafka).groups.denies_unknown = true, ["True", "Replayable"]),
+        (|kafka| kafka.source_denials = [("orders-retry-2000".into(), vec!["Write"])].into(), ["True", "Replayable"]),
+        (|kafka| kafka.source_denials = [("orders".into(), vec!["Write"])].into(), ["False", "NotAuthorized"]),
+        (|kafka| prerequisites(kafka).ledger_denials.push("Read"), ["False", "NotAuthorized"]),
+        (
+            |kafka| prerequisites(kafka).transactions = TransactionAccess::NotOffered,
+            ["False", "TransactionsUnavailable"],
+        ),
+        (|kafka| prerequisites(kafka).lacks_verification = true, ["False", "TransactionsUnavailable"]),
+        (|kafka| kafka.prerequisites = None, ["Unknown", "Progressing"]),
+        (|kafka| kafka.source_ids.clear(), ["Unknown", "TargetsUnknown"]),
+    ];
+    for (change, expected) in table {
+        let status = status("Spring", vec![Sample::Own], |kafka| {
+            kafka.source_ids.insert("orders".into(), TopicId::from_u128(2));
+            change(kafka);
+        });
+        let replayable = conditions::find(&status.conditions, conditions::REPLAYABLE).expect("a condition");
+        assert_eq!([&replayable.status, &replayable.reason], expected);
+        assert_eq!(reasons(&status)[0], "Ready");
+    }
+}
+
+#[test]
+fn expired_messages_are_reported_for_a_week() {
+    for (days, reason) in [(6, "MessagesExpired"), (7, "NoWarnings")] {
+        let expired = Some(Expired { last_at: -days * 86_400_000, messages: 5 });
+        let open =
+            OpenCount::Counted { summary: OpenSummary { expired, ..OpenSummary::default() }, is_provisional: false };
+        let status =
+            status("Spring", vec![], |kafka| kafka.backlog = Some(BacklogStats { open, ..BacklogStats::default() }));
+        assert_eq!(reasons(&status), ["Ready", reason]);
+    }
 }

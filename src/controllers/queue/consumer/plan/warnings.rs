@@ -4,7 +4,7 @@ use crate::api::{Backlog, ConsumerGroupDLQ, DeadLetterFormat, DlqReason as Reaso
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::Warning;
 use crate::controllers::queue::common::plan::identity::{ledger_hidden, ledger_lost};
-use crate::controllers::queue::common::plan::{expiry, schemas};
+use crate::controllers::queue::common::plan::{expiry, replayable, schemas, uncounted};
 use crate::controllers::queue::consumer::observe::{ConsumerQueueObservation, KafkaState};
 use crate::kafka::config;
 use redrive_core::queue::samples::Sample;
@@ -27,7 +27,6 @@ pub fn collect(
         ledger_lost(object, &state),
         ledger_hidden(&state),
         configs_hidden(kafka),
-        other_owner(object, kafka, backlog),
         unreadable_records(object, kafka),
         compacted(kafka),
         backlog.and_then(|backlog| expiry::expires_soon(object, &state, backlog, observed.now)),
@@ -35,8 +34,12 @@ pub fn collect(
         schemas::cleartext_credentials(object),
         size_below_source(kafka),
         backlog.and_then(|backlog| expiry::messages_lost(object, backlog)),
+        backlog.and_then(|backlog| uncounted::expired(&state, backlog)),
+        uncounted::held_back(&state),
+        uncounted::unowned(object, &state, |group| kafka.cluster.groups.contains_key(group)),
         coordinates_missing(object, kafka),
         schemas::unavailable(object, &observed.schemas),
+        replayable::hidden_readers(&state),
     ];
     warnings.into_iter().flatten().collect()
 }
@@ -71,27 +74,6 @@ fn sampled_owner(kafka: &KafkaState) -> Option<&String> {
         let listed = |id: &str| Some(kafka.cluster.groups.get_key_value(id)?.0);
         listed(name).or_else(|| listed(&format!("connect-{name}")))
     })
-}
-
-/// Sharing a topic is normal, so this warns only if the queue seems to have no dead letters of its own.
-fn other_owner(object: &ConsumerGroupDLQ, kafka: &KafkaState, backlog: Option<&Backlog>) -> Option<Warning> {
-    let samples = samples(kafka);
-    let are_all_foreign = !samples.is_empty() && samples.iter().all(|sample| matches!(sample, Sample::OtherOwner(_)));
-    if !are_all_foreign || backlog?.not_replayed? > 0 {
-        return None;
-    }
-    let owner = sampled_owner(kafka).map_or("another group or connector".into(), |group| format!("group {group:?}"));
-    let field = if object.spec.format == DeadLetterFormat::Connect {
-        "spec.groupId and spec.connector"
-    } else {
-        "spec.groupId"
-    };
-    let message = format!(
-        "the oldest and newest dead letters in {} belong to {owner}, so this queue does not count them. Unless the topic is \
-         shared, check {field}",
-        kafka.topic_name
-    );
-    Some(Warning { reason: Reason::OtherOwner, message })
 }
 
 /// Such records may stand for failed messages, which no other number or list includes.

@@ -7,7 +7,6 @@ use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::GroupKind;
 use crate::ledger::LedgerSpec;
 use redrive_core::cache::IdleCache;
-use redrive_core::queue::internal_topics::{UncreatableTopic, uncreatable_topics};
 use redrive_core::queue::loss::{BrokerAcls, BrokerSettings, broker_settings};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -18,9 +17,6 @@ const CACHE_TTL: Duration = Duration::from_millis(500);
 
 /// Listing all share groups and ACLs is expensive, and only warnings depend on them.
 const INVENTORY_TTL: Duration = Duration::from_secs(10);
-
-/// Limits how long the internal-topic check can block all objects. Unlike the other reads, it may need the Kafka controller.
-const INTERNAL_TOPICS_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClusterInfo {
@@ -40,14 +36,13 @@ pub struct ClusterInfo {
     pub inventory: ClusterInventory,
 }
 
-/// The cluster's other groups, internal topics and ACLs. It is at most a few seconds old.
+/// The cluster's other groups and ACLs. It is at most a few seconds old.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClusterInventory {
     /// The dead-letter route of every share group.
     pub routes: Arc<Vec<Route>>,
     /// The share groups that have no dead-letter topic.
     pub without_dlq: Arc<BTreeSet<String>>,
-    pub uncreatable_topics: Vec<UncreatableTopic>,
     pub broker_acls: Arc<BrokerAcls>,
 }
 
@@ -128,7 +123,7 @@ async fn read(
         Some((read_at, cached)) if read_at.elapsed() < INVENTORY_TTL => cached.clone(),
         _ => {
             let previous = inventory.as_ref().map(|(_, cached)| cached);
-            let fresh = read_inventory(admin, ledger, &groups, previous).await?;
+            let fresh = read_inventory(admin, &groups, previous).await?;
             inventory.insert((Instant::now(), fresh)).1.clone()
         }
     };
@@ -150,24 +145,13 @@ async fn read(
 
 async fn read_inventory(
     admin: &Admin,
-    ledger: &LedgerSpec,
     groups: &HashMap<String, GroupKind>,
     previous: Option<&ClusterInventory>,
 ) -> Result<ClusterInventory, AdminError> {
     let (routes, without_dlq) = dlq_routes::read(admin, groups).await?;
     let previous_acls = || previous.map(|previous| previous.broker_acls.clone()).unwrap_or_default();
     let broker_acls = BrokerAcls::read(admin).await.map_or_else(previous_acls, Arc::new);
-    let uncreatable_topics =
-        uncreatable_topics(&admin.with_timeout(INTERNAL_TOPICS_TIMEOUT), ledger).await.unwrap_or_else(|error| {
-            tracing::warn!(%error, "cannot check whether Kafka can create the topics that replays need");
-            previous.map(|previous| previous.uncreatable_topics.clone()).unwrap_or_default()
-        });
-    Ok(ClusterInventory {
-        routes: Arc::new(routes),
-        without_dlq: Arc::new(without_dlq),
-        uncreatable_topics,
-        broker_acls,
-    })
+    Ok(ClusterInventory { routes: Arc::new(routes), without_dlq: Arc::new(without_dlq), broker_acls })
 }
 
 #[cfg(test)]

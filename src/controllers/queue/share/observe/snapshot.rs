@@ -3,12 +3,13 @@
 use super::cluster::ClusterInfo;
 use super::related_objects::Relation;
 use crate::connect::ConnectError;
-use crate::controllers::queue::common::observe::snapshot::{BacklogStats, Ownership, QueueState};
+use crate::controllers::queue::common::observe::snapshot::{BacklogStats, Denials, Ownership, QueueState};
 use crate::controllers::queue::share::plan::Restores;
 use crate::controllers::queue::share::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
 use crate::controllers::queue::share::strimzi::kafka_topic::KafkaTopic;
 use crate::kafka::TopicId;
 use crate::kafka::admin::{AdminError, BrokerError, Configs, TopicLookup};
+use redrive_core::replayable::Prerequisites;
 use redrive_core::schemas::SchemaHealth;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -87,6 +88,9 @@ pub struct KafkaState {
     pub source_configs: BTreeMap<String, Configs>,
     /// The ID of each source topic that can be described.
     pub source_ids: BTreeMap<String, TopicId>,
+    pub source_denials: Denials,
+    /// `None` if they could not be checked.
+    pub prerequisites: Option<Arc<Prerequisites>>,
     /// `None` if the offsets of any partition are unavailable.
     pub backlog: Option<BacklogStats>,
 }
@@ -103,6 +107,8 @@ impl KafkaState {
             sources: &self.sources,
             source_configs: &self.source_configs,
             source_ids: &self.source_ids,
+            source_denials: &self.source_denials,
+            prerequisites: self.prerequisites.as_deref(),
             backlog: self.backlog.as_ref(),
         }
     }

@@ -86,6 +86,8 @@ pub fn kafka() -> KafkaState {
         source_configs: [("orders".to_owned(), configs(&[(config::MAX_MESSAGE, "1000"), (config::RETENTION, "1000")]))]
             .into(),
         source_ids: [("orders".to_owned(), SOURCE_ID)].into(),
+        source_denials: Default::default(),
+        prerequisites: Some(Arc::default()),
         backlog: Some(BacklogStats {
             messages: 40,
             spans: vec![],

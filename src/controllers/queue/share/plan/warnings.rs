@@ -3,7 +3,7 @@
 use super::{Reason, Warning, cycle, limits, losses, replicas, unlisted_group};
 use crate::api::{Backlog, ShareGroupDLQ};
 use crate::controllers::queue::common::plan::identity::{ledger_hidden, ledger_lost};
-use crate::controllers::queue::common::plan::{expiry, schemas};
+use crate::controllers::queue::common::plan::{expiry, replayable, schemas, uncounted};
 use crate::controllers::queue::share::observe::related_objects::Relation;
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::controllers::queue::share::strimzi::client::KafkaTopicLookup;
@@ -43,10 +43,13 @@ pub fn collect(
         schemas::cleartext_credentials(object),
         limits::size_below_source(object, kafka),
         backlog.and_then(|backlog| expiry::messages_lost(object, backlog)),
+        backlog.and_then(|backlog| uncounted::expired(&kafka.state(), backlog)),
         limits::source_expires_first(object, kafka),
         schemas::unavailable(object, &observed.schemas),
         limits::retention_below_source(kafka),
         shared_topic(object, observed, kafka),
+        uncounted::unowned(object, &kafka.state(), |group| kafka.cluster.groups.contains_key(group)),
+        replayable::hidden_readers(&kafka.state()),
     ];
     warnings.into_iter().flatten().collect()
 }
@@ -108,7 +111,7 @@ fn uncreatable_topics(kafka: &KafkaState, reason: Reason, kinds: &[RequiredTopic
         RequiredTopic::ShareState => !kafka.sources.is_empty(),
         RequiredTopic::Transactions | RequiredTopic::Ledger => false,
     };
-    let topics = kafka.cluster.inventory.uncreatable_topics.iter().filter(|topic| kinds.contains(&topic.kind));
+    let topics = kafka.prerequisites.as_ref()?.uncreatable_topics.iter().filter(|topic| kinds.contains(&topic.kind));
     let messages: Vec<_> = topics
         .filter(|topic| topic.is_certain || !must_exist(topic.kind))
         .map(|topic| topic.message.as_str())

@@ -2,8 +2,9 @@
 
 use super::rule::{RuleInput, problem};
 use crate::api::text::counted;
-use crate::api::{PreviewTarget, Problem, ProblemType, TargetGroup};
-use crate::api::{Remedy, SpecField};
+use crate::api::{Problem, ProblemType, TargetGroup};
+use crate::api::{ProblemSubtype, Remedy, SpecField};
+use crate::evidence::{Answer, readers};
 use crate::preview::plan::input::target_topic;
 use std::collections::BTreeMap;
 
@@ -12,16 +13,55 @@ const MAX_LISTED: usize = 8;
 /// The limit of `allowOtherReaders`.
 const MAX_ENTRIES: usize = 100;
 
+/// Groups by the `allowOtherReaders` entry that would cover them, and then by name.
+type GroupsByEntry<'a> = BTreeMap<String, BTreeMap<&'a str, &'a TargetGroup>>;
+
 pub(super) fn other_readers(input: &RuleInput<'_>) -> Vec<Problem> {
-    let is_other = |group: &&TargetGroup| group.will_receive && !is_allowed(input, &group.group_id);
-    let is_read = |target: &&PreviewTarget| target.groups.iter().any(|group| is_other(&group));
-    let mut groups_by_entry: BTreeMap<String, BTreeMap<&str, &TargetGroup>> = BTreeMap::new();
-    for group in input.targets.iter().flat_map(|target| &target.groups).filter(is_other) {
-        groups_by_entry.entry(entry_for(&group.group_id)).or_default().insert(&group.group_id, group);
+    [not_allowed(input), allowed_by_wildcard(input), hidden(input)].into_iter().flatten().collect()
+}
+
+fn hidden(input: &RuleInput<'_>) -> Option<Problem> {
+    let evidence = readers::assess(&input.observed.group_visibility);
+    if evidence.are_all_known == Answer::Yes {
+        return None;
     }
-    if groups_by_entry.is_empty() {
-        return Vec::new();
+    let note = problem(ProblemType::OtherReaders, input.observed.scan.messages, evidence.cause)
+        .with_subtype(ProblemSubtype::HiddenReaders)
+        .with_remedy(Remedy::manual(readers::REMEDY));
+    Some(Problem { blocking: false, ..note })
+}
+
+/// A wildcard also covers groups that its author has never seen.
+fn allowed_by_wildcard(input: &RuleInput<'_>) -> Option<Problem> {
+    let entries = &input.request.spec.allow_other_readers;
+    let (groups, messages) =
+        receivers(input, |group| is_allowed(input, group) && !entries.iter().any(|entry| entry == group))?;
+    let cause = format!("other groups also receive the messages, as allowed: {}", list(input, &groups));
+    let note = problem(ProblemType::OtherReaders, messages, cause).with_subtype(ProblemSubtype::AllowedReaders);
+    Some(Problem { blocking: false, ..note })
+}
+
+/// Returns the matching groups besides the intended one, if there are any, and how many messages they receive.
+fn receivers<'a>(input: &RuleInput<'a>, matches: impl Fn(&str) -> bool) -> Option<(GroupsByEntry<'a>, u64)> {
+    let mut groups = GroupsByEntry::new();
+    let mut messages = 0;
+    for target in input.targets {
+        let mut is_read = false;
+        for group in &target.groups {
+            let id = &group.group_id;
+            if group.will_receive && !is_intended(input, id) && matches(id) {
+                groups.entry(entry_for(id)).or_default().insert(id, group);
+                is_read = true;
+            }
+        }
+        if is_read {
+            messages += target.messages.unsigned_abs();
+        }
     }
+    (!groups.is_empty()).then_some((groups, messages))
+}
+
+fn list(input: &RuleInput<'_>, groups_by_entry: &GroupsByEntry<'_>) -> String {
     let mut listed = Vec::new();
     for (entry, groups) in groups_by_entry.iter().take(MAX_LISTED) {
         listed.push(describe_groups(input, entry, &groups.values().copied().collect::<Vec<_>>()));
@@ -29,22 +69,29 @@ pub(super) fn other_readers(input: &RuleInput<'_>) -> Vec<Problem> {
     if groups_by_entry.len() > MAX_LISTED {
         listed.push(format!("and {} more", groups_by_entry.len() - MAX_LISTED));
     }
+    listed.join(", ")
+}
+
+fn not_allowed(input: &RuleInput<'_>) -> Option<Problem> {
+    let (groups_by_entry, messages) = receivers(input, |group| !is_allowed(input, group))?;
     // The suggested list replaces the current one, so it must repeat the current entries.
     let entries = input.request.spec.allow_other_readers.iter().chain(groups_by_entry.keys());
     let allow = Remedy::set("allow that", [SpecField::AllowOtherReaders.to_all(entries.take(MAX_ENTRIES).cloned())]);
     let cause = format!(
         "other groups would also receive the messages: {}. They would process them again even if they had not failed there. Consumers without a group cannot be detected",
-        listed.join(", ")
+        list(input, &groups_by_entry)
     );
-    let messages = input.targets.iter().filter(is_read).map(|target| target.messages.unsigned_abs()).sum();
-    vec![problem(ProblemType::OtherReaders, messages, cause).with_remedy(allow)]
+    Some(problem(ProblemType::OtherReaders, messages, cause).with_remedy(allow))
 }
 
-fn is_allowed(input: &RuleInput<'_>, group: &str) -> bool {
+fn is_intended(input: &RuleInput<'_>, group: &str) -> bool {
     // If another group settles the messages, the queue's own group counts as another reader.
     let is_own = group == input.request.group && target_topic(input.request.spec).is_none();
     input.settling_group.map_or(is_own, |settling| settling == group)
-        || input.request.spec.allow_other_readers.iter().any(|entry| covers(entry, group))
+}
+
+fn is_allowed(input: &RuleInput<'_>, group: &str) -> bool {
+    input.request.spec.allow_other_readers.iter().any(|entry| covers(entry, group))
 }
 
 /// Whether an `allowOtherReaders` entry matches the group. A trailing `*` is a wildcard, and `\*` is a literal asterisk.

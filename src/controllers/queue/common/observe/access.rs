@@ -1,0 +1,69 @@
+//! Reads what Kafka would let a queue's replays do. The queues of a connection share the checks.
+
+use crate::controllers::context::Context;
+use crate::kafka::TopicId;
+use crate::kafka::admin::{AdminError, TopicLookup, TransactionAccess};
+use crate::kafka::settings::Settings;
+use redrive_core::cache::IdleCache;
+use redrive_core::replayable::{Prerequisites, transactional_id};
+use std::sync::Arc;
+use tokio::sync::Mutex;
+use tokio::time::{Duration, Instant};
+
+/// Covers the reconciles of one resync.
+const SHARED_TTL: Duration = Duration::from_secs(10);
+/// The check of one queue's transactional ID cannot be shared, so it is rare.
+const QUEUE_TTL: Duration = Duration::from_secs(600);
+/// Limits how long a check can block all queues. Unlike their other reads, it may need the Kafka controller.
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+/// When a check last ran, and its last successful result.
+type Slot<T> = Arc<Mutex<(Option<Instant>, Option<T>)>>;
+
+/// Clones share the results.
+#[derive(Clone, Default)]
+pub struct AccessCache {
+    connections: IdleCache<Settings, Slot<Arc<Prerequisites>>>,
+    queues: IdleCache<(Settings, TopicId), Slot<TransactionAccess>>,
+}
+
+impl AccessCache {
+    /// Returns `None` until the checks have succeeded once. `topic` is the dead-letter topic.
+    pub async fn get(&self, context: &Context, settings: &Settings, topic: &TopicLookup) -> Option<Arc<Prerequisites>> {
+        let admin = context.clusters.admin(settings);
+        let ledger = context.config.ledger();
+        let slot = self.connections.get_or_insert_with(settings.clone(), Slot::default);
+        let read = async { Box::pin(Prerequisites::read(&admin.with_timeout(TIMEOUT), &ledger)).await.map(Arc::new) };
+        let mut prerequisites = refresh(&slot, SHARED_TTL, read).await?;
+        // An ACL may name the queue's own transactional ID instead of the prefix.
+        if prerequisites.transactions == TransactionAccess::IdDenied
+            && prerequisites.ledger_denials.is_empty()
+            && let Some(topic) = topic.found()
+        {
+            let slot = self.queues.get_or_insert_with((settings.clone(), topic.id), Slot::default);
+            let id = transactional_id(&ledger.topic, topic.id);
+            if let Some(access) =
+                refresh(&slot, QUEUE_TTL, Box::pin(admin.transaction_access(&id, &ledger.topic))).await
+            {
+                Arc::make_mut(&mut prerequisites).transactions = access;
+            }
+        }
+        Some(prerequisites)
+    }
+}
+
+async fn refresh<T: Clone>(
+    slot: &Slot<T>,
+    ttl: Duration,
+    read: impl Future<Output = Result<T, AdminError>>,
+) -> Option<T> {
+    let (checked_at, value) = &mut *slot.lock().await;
+    if checked_at.is_none_or(|at| at.elapsed() >= ttl) {
+        match read.await {
+            Ok(fresh) => *value = Some(fresh),
+            Err(error) => tracing::warn!(%error, "cannot check whether Kafka permits replays"),
+        }
+        *checked_at = Some(Instant::now());
+    }
+    value.clone()
+}

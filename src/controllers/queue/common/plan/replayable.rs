@@ -1,0 +1,111 @@
+//! Decides whether Kafka would let a replay run. That never affects Ready, because messages are dead-lettered either way.
+
+use super::checks::Check;
+use super::identity::{ledger_hidden, ledger_lost};
+use super::{Reason, Warning};
+use crate::api::QueueResource;
+use crate::api::conditions::ConditionStatus;
+use crate::controllers::queue::common::observe::snapshot::QueueState;
+use crate::kafka::admin::TransactionAccess;
+use redrive_core::evidence::{Answer, readers};
+use redrive_core::queue::internal_topics::RequiredTopic;
+use redrive_core::replayable::{Prerequisites, VERIFICATION};
+
+/// Keeps the message within the length of a condition's.
+const MAX_TOPICS: usize = 4;
+
+/// Returns the Replayable condition. Its message has one obstacle on each line, so that a user can fix them all at once.
+pub fn check(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Check {
+    let mut obstacles = Vec::from_iter(ledger_lost(object, kafka).or_else(|| ledger_hidden(kafka)));
+    obstacles.extend(kafka.prerequisites.into_iter().flat_map(cluster_obstacles));
+    let acls = missing_acls(object, kafka);
+    if !acls.is_empty() {
+        let message = format!("replays lack ACLs. Grant the queue's Kafka user {}", acls.join("; "));
+        obstacles.push(Warning { reason: Reason::NotAuthorized, message });
+    }
+    if let Some(first) = obstacles.first() {
+        let messages: Vec<_> = obstacles.iter().map(|obstacle| obstacle.message.as_str()).collect();
+        return Check::stalled(first.reason, messages.join("\n"));
+    }
+    let Some(prerequisites) = kafka.prerequisites else {
+        return unknown(Reason::Progressing, "Kafka has not answered the checks yet. The operator's log has the cause");
+    };
+    if let Some(topic) = prerequisites.uncreatable_topics.iter().find(|topic| topic.kind == RequiredTopic::Transactions)
+    {
+        return unknown(Reason::InternalTopicMissing, &topic.message);
+    }
+    if kafka.source_ids.is_empty() {
+        return unknown(
+            Reason::TargetsUnknown,
+            "the ledger and transactions can be used, but no source topic is known yet",
+        );
+    }
+    Check::passed(Reason::Replayable, "Kafka permits the ledger, transactions and writes to the source topics")
+}
+
+fn unknown(reason: Reason, message: &str) -> Check {
+    Check { status: ConditionStatus::Unknown, ..Check::progressing(reason, message) }
+}
+
+fn cluster_obstacles(prerequisites: &Prerequisites) -> Vec<Warning> {
+    let mut obstacles = Vec::new();
+    for topic in prerequisites.uncreatable_topics.iter().filter(|topic| topic.is_certain) {
+        let reason = match topic.kind {
+            RequiredTopic::Ledger => Reason::LedgerUnavailable,
+            RequiredTopic::Transactions => Reason::InternalTopicMissing,
+            RequiredTopic::GroupOffsets | RequiredTopic::ShareState => continue,
+        };
+        obstacles.push(Warning { reason, message: topic.message.clone() });
+    }
+    let reason = Reason::TransactionsUnavailable;
+    if prerequisites.transactions == TransactionAccess::NotOffered {
+        let message = "replays need transactions, which this Kafka service does not offer".into();
+        obstacles.push(Warning { reason, message });
+    }
+    if prerequisites.lacks_verification {
+        let message =
+            format!("a replay could duplicate messages, because {VERIFICATION} is off. Turn it on for all brokers");
+        obstacles.push(Warning { reason, message });
+    }
+    obstacles
+}
+
+fn missing_acls(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Vec<String> {
+    let mut acls = Vec::new();
+    if let Some(Prerequisites { ledger_topic, ledger_denials, transactions, .. }) = kafka.prerequisites {
+        if *transactions == TransactionAccess::IdDenied {
+            acls.push("Describe, Write on transactional IDs with the prefix \"redrive.\"".into());
+        }
+        if !ledger_denials.is_empty() && kafka.hidden_ledger.is_none() {
+            acls.push(format!("{} on topic {ledger_topic}", ledger_denials.join(", ")));
+        }
+    }
+    if kafka.topic.found().is_some_and(|topic| !topic.operations.read) {
+        acls.push(format!("Read on topic {}", kafka.topic_name));
+    }
+    let mut targets = kafka.source_denials.iter().filter(|(topic, _)| is_target(object, kafka, topic));
+    for (topic, operations) in targets.by_ref().take(MAX_TOPICS) {
+        acls.push(format!("{} on topic {topic}", operations.join(", ")));
+    }
+    if targets.next().is_some() {
+        acls.push("and the like on the other source topics".into());
+    }
+    acls
+}
+
+/// A group also has offsets on its framework's retry and repartition topics, which replays do not write to.
+fn is_target(object: &dyn QueueResource, kafka: &QueueState<'_>, topic: &str) -> bool {
+    let Some(spec) = object.application().filter(|spec| spec.source_topics.is_empty()) else { return true };
+    let is_retry = spec.retry_topics.iter().any(|retry| retry.name == topic)
+        || topic.rsplit_once("-retry").is_some_and(|(source, _)| kafka.sources.contains(source));
+    let is_repartition = topic.starts_with(&spec.group_id) && topic.ends_with("-repartition");
+    !is_retry && !is_repartition
+}
+
+pub fn hidden_readers(kafka: &QueueState<'_>) -> Option<Warning> {
+    let evidence = readers::assess(&kafka.prerequisites?.groups);
+    (evidence.are_all_known != Answer::Yes).then(|| Warning {
+        reason: Reason::HiddenReaders,
+        message: format!("{}. To see them, {}", evidence.cause, readers::REMEDY),
+    })
+}
