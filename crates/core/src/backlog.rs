@@ -8,11 +8,15 @@ mod changes;
 mod chunk;
 mod counter;
 mod deadline;
+mod expired;
+mod uncounted;
 
 pub use self::attempts::{AttemptGroup, Attempts};
 pub use self::changes::COMPACTION_CHECK_INTERVAL;
 use self::counter::Counter;
 pub use self::deadline::{Deadline, UNLIMITED_RETENTION};
+pub use self::expired::{Expired, LastCount, open_ranges};
+pub use self::uncounted::{OtherOwners, held_back};
 use crate::api::AutoReplaySelection;
 use crate::cache::IdleCache;
 use crate::kafka::TopicId;
@@ -25,7 +29,7 @@ use crate::scan::redeliveries::RedeliveryTracker;
 use crate::scan::scope::ScanError;
 use crate::task;
 use crate::time::Millis;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, Semaphore};
@@ -42,6 +46,15 @@ pub struct OpenMessages {
     pub pending: u64,
     pub unconfirmed: u64,
     pub lost: u64,
+    /// The messages that were sent and have no verdict yet. They are not open.
+    pub unsettled: u64,
+    /// The records that an open transaction hides.
+    pub held_back: u64,
+    pub is_held_back_for_long: bool,
+    pub other_owners: OtherOwners,
+    pub dlq_id: TopicId,
+    /// By dead-letter partition.
+    pub log_starts: BTreeMap<i32, i64>,
     pub messages: MessageSet,
     /// The dead letters of the open messages. A message may have several.
     pub dead_letters: PartitionSets,
@@ -85,6 +98,7 @@ pub struct Backlogs {
     counters: IdleCache<Key, Arc<Mutex<Counter>>>,
     /// By namespace, dead-letter topic, group and format.
     trackers: IdleCache<(String, TopicId, String, Format), Arc<RedeliveryTracker>>,
+    counters_without_ledger: IdleCache<Key, Arc<Mutex<Counter>>>,
     readers: Arc<Semaphore>,
 }
 
@@ -94,6 +108,7 @@ impl Backlogs {
             ledger_topic: ledger_topic.into(),
             counters: IdleCache::default(),
             trackers: IdleCache::default(),
+            counters_without_ledger: IdleCache::default(),
             readers: Arc::new(Semaphore::new(MAX_READERS)),
         }
     }
@@ -102,7 +117,14 @@ impl Backlogs {
     pub async fn count(&self, queue: &Queue) -> Result<Arc<OpenMessages>, ScanError> {
         let counter = self.counters.get_or_insert_with(key(queue), Arc::default);
         let mut counter = counter.lock().await;
-        counter.refresh(queue, self).await
+        counter.refresh(queue, Some(&self.ledger_topic), self).await
+    }
+
+    /// Counts as if nothing had been replayed or dismissed, for a Kafka user that may not read the ledger.
+    pub async fn count_without_ledger(&self, queue: &Queue) -> Result<Arc<OpenMessages>, ScanError> {
+        let counter = self.counters_without_ledger.get_or_insert_with(key(queue), Arc::default);
+        let mut counter = counter.lock().await;
+        counter.refresh(queue, None, self).await
     }
 
     pub fn tracker(&self, queue: &Queue, dlq_id: TopicId) -> Arc<RedeliveryTracker> {
