@@ -28,7 +28,18 @@ async function parkedTagListsTheMessage() {
   await user.audit("parked");
   await user.open("/activity");
   await user.sees("Automatic attempt 1 of 1", "automatic replay");
+}
+
+async function heldMessageIsExplainedAndListed() {
+  await request("kafka", "alterConfigs", { resource: "TOPIC", name: NAME, set: { "cleanup.policy": "compact" } });
+  await request("rules", { default: "ACCEPT", rules: [{ then: "RELEASE", value: base64("stale") }] });
+  await produce(NAME, [["account", "stale"], ["account", "newer"]]);
+  await user.open(`/queues/${NAME}/${NAME}`);
+  await user.sees("2 parked", "1 message is parked (NewerRecordSameKey)");
+  await user.press("List them");
+  await user.sees("stale", "Replay 1…");
+  await user.audit("held");
   await user.close();
 }
 
-flow(waitingMessagesNeedNoAttention, parkedTagListsTheMessage);
+flow(waitingMessagesNeedNoAttention, parkedTagListsTheMessage, heldMessageIsExplainedAndListed);

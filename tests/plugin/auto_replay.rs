@@ -1,8 +1,11 @@
 //! Automatic replay on real parts, and what the plugin shows of it.
 
+mod application;
+mod consumer_groups;
+
 use super::user::{User, assert_contains, suggested_command};
-use crate::support::{Scenario, base64, until, until_within};
-use redrive::api::{AutoReplayState as State, AutoReplayStatus};
+use crate::support::{Cluster, Scenario, accept, base64, until, until_within};
+use redrive::api::{AutoReplayState as State, AutoReplayStatus, conditions};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -104,7 +107,7 @@ async fn newer_values_and_tombstones_of_a_compacted_topic_are_never_overwritten(
         .clients
         .request("alterConfigs", json!({"resource": "TOPIC", "name": name, "set": {"cleanup.policy": "compact"}}))
         .await;
-    let scenario = scenario.add_dead_letters(3, json!({})).await;
+    let scenario = scenario.add_dead_letters(4, json!({})).await;
     let name = &scenario.name;
     let newer = json!([
         {"partition": 0, "key": base64("k0"), "value": base64("newer")},
@@ -112,17 +115,41 @@ async fn newer_values_and_tombstones_of_a_compacted_topic_are_never_overwritten(
         {"partition": 0, "key": base64("k1"), "value": null},
     ]);
     scenario.clients.request("produce", json!({"topic": name, "records": newer})).await;
-    scenario.start_consumer(crate::support::accept()).await;
+    // An open transaction may yet commit, whereas an aborted one has changed nothing.
+    for (partition, key, outcome) in [(0, "k2", "abort"), (1, "k3", "open")] {
+        let records = json!([{"partition": partition, "key": base64(key), "value": base64("newer")}]);
+        let request = json!({"topic": name, "records": records, "transaction": outcome, "transactionName": name});
+        scenario.clients.request("produce", request).await;
+    }
+    scenario.create_replay("by-hand", json!({"selection": {"skipSuperseded": true}})).await;
+    assert_eq!(scenario.until_previewed("by-hand").await.messages, 1);
+    scenario.clients.request("endTransaction", json!({"transactionName": name, "commit": true})).await;
+
+    scenario.start_consumer(accept()).await;
     apply_policy(&scenario, json!({"delay": "1s", "maxDelay": "2s", "selection": {"causes": ["Rejected"]}})).await;
-    let status = until_status(&scenario, "a blocked run", |status| status.state == State::Blocked).await;
-    assert_eq!(status.blocked_by.as_deref(), Some("NewerRecordSameKey"));
-    assert_eq!(super::replaying::times_sent(&scenario, 3).await, [0, 0, 0]);
+    let status = until_status(&scenario, "the holds", |status| status.state == State::Idle && status.held > 0).await;
+    assert_eq!((status.parked, status.held, status.is_blocked()), (3, 3, false));
+    until("the Event", || scenario.events("MessagesParked"), |events| !events.is_empty()).await;
 
-    let blocked = scenario.replay(status.replay.as_deref().expect("the blocked run")).await.status.expect("a status");
-    assert_eq!(blocked.problems[0].messages, 2);
+    let shown = user.run(&format!("show {name}"), 0).await;
+    assert_contains(&shown, &["3 messages are parked (NewerRecordSameKey)"]);
+    user.expect_output(&format!("{} --yes", suggested_command(&shown, "dismiss")), 0, &["3 of 3 dismissed."]).await;
+    until_status(&scenario, "the dismissal", |status| status.parked == 0 && status.holds.is_empty()).await;
+    assert_eq!(super::replaying::times_sent(&scenario, 4).await, [0, 0, 1, 0]);
+}
 
-    // Once a user has closed those two, automatic replay sends the third.
-    user.run(&format!("dismiss {name} --key k0 --key k1 --yes"), 0).await;
-    until_status(&scenario, "the recovery", |status| status.state == State::Idle && status.waiting == 0).await;
-    assert_eq!(super::replaying::times_sent(&scenario, 3).await, [0, 0, 1]);
+#[tokio::test]
+async fn accepting_a_lost_ledger_resends_nothing() {
+    let scenario = Scenario::with_dead_letters("kr-auto-loss", 2).await;
+    scenario.start_consumer(accept()).await;
+    apply_policy(&scenario, json!({"delay": "1s", "maxDelay": "2s", "selection": {"causes": ["Rejected"]}})).await;
+    until_status(&scenario, "the replay", |status| status.state == State::Idle && status.last_run.is_some()).await;
+    scenario.clients.request("deleteTopic", json!({"topic": scenario.ledger()})).await;
+    let status = scenario.until_dlq("Degraded", "True").await.status.expect("a status");
+    let message = &conditions::find(&status.conditions, "Degraded").expect("Degraded").message;
+    let command: Vec<_> = message.rsplit("kubectl ").next().expect("a command").split(' ').collect();
+    Cluster::shared().await.kubectl(&command).await.expect("the loss is accepted");
+    let status = until_status(&scenario, "the holds", |status| status.state == State::Idle && status.held == 2).await;
+    assert_eq!(status.holds[0].problem, "LedgerWasLost");
+    assert_eq!(super::replaying::times_sent(&scenario, 2).await, [1, 1]);
 }

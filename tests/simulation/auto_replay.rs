@@ -5,6 +5,7 @@ mod invariants;
 use self::invariants::Invariants;
 use super::api_server::kafka_spec;
 use super::faults::{Fault, FaultPlan};
+use super::kafka::log::record;
 use super::kafka::share_group::ConsumerBehavior::{Accepts, AcceptsLate, Releases};
 use super::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
 use super::operators::Operators;
@@ -12,6 +13,7 @@ use super::rng::Rng;
 use super::system::{Millis, now, trace};
 use super::world::{Workload, World};
 use kafka_protocol::messages::ApiKey::{self, AddPartitionsToTxn, EndTxn, InitProducerId, Produce};
+use kafka_protocol::records::Record;
 use redrive::api::{AutoReplay, AutoReplayState, ShareGroupDLQ};
 use redrive::controllers::{queue, replay};
 use serde_json::json;
@@ -26,6 +28,7 @@ const COOLDOWN: Millis = 10_000;
 pub struct AutoReplays {
     policy: AutoReplay,
     invariants: Invariants,
+    produced: u32,
 }
 
 impl AutoReplays {
@@ -44,8 +47,11 @@ impl AutoReplays {
         });
         trace(format!("the policy is {policy}"));
         let spec = json!({"kafka": kafka_spec(), "groupId": GROUP, "copyRecords": copy_records, "autoReplay": policy});
-        let workload =
-            Self { policy: serde_json::from_value(policy).expect("a policy"), invariants: Invariants::default() };
+        let workload = Self {
+            policy: serde_json::from_value(policy).expect("a policy"),
+            invariants: Invariants::default(),
+            produced: 0,
+        };
         let operators = Operators::new(Duration::from_secs(60), |context, shutdown| {
             Box::pin(async move {
                 let queues = queue::run(context.clone(), shutdown.clone());
@@ -61,8 +67,13 @@ impl AutoReplays {
 impl Workload for AutoReplays {
     const TEST_NAME: &str = "simulation::auto_replay_invariants_hold";
     const DEFAULT_SEEDS: Range<u64> = 0..20;
-    const EXPECTED_OUTCOMES: &[&str] =
-        &["a message was delivered", "a message was parked", "a run waited for the backoff", "an old run was deleted"];
+    const EXPECTED_OUTCOMES: &[&str] = &[
+        "a message was delivered",
+        "a message was parked",
+        "a run waited for the backoff",
+        "an old run was deleted",
+        "a key was replayed across runs",
+    ];
     const FAULTS: &[Fault<Self>] =
         &[("the consumer leaves", World::remove_consumer), ("the queue is suspended", World::suspend)];
     const WRITE_APIS: &[ApiKey] = &[InitProducerId, AddPartitionsToTxn, Produce, EndTxn];
@@ -95,16 +106,25 @@ impl World<AutoReplays> {
         self.kafka.group.poison = poison.collect();
         trace(format!("an outage of {duration} ms begins; poison messages: {:?}", self.kafka.group.poison));
         self.kafka.group.behavior = Releases;
-        (0..self.rng.pick(&[2, 12, 25])).for_each(|_| self.kafka.produce());
+        (0..self.rng.pick(&[2, 12, 25])).for_each(|_| self.produce());
         for _ in 0..self.rng.pick(&[0, 10]) {
             let delay = self.rng.within(0..duration);
-            self.schedule(delay, |world| world.kafka.produce());
+            self.schedule(delay, |world| world.produce());
         }
         self.run_for(duration);
         trace("the outage ends");
         self.kafka.group.behavior = self.rng.pick(&[Accepts, AcceptsLate]);
         self.run_for(30_000);
         self.end_faults();
+    }
+
+    /// Half of the messages share a few keys.
+    fn produce(&mut self) {
+        self.workload.produced += 1;
+        let value = format!("m{}", self.workload.produced);
+        let key = self.rng.pick(&[None, None, None, Some("a"), Some("b"), Some("c")]).map(Into::into);
+        let partition = self.rng.index(self.kafka.logs(SOURCE).len());
+        self.kafka.logs(SOURCE)[partition].append_plain(Record { key, ..record(Some(value.into()), now()) });
     }
 
     /// A clock that stays an hour behind would postpone every attempt by that hour.

@@ -1,6 +1,7 @@
 //! The invariants of automatic replay. They are checked against the model's logs, where each message has a unique value.
 
 use super::AutoReplays;
+use crate::simulation::kafka::wire;
 use crate::simulation::kafka::{GROUP, SOURCE};
 use crate::simulation::replays::oracle::WrittenRecord;
 use crate::simulation::system::{Millis, now, trace};
@@ -24,6 +25,7 @@ pub struct Invariants {
     pub had_faults: bool,
     /// The names of the runs so far, and whether each has ended.
     runs: BTreeMap<String, bool>,
+    created_at: BTreeMap<String, Millis>,
     stopped_runs: u32,
     /// When the last run ended.
     ended_at: Millis,
@@ -78,6 +80,7 @@ impl World<AutoReplays> {
                     invariants.check_start(name, policy);
                 }
                 invariants.runs.insert(name.clone(), false);
+                invariants.created_at.insert(name.clone(), now());
             }
         }
     }
@@ -107,6 +110,7 @@ impl World<AutoReplays> {
             );
             self.check_delays(&value, &sends);
         }
+        self.check_key_order();
         let parked = self.parked();
         let status =
             self.api.queues.objects[GROUP].status.clone().and_then(|status| status.auto_replay).expect("a status");
@@ -129,6 +133,42 @@ impl World<AutoReplays> {
                 trace(format!("END {outcome}"));
             }
         }
+    }
+
+    /// No run sends a message while an earlier one with its key has failed and is still to be retried.
+    fn check_key_order(&self) {
+        let sends = self.sends();
+        for log in &self.kafka.topics[SOURCE].partitions {
+            let originals: Vec<_> = log
+                .records()
+                .filter(|record| !record.control && record.key.is_some() && record.headers.is_empty())
+                .collect();
+            for (index, later) in originals.iter().enumerate() {
+                for earlier in originals[..index].iter().filter(|earlier| earlier.key == later.key) {
+                    let (Some(earlier), Some(later)) = (sends.get(&earlier.value), sends.get(&later.value)) else {
+                        continue;
+                    };
+                    later.iter().for_each(|send| self.check_not_overtaken(earlier, send));
+                }
+            }
+        }
+    }
+
+    fn check_not_overtaken(&self, earlier: &[WrittenRecord<'_>], send: &WrittenRecord<'_>) {
+        let header = send.record.headers[&wire::text("redrive.replay")].as_deref().expect("a value");
+        let run = str::from_utf8(header).ok().and_then(|replay| replay.split('/').nth(1)).expect("a name");
+        let created_at = self.workload.invariants.created_at[run];
+        let (before, after) = earlier.split_at(earlier.partition_point(|other| other.position < send.position));
+        if before.last().is_some_and(|last| last.origin.at < created_at) {
+            trace("END a key was replayed across runs");
+        }
+        let Some(retry) = after.first() else { return };
+        let was_waiting = self.kafka.group.dead_letters.iter().any(|failure| {
+            failure.value == *retry.value
+                && before.last().is_none_or(|last| last.position == failure.source)
+                && failure.written_at < created_at
+        });
+        assert!(!was_waiting, "key order: {run} sent {:?} ahead of {:?}", send.value, retry.value);
     }
 
     /// Each attempt must follow a failure of the previous one, by the delay for that attempt.

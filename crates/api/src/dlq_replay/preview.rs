@@ -80,8 +80,8 @@ pub struct Preview {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub format: Option<DeadLetterFormat>,
 
-    /// What it means that a message has settled, if the group of a ConsumerGroupDLQ settles it. Confirmed: the application
-    /// commits a failed record only after writing its dead letter. NoFailureSeen: it can commit earlier, or without one.
+    /// What it means that a message has settled, if the group of a ConsumerGroupDLQ settles it. Confirmed: every failure
+    /// would show. NoFailureSeen: one could go unnoticed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub settlement: Option<SettlementStrength>,
 
@@ -136,6 +136,11 @@ pub struct Preview {
     #[schemars(length(min = 1, max = 100), extend("x-kubernetes-list-type" = "atomic"))]
     pub problems: Vec<Problem>,
 
+    /// Selected messages that an automatic replay leaves to a user, by problem.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 100), extend("x-kubernetes-list-type" = "atomic"))]
+    pub holds: Vec<Hold>,
+
     /// The topics that the messages would be sent to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
@@ -186,7 +191,7 @@ impl SettlementStrength {
                 "settlement is confirmed, because the application writes a dead letter before it commits"
             }
             Self::NoFailureSeen => {
-                "settled means only that no failure was seen, because the application can commit without a dead letter"
+                "settled means only that no failure was seen, because not every failure is certain to show"
             }
         }
     }
@@ -223,6 +228,24 @@ pub struct LeftOut {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 256), extend("x-kubernetes-list-type" = "atomic"))]
     pub without_record: Vec<PartitionRanges>,
+}
+
+/// Messages that automatic replay does not send because of one preview problem.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct Hold {
+    /// The subtype or type of the problem, such as TooLarge or NewerRecordSameKey.
+    #[schemars(length(min = 1, max = 64))]
+    pub problem: String,
+
+    /// The number of messages.
+    #[schemars(range(min = 0))]
+    pub messages: i64,
+
+    /// Their offsets in the dead-letter topic. A long list is truncated.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 1000), extend("x-kubernetes-list-type" = "atomic"))]
+    pub offsets: Vec<PartitionRanges>,
 }
 
 /// The scanned offsets of one partition of the dead-letter topic.

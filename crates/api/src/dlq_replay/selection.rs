@@ -85,7 +85,7 @@ pub struct Selection {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unconfirmed: bool,
 
-    /// Leave out messages whose key has a newer record in the source partition. This reads the source to its end.
+    /// Leave out messages whose key has a newer record in the source topic. This reads the source to its end.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skip_superseded: bool,
 

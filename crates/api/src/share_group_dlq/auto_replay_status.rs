@@ -1,7 +1,7 @@
 //! `status.autoReplay` of a ShareGroupDLQ.
 
 use super::schema;
-use crate::Time;
+use crate::{Hold, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "camelCase")]
 pub struct AutoReplayStatus {
     /// One of Idle, Scheduled, StillFailing, BackingOff, Running, WaitingForReplay, Counting, Blocked, NoConsumer,
-    /// ReplayPaused, QueueNotReady and Suspended.
+    /// WaitingForConsumer, ReplayPaused, QueueNotReady and Suspended.
     #[schemars(with = "String", length(min = 1, max = 64))]
     pub state: AutoReplayState,
 
@@ -27,9 +27,19 @@ pub struct AutoReplayStatus {
     #[schemars(range(min = 0))]
     pub waiting: i64,
 
-    /// Open messages that have reached maxAttempts, and wait for a user.
+    /// Open messages that have reached maxAttempts or are held, and wait for a user.
     #[schemars(range(min = 0))]
     pub parked: i64,
+
+    /// The parked messages that a preview problem holds. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    #[schemars(range(min = 0))]
+    pub held: i64,
+
+    /// The held messages, by problem.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 100), extend("x-kubernetes-list-type" = "atomic"))]
+    pub holds: Vec<Hold>,
 
     /// Open messages that do not match the selection, and wait for a user. Excludes unconfirmed and lost ones.
     #[schemars(range(min = 0))]
@@ -39,6 +49,11 @@ pub struct AutoReplayStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub oldest_manual_time: Option<Time>,
+
+    /// When the longest wait for an attempt, or for the consumer, exceeds maxDelay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::DateTime>")]
+    pub overdue_time: Option<Time>,
 
     /// When the next replay starts, unless more messages fail until then.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -63,6 +78,10 @@ pub struct AutoReplayStatus {
     /// The latest automatic DLQReplay.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_run: Option<AutoReplayRun>,
+}
+
+fn is_zero(count: &i64) -> bool {
+    *count == 0
 }
 
 impl AutoReplayStatus {
@@ -101,6 +120,8 @@ pub enum AutoReplayState {
     ReplayPaused,
     QueueNotReady,
     Suspended,
+    /// Messages that were sent have not settled yet.
+    WaitingForConsumer,
     /// A state that only a newer operator knows.
     #[serde(other)]
     Unknown,

@@ -1,17 +1,31 @@
 //! Groups the open messages that a queue's automatic replay selects by their number of attempts. Pure.
 
+mod holds;
+mod order;
+
+pub use self::holds::Holds;
+use self::order::Failure;
+pub use self::order::Waiting;
 use super::chunk::keep_oldest;
-use crate::api::MAX_AUTO_ATTEMPTS;
+use crate::api::{MAX_AUTO_ATTEMPTS, PartitionRanges};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
+use crate::kafka::record::Record;
+use crate::ledger::dead_letter::DeadLetter;
+use crate::queue::format::Format;
+use crate::scan::classifier::{Fetch, Originals};
 use crate::scan::identity::MessageSet;
 use crate::scan::message::{Message, State};
+use crate::scan::newer_records::MAX_MESSAGES;
+use crate::scan::resolve::KeyDigest;
+use crate::scan::select::Matcher;
 use crate::time::Millis;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Limits the ranges of lost dead letters, which are kept for each queue and copied into each automatic replay.
 const MAX_LOST_BYTES: usize = 16 << 10;
 /// The API's limit for the partitions of a selection.
-const MAX_LOST_PARTITIONS: usize = 1000;
+const MAX_PARTITIONS: usize = 1000;
 
 /// What a queue's automatic replay needs to know of its open messages. It is empty for a queue without one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,7 +35,11 @@ pub struct Attempts {
     /// When the oldest of all other open messages first failed.
     pub oldest_other: Option<Millis>,
     /// The offset ranges of the selected messages that are lost or have only an inexact copy, by dead-letter partition. A long list is truncated.
-    pub lost: Vec<(i32, String)>,
+    pub lost: Vec<PartitionRanges>,
+    /// The dead letters of each group, by its attempts.
+    pub dead_letters: BTreeMap<u32, PartitionSets>,
+    /// The first [`MAX_MESSAGES`] of those, sorted.
+    pub failures: Arc<Vec<Failure>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,31 +52,73 @@ pub struct AttemptGroup {
     pub oldest_failure: Option<Millis>,
 }
 
+/// What only the records of a message show.
+#[derive(Clone, Copy)]
+pub struct Candidate {
+    /// Whether it matches the selection of automatic replay.
+    is_selected: bool,
+    key: Option<KeyDigest>,
+}
+
+impl Candidate {
+    /// A dead letter without a payload has no key, so its original is needed.
+    pub fn fetch(selection: Option<&Matcher>, dead_letters: &[DeadLetter]) -> Fetch {
+        let Some(selection) = selection else { return Fetch::Needed };
+        let mut keyless = dead_letters.iter().filter(|dead_letter| !dead_letter.has_payload);
+        if keyless.any(|dead_letter| selection.miss(dead_letter, false).is_none()) { Fetch::All } else { Fetch::Needed }
+    }
+
+    /// `record` is the message's dead letter.
+    pub fn new(
+        selection: &Matcher,
+        format: &Format,
+        message: &Message,
+        record: &Record,
+        originals: &Originals,
+    ) -> Self {
+        let dead_letter = &message.dead_letter;
+        let is_selected = selection.miss(dead_letter, false).is_none()
+            && selection.error_miss(dead_letter, format.error_texts(record)).is_none()
+            && dead_letter.source.is_known();
+        let key = if dead_letter.has_payload {
+            KeyDigest::from_record(record)
+        } else {
+            originals.get(dead_letter.source.record()).and_then(|original| original.info.key)
+        };
+        Self { is_selected, key }
+    }
+}
+
 /// One chunk's part of [`Attempts`]. It keeps sets of messages, so that a message counts once across chunks.
 #[derive(Debug, Default)]
 pub struct AttemptTally {
     groups: BTreeMap<u32, GroupTally>,
     oldest_other: Option<Millis>,
     lost: PartitionSets,
+    failures: Vec<Failure>,
 }
 
 #[derive(Debug, Default)]
 struct GroupTally {
     messages: MessageSet,
+    dead_letters: PartitionSets,
     waiting_since: Option<Millis>,
     oldest_failure: Option<Millis>,
 }
 
 impl AttemptTally {
     /// `message` must be open.
-    pub fn add(&mut self, message: &Message, is_selected: bool) {
+    pub fn add(&mut self, message: &Message, Candidate { is_selected, key }: Candidate) {
         let dead_letter = &message.dead_letter;
         // An inexact copy needs a user's consent.
         let is_unsendable = message.state == State::Lost || message.has_only_inexact_copy();
         if is_selected && !is_unsendable && matches!(message.state, State::Pending | State::InDoubt) {
-            let group = self.groups.entry(message.returns().min(MAX_AUTO_ATTEMPTS)).or_default();
+            let attempts = message.returns().min(MAX_AUTO_ATTEMPTS);
+            self.failures.push(Failure::new(message, key, attempts));
+            let group = self.groups.entry(attempts).or_default();
+            group.dead_letters.insert(dead_letter.partition, dead_letter.offset);
             group.messages.insert(message);
-            keep_oldest(&mut group.waiting_since, dead_letter.timestamp.max(0));
+            keep_oldest(&mut group.waiting_since, message.last_failed_at().max(0));
             keep_oldest(&mut group.oldest_failure, message.first_failed_at());
             return;
         }
@@ -71,7 +131,18 @@ impl AttemptTally {
     /// Estimates the memory in bytes.
     pub fn size(&self) -> usize {
         let messages = self.groups.values().map(|group| group.messages.size());
-        messages.chain(self.lost.values().map(OffsetSet::size)).sum()
+        let offsets = self.groups.values().flat_map(|group| group.dead_letters.values()).chain(self.lost.values());
+        messages.chain(offsets.map(OffsetSet::size)).sum::<usize>() + size_of_val(self.failures.as_slice())
+    }
+
+    /// Forgets the keys of all but the first [`MAX_MESSAGES`] dead letters, so that a huge queue can still be counted.
+    pub fn limit<'a>(tallies: impl Iterator<Item = &'a mut Self>) {
+        let mut room = MAX_MESSAGES;
+        for tally in tallies {
+            tally.failures.truncate(room);
+            tally.failures.shrink_to_fit();
+            room -= tally.failures.len();
+        }
     }
 
     pub fn merge(&mut self, other: &Self) {
@@ -79,11 +150,13 @@ impl AttemptTally {
         for (attempts, theirs) in &other.groups {
             let group = self.groups.entry(*attempts).or_default();
             group.messages.add(&theirs.messages);
+            group.dead_letters.add(&theirs.dead_letters);
             group.waiting_since = oldest(group.waiting_since, theirs.waiting_since);
             group.oldest_failure = oldest(group.oldest_failure, theirs.oldest_failure);
         }
         self.oldest_other = oldest(self.oldest_other, other.oldest_other);
         self.lost.add(&other.lost);
+        self.failures.extend(&other.failures);
     }
 
     pub fn add_up<'a>(tallies: impl Iterator<Item = &'a Self>) -> Attempts {
@@ -101,18 +174,24 @@ impl AttemptTally {
             }
         }
         groups.reverse();
-        Attempts { groups, oldest_other: total.oldest_other, lost: lost_ranges(&total.lost) }
+        total.failures.sort_unstable();
+        Attempts {
+            groups,
+            oldest_other: total.oldest_other,
+            lost: ranges_within(&total.lost, MAX_LOST_BYTES),
+            dead_letters: total.groups.into_iter().map(|(attempts, group)| (attempts, group.dead_letters)).collect(),
+            failures: total.failures.into(),
+        }
     }
 }
 
-fn lost_ranges(lost: &PartitionSets) -> Vec<(i32, String)> {
-    let mut bytes_left = MAX_LOST_BYTES;
+fn ranges_within(dead_letters: &PartitionSets, mut bytes_left: usize) -> Vec<PartitionRanges> {
     let mut list = Vec::new();
-    for (partition, offsets) in lost.iter().take(MAX_LOST_PARTITIONS) {
+    for (partition, offsets) in dead_letters.iter().take(MAX_PARTITIONS) {
         let (ranges, _) = offsets.ranges_within(bytes_left);
         bytes_left = bytes_left.saturating_sub(ranges.len());
         if !ranges.is_empty() {
-            list.push((*partition, ranges));
+            list.push(PartitionRanges { partition: *partition, ranges });
         }
     }
     list

@@ -1,6 +1,6 @@
 //! What is open in one range of a dead-letter partition. Pure.
 
-use super::attempts::AttemptTally;
+use super::attempts::{AttemptTally, Candidate};
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::{Coordinates, Span, TopicId};
 use crate::ledger::{Position, PositionSet};
@@ -63,8 +63,8 @@ impl Chunk {
         self.failed.insert(Position::new(source, TopicId::nil()));
     }
 
-    /// `is_auto_selected` says whether the queue's automatic replay selects the message, if it has one.
-    pub fn add(&mut self, message: &Message, is_auto_selected: Option<bool>) {
+    /// `candidate` is set if the queue has automatic replay.
+    pub fn add(&mut self, message: &Message, candidate: Option<Candidate>) {
         let dead_letter = &message.dead_letter;
         if !message.resolution.replaced {
             self.note_failed_record(dead_letter.source.record());
@@ -85,8 +85,8 @@ impl Chunk {
             }
             State::Sent | State::Dismissed | State::Duplicate | State::NotAMessage => return,
         };
-        if let Some(is_selected) = is_auto_selected {
-            self.attempts.add(message, is_selected);
+        if let Some(candidate) = candidate {
+            self.attempts.add(message, candidate);
         }
         self.dead_letters.insert(dead_letter.offset);
         keep_oldest(&mut self.oldest_failure, message.first_failed_at());

@@ -7,6 +7,7 @@ pub mod batch;
 pub mod dead_letters;
 pub mod editing;
 mod intent;
+mod key_guard;
 pub mod moves;
 mod parse;
 mod payloads;
@@ -23,7 +24,9 @@ use super::accounting::Account;
 use super::settle::sampler;
 use super::steps::{ActiveSteps, POLL_INTERVAL, RecordedState};
 use super::{Job, Requests, Run, RunError};
+use crate::api::outcome::Reason;
 use crate::ledger::LedgerEntry;
+use futures::FutureExt;
 use std::time::Duration;
 
 /// An intent covers about this many seconds of sending. If the replay is interrupted and the target's log cannot show what was
@@ -31,6 +34,8 @@ use std::time::Duration;
 const INTENT_SECONDS: u64 = 2;
 /// At this many messages per second or more, the next batch is prepared while the current one is in flight.
 const PIPELINE_RATE: u64 = 10_000;
+
+const KEY_RETURNED: &str = "a message returned, and the next ones have its key. They wait for its next attempt";
 
 impl Run {
     /// Does one of three things: waits for a quota or the rate limit, records the next intent, or sends one batch.
@@ -61,7 +66,10 @@ impl Run {
         let size = rate::avoid_full_fetch_size(max_size.min(at_most).min(steps.intended)) as usize;
         let operation = self.progress.begin_operation("reading the original messages");
         let routing = routing(&self.job, &self.limits);
-        let batch = steps.builder.next(routing, size).await?;
+        let mut batch = steps.builder.next(routing, size).await?;
+        if self.job.start.automatic {
+            steps.builder.key_guard.refresh(&self.job, &self.account, &self.progress).boxed().await?;
+        }
         // Unchanged topic IDs prove that the records just read came from the previewed topics.
         sampler::check_topics(&self.job.queue.admin, &self.job.topic_ids()).await?;
         drop(operation);
@@ -78,6 +86,14 @@ impl Run {
             && let Some(messages) = steps.find_unsendable(&batch, &self.account)
         {
             return Err(RunError::Unsendable { messages });
+        }
+        if self.job.start.automatic {
+            // A step that settles nothing does not grow, so skipping a busy key could take one step for each of its messages.
+            if steps.canary.step().is_some_and(|step| step.sent == 0) && steps.builder.key_guard.postpones_all(&batch) {
+                self.end_with(Reason::MessagesReturned, KEY_RETURNED.into());
+                return Ok(());
+            }
+            steps.builder.key_guard.apply(&mut batch);
         }
         self.send_batch(batch, remaining, intent, requests).await
     }

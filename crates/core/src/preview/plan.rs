@@ -55,7 +55,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Resu
     if (settling_group.is_none() || application.is_some()) && !targets::has_share_group(&targets) {
         policy.max_per_partition = None;
     }
-    let problems::Evaluation { problems, skipped, sendable } = problems::find(&problems::RuleInput {
+    let problems::Evaluation { problems, skipped, sendable, holds } = problems::find(&problems::RuleInput {
         request,
         observed,
         targets: &targets,
@@ -77,6 +77,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Resu
         ledger_as_of: includes_ledger.then_some(Time(request.now)),
         bounds: observed.bounds.iter().map(bounds).collect(),
         left_out: None,
+        holds: holds.to_status(),
         summary: String::new(),
         scope: None,
         sendable: Some(signed(sendable)),

@@ -1,19 +1,22 @@
-//! Finds selected messages whose key has a newer record, because replaying an old state after a newer one may undo it.
+//! Finds messages whose key has a newer record, because replaying an old state after a newer one may undo it. Previews,
+//! `skipSuperseded` and a running automatic replay all search with [`NewerRecords`].
 //!
-//! Unless the user asks, only compacted topics are checked. Elsewhere a key usually names a customer or a device and always has
-//! newer records.
+//! Unless the user asks, only topics that hold state are checked. Elsewhere a key usually names a customer or a device and
+//! always has newer records.
 
-use super::message::Message;
+use super::prepare::{ORIGINAL_TIMESTAMP, REPLAY};
 use super::resolve::KeyDigest;
-use super::scope::ScanError;
-use super::scope::Scope;
+use super::scope::{ScanError, Scope};
 use super::topics::TopicInfo;
-use crate::kafka::admin::OffsetSpec;
+use crate::api::DeadLetterFormat;
+use crate::kafka::admin::{Admin, OffsetSpec};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Order, Reader};
+use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
 use crate::ledger::{Lineage, Link, Position};
+use crate::queue::format::Format;
 use crate::time::Millis;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -32,21 +35,31 @@ pub struct KeyedMessages {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Keyed {
-    key: KeyDigest,
-    /// Where the message was first written to this partition.
-    offset: i64,
-    dead_letter: (i32, i64),
+pub struct Keyed {
+    pub key: KeyDigest,
+    /// See [`first_offset`].
+    pub offset: i64,
+    /// The timestamp of the record that failed, which orders it against other partitions.
+    pub timestamp: Millis,
+    pub dead_letter: (i32, i64),
 }
 
 #[derive(Clone, Copy)]
 pub enum Search<'a> {
-    /// Checks the compacted ones among these topics, within a budget.
-    Compacted(&'a BTreeSet<String>),
-    /// Reads the compacted ones among these topics to their ends, including open transactions.
-    AllCompacted(&'a BTreeSet<String>),
+    /// Checks those of these topics that hold state, within a budget.
+    Quick(&'a BTreeSet<String>),
+    /// Reads those of these topics that hold state to their ends. A newer record counts even if it is selected too, because
+    /// the replay may stop between the two.
+    Automatic(&'a BTreeSet<String>),
     /// Reads every source to its end.
     Full,
+}
+
+/// Which newer records of its key make a message stale.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SupersededBy {
+    AnyRecord,
+    Tombstone,
 }
 
 #[derive(Debug, Default)]
@@ -58,227 +71,338 @@ pub struct Superseded {
     pub is_incomplete: bool,
 }
 
-impl Search<'_> {
-    /// An open transaction may yet commit. Kafka cannot show one without also showing aborted records, which then count too.
-    fn isolation(self) -> Isolation {
-        if matches!(self, Self::AllCompacted(_)) { Isolation::ReadUncommitted } else { Isolation::ReadCommitted }
+impl SupersededBy {
+    /// Returns `None` for a topic that holds no state. Connect and Streams apply a tombstone as a deletion in any topic.
+    pub fn of(topic: &TopicInfo, format: &Format) -> Option<Self> {
+        if topic.is_compacted() {
+            return Some(Self::AnyRecord);
+        }
+        matches!(format.name(), Some(DeadLetterFormat::Connect | DeadLetterFormat::Streams)).then_some(Self::Tombstone)
     }
 }
 
-impl Superseded {
-    fn add(&mut self, partition: &TopicPartition, message: &Keyed) {
-        self.dead_letters.insert(message.dead_letter.0, message.dead_letter.1);
-        let example = Coordinates::new(&partition.topic, partition.partition, message.offset);
-        if self.examples.len() < MAX_EXAMPLES && !self.examples.contains(&example) {
-            self.examples.push(example);
+impl Search<'_> {
+    fn rule(self, name: &str, topic: &TopicInfo, format: &Format) -> Option<SupersededBy> {
+        match self {
+            Self::Full => Some(SupersededBy::AnyRecord),
+            Self::Quick(names) | Self::Automatic(names) => {
+                SupersededBy::of(topic, format).filter(|_| names.contains(name))
+            }
         }
     }
 }
 
 impl KeyedMessages {
-    pub fn insert(&mut self, message: &Message, key: KeyDigest) {
+    pub fn insert(&mut self, source: &Coordinates, message: Keyed) {
         if self.count >= MAX_MESSAGES {
             self.has_overflowed = true;
             return;
         }
         self.count += 1;
-        let dead_letter = &message.dead_letter;
-        let offset = first_offset(message.source(), Some(message.origin()));
-        let keyed = Keyed { key, offset, dead_letter: (dead_letter.partition, dead_letter.offset) };
-        self.by_partition.entry(dead_letter.source.record().topic_partition()).or_default().push(keyed);
+        self.by_partition.entry(source.topic_partition()).or_default().push(message);
     }
 
     pub fn may_have_any(&self, partition: &TopicPartition) -> bool {
         self.has_overflowed || self.by_partition.contains_key(partition)
     }
 
-    /// Finds the messages whose key has a newer record in their source partition, other than a selected one.
+    /// Finds the messages whose key has a newer record in their source topic.
     pub async fn superseded(
         &self,
-        settings: &Settings,
+        scope: &Scope<'_>,
         topics: &BTreeMap<String, TopicInfo>,
         lineage: &Lineage,
         search: Search<'_>,
     ) -> Result<Superseded, ScanError> {
-        let (spans, is_complete) = self.spans(topics, search);
-        let mut superseded = Superseded { is_incomplete: self.has_overflowed || !is_complete, ..Superseded::default() };
-        for (partition, span) in spans {
-            let messages = &self.by_partition[partition];
-            let id = topics.get(&partition.topic).and_then(TopicInfo::found).map(|topic| topic.id).unwrap_or_default();
-            let mut newest = NewestRecords::new(messages);
-            let mut reader =
-                Reader::open(settings, &partition.topic, vec![span], search.isolation(), Order::ByPartition);
-            while let Some(batch) = reader.next_batch().await {
-                for record in batch? {
-                    let Some(key) = KeyDigest::from_record(&record) else { continue };
-                    let at =
-                        Position { topic: &partition.topic, id, partition: partition.partition, offset: record.offset };
-                    let link = lineage.link(at);
-                    newest.add(key, first_offset(at, link.as_ref().and_then(Link::origin)));
-                }
+        let mut superseded = Superseded::default();
+        let mut budget = MAX_RECORDS;
+        for (name, topic) in topics {
+            let Some(rule) = search.rule(name, topic, scope.format) else { continue };
+            superseded.is_incomplete |= self.has_overflowed;
+            let mut newer = NewerRecords::new(self, name, rule);
+            if newer.newest.is_empty() {
+                continue;
             }
-            for message in messages.iter().filter(|message| newest.supersedes(message)) {
-                superseded.add(partition, message);
+            if topic.is_read_denied() {
+                superseded.is_incomplete = true;
+                continue;
             }
+            if !matches!(search, Search::Automatic(_)) {
+                newer.ignore_selected(self);
+            }
+            newer.seek(scope.admin, self, topic).await?;
+            if matches!(search, Search::Quick(_)) {
+                superseded.is_incomplete |= !newer.limit_to(&mut budget, self, topic);
+            }
+            newer.catch_up(scope.settings, topic, lineage, || {}).await?;
+            newer.report(self, &mut superseded);
         }
         Ok(superseded)
     }
 
-    /// Adds the messages whose key was written to another partition of `topic` at or after `since`, as happens once partitions
-    /// have been added.
-    pub async fn add_moved_keys(
-        &self,
-        scope: &Scope<'_>,
-        (name, topic): (&str, &TopicInfo),
-        since: Millis,
-        superseded: &mut Superseded,
-    ) -> Result<(), ScanError> {
-        let mut by_key = HashMap::<_, Vec<_>>::new();
-        for (partition, messages) in self.by_partition.iter().filter(|(partition, _)| partition.topic == name) {
-            messages.iter().for_each(|message| by_key.entry(message.key).or_default().push((partition, message)));
+    /// Returns the messages of one topic, each with its partition.
+    fn of_topic<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = (i32, &'a Keyed)> {
+        let partitions = self.by_partition.iter().filter(move |(at, _)| at.topic == topic);
+        partitions.flat_map(|(at, messages)| messages.iter().map(|message| (at.partition, message)))
+    }
+}
+
+/// Returns where the message was first written to the record's partition. A replayed record is as old as its message.
+pub fn first_offset(record: Position<'_>, origin: Option<Position<'_>>) -> i64 {
+    origin.filter(|origin| origin.partition() == record.partition()).unwrap_or(record).offset
+}
+
+/// Follows the newest records of some keys in every partition of one topic, because a key moves when partitions are added.
+pub struct NewerRecords {
+    topic: String,
+    rule: SupersededBy,
+    /// One entry for each partition in which the key was seen.
+    newest: HashMap<KeyDigest, Vec<Newest>>,
+    /// The next offset to read. A partition that is missing here is read from its start.
+    positions: BTreeMap<i32, i64>,
+    ignored: PartitionSets,
+    /// The `redrive.replay` header of a running replay, whose records are not in its own lineage.
+    pub own_replay: Option<String>,
+}
+
+#[derive(Clone, Copy)]
+struct Newest {
+    partition: i32,
+    offset: i64,
+    timestamp: Millis,
+}
+
+impl NewerRecords {
+    pub fn new(messages: &KeyedMessages, topic: &str, rule: SupersededBy) -> Self {
+        Self {
+            topic: topic.into(),
+            rule,
+            newest: messages.of_topic(topic).map(|(_, message)| (message.key, Vec::new())).collect(),
+            positions: BTreeMap::new(),
+            ignored: PartitionSets::new(),
+            own_replay: None,
         }
-        let partitions = topic.log_ranges.keys().map(|partition| TopicPartition::new(name, *partition)).collect();
-        let starts = scope.admin.offsets(&partitions, OffsetSpec::AtTime(since), Isolation::ReadUncommitted).await?;
-        let mut spans = Vec::new();
-        for (partition, log) in &topic.log_ranges {
-            match starts.get(&TopicPartition::new(name, *partition)) {
-                Some(Ok(from)) if (0..log.end).contains(from) => {
-                    spans.push(Span { partition: *partition, from: *from, until: log.end })
-                }
+    }
+
+    fn ignore_selected(&mut self, messages: &KeyedMessages) {
+        let selected = messages.of_topic(&self.topic).map(|(partition, message)| (partition, message.offset));
+        self.ignored = PartitionSets::from_pairs(selected);
+    }
+
+    /// Moves to the first record of each partition that can be newer than one of the messages.
+    pub async fn seek(&mut self, admin: &Admin, messages: &KeyedMessages, topic: &TopicInfo) -> Result<(), ScanError> {
+        self.seek_behind(messages, topic);
+        let oldest = messages.of_topic(&self.topic).map(|(_, message)| message.timestamp.max(0)).min();
+        let Some(since) = oldest.filter(|_| self.positions.len() > 1) else { return Ok(()) };
+        let partitions = self.positions.keys().map(|partition| TopicPartition::new(&self.topic, *partition)).collect();
+        let mut starts = admin.offsets(&partitions, OffsetSpec::AtTime(since), Isolation::ReadUncommitted).await?;
+        for (partition, from) in &mut self.positions {
+            let partition = TopicPartition::new(&self.topic, *partition);
+            match starts.remove(&partition) {
+                Some(Ok(start)) if start >= 0 => *from = start.min(*from),
                 Some(Ok(_)) => {}
-                _ => superseded.is_incomplete = true,
-            }
-        }
-        let mut reader = Reader::open(scope.settings, name, spans, Isolation::ReadUncommitted, Order::ByPartition);
-        while let Some(batch) = reader.next_batch().await {
-            for record in batch? {
-                let Some(messages) = KeyDigest::from_record(&record).and_then(|key| by_key.get_mut(&key)) else {
-                    continue;
-                };
-                for (partition, message) in
-                    messages.extract_if(.., |(partition, _)| partition.partition != record.partition)
-                {
-                    superseded.add(partition, message);
-                }
+                Some(Err(error)) => return Err(ScanError::ReadOffsets { partition, error }),
+                None => return Err(ScanError::MissingOffsets { partition }),
             }
         }
         Ok(())
     }
 
-    /// Returns the spans to search, from the oldest message of each partition to the log end, and whether they are all of them.
-    fn spans(&self, topics: &BTreeMap<String, TopicInfo>, search: Search<'_>) -> (Vec<(&TopicPartition, Span)>, bool) {
+    fn seek_behind(&mut self, messages: &KeyedMessages, topic: &TopicInfo) {
+        self.positions = topic.log_ranges.iter().map(|(partition, log)| (*partition, log.end)).collect();
+        for (partition, message) in messages.of_topic(&self.topic) {
+            self.positions.entry(partition).and_modify(|from| *from = message.offset.saturating_add(1).min(*from));
+        }
+    }
+
+    /// Skips what exceeds the budget of records, and returns whether everything fits. Otherwise it reads only behind the
+    /// messages themselves, and the shortest ranges first, so that one old message cannot hide the newer records of the others.
+    fn limit_to(&mut self, budget: &mut i64, messages: &KeyedMessages, topic: &TopicInfo) -> bool {
+        let total: i64 = self.unread(topic).iter().map(|span| span.until - span.from).sum();
+        if total <= *budget {
+            *budget -= total;
+            return true;
+        }
+        self.seek_behind(messages, topic);
+        let mut spans = self.unread(topic);
+        spans.sort_by_key(|span| span.until - span.from);
+        for span in spans {
+            if span.until - span.from <= *budget {
+                *budget -= span.until - span.from;
+            } else {
+                self.positions.insert(span.partition, span.until);
+            }
+        }
+        false
+    }
+
+    fn unread(&self, topic: &TopicInfo) -> Vec<Span> {
         let mut spans = Vec::new();
-        let mut is_complete = true;
-        for (partition, messages) in &self.by_partition {
-            let Some(topic) = topics.get(&partition.topic) else { continue };
-            if let Search::Compacted(names) | Search::AllCompacted(names) = search
-                && !(topic.is_compacted() && names.contains(&partition.topic))
-            {
-                continue;
+        for (&partition, log) in &topic.log_ranges {
+            let from = self.positions.get(&partition).map_or(log.start, |from| log.start.max(*from));
+            spans.extend((from < log.end).then_some(Span { partition, from, until: log.end }));
+        }
+        spans
+    }
+
+    /// Reads to the ends that `topic` shows. Records of open transactions count, because they may yet commit.
+    pub async fn catch_up(
+        &mut self,
+        settings: &Settings,
+        topic: &TopicInfo,
+        lineage: &Lineage,
+        on_response: impl Fn(),
+    ) -> Result<(), ScanError> {
+        let Some(found) = topic.found().filter(|_| !self.newest.is_empty()) else { return Ok(()) };
+        let unread = self.unread(topic);
+        let (mut stable, mut open) = (Vec::new(), Vec::new());
+        for span in &unread {
+            let split = topic.log_ranges[&span.partition].stable.clamp(span.from, span.until);
+            stable.extend((span.from < split).then_some(Span { until: split, ..*span }));
+            open.extend((split < span.until).then_some(Span { from: split, ..*span }));
+        }
+        for (spans, isolation) in [(stable, Isolation::ReadCommitted), (open, Isolation::ReadUncommitted)] {
+            let mut reader = Reader::open(settings, &found.name, spans, isolation, Order::ByPartition);
+            while let Some(batch) = reader.next_batch().await {
+                for record in batch? {
+                    let at = Position {
+                        topic: &found.name,
+                        id: found.id,
+                        partition: record.partition,
+                        offset: record.offset,
+                    };
+                    self.add(&record, at, lineage);
+                }
+                on_response();
             }
-            if topic.is_read_denied() {
-                is_complete = false;
-            } else if let Some(log) = topic.log_ranges.get(&partition.partition) {
-                let oldest = messages.iter().map(|message| message.offset).min().unwrap_or(log.stable);
-                let until = if search.isolation() == Isolation::ReadCommitted { log.stable } else { log.end };
-                let span = Span { partition: partition.partition, from: (oldest + 1).max(log.start), until };
-                spans.extend((span.from < span.until).then_some((partition, span)));
+        }
+        self.positions.extend(unread.iter().map(|span| (span.partition, span.until)));
+        Ok(())
+    }
+
+    fn add(&mut self, record: &Record, at: Position<'_>, lineage: &Lineage) {
+        if self.rule == SupersededBy::Tombstone && record.value.is_some() {
+            return;
+        }
+        let Some(seen) = KeyDigest::from_record(record).and_then(|key| self.newest.get_mut(&key)) else { return };
+        let link = lineage.link(at);
+        let origin = link.as_ref().and_then(Link::origin).filter(|origin| origin.id == at.id);
+        let Position { partition, offset, .. } = origin.unwrap_or(at);
+        let is_own = self.own_replay.as_ref().is_some_and(|replay| record.header(REPLAY) == Some(replay.as_bytes()));
+        if is_own || self.ignored.contains(partition, offset) {
+            return;
+        }
+        let timestamp = origin.and_then(|_| first_timestamp(record)).unwrap_or(record.timestamp);
+        match seen.iter_mut().find(|newest| newest.partition == partition) {
+            Some(newest) => {
+                newest.offset = offset.max(newest.offset);
+                newest.timestamp = timestamp.max(newest.timestamp);
+            }
+            None => seen.push(Newest { partition, offset, timestamp }),
+        }
+    }
+
+    /// Adds the messages that the records read so far supersede.
+    pub fn report(&self, messages: &KeyedMessages, superseded: &mut Superseded) {
+        for (partition, message) in messages.of_topic(&self.topic) {
+            if self.supersedes(partition, message) {
+                superseded.dead_letters.insert(message.dead_letter.0, message.dead_letter.1);
+                if superseded.examples.len() < MAX_EXAMPLES {
+                    superseded.examples.push(Coordinates::new(&self.topic, partition, message.offset));
+                }
             }
         }
-        if matches!(search, Search::Compacted(_)) {
-            // The shortest come first, so that one old message cannot hide the newer records of the others.
-            spans.sort_by_key(|(_, span)| span.until - span.from);
-            let mut records = 0;
-            spans.retain(|(_, span)| {
-                records += span.until - span.from;
-                records <= MAX_RECORDS
-            });
-            is_complete &= records <= MAX_RECORDS;
-        }
-        (spans, is_complete)
+    }
+
+    fn supersedes(&self, partition: i32, message: &Keyed) -> bool {
+        self.newest.get(&message.key).into_iter().flatten().any(|newest| {
+            if newest.partition == partition {
+                newest.offset > message.offset
+            } else {
+                newest.timestamp >= message.timestamp
+            }
+        })
     }
 }
 
-/// A replayed record is as old as its message.
-fn first_offset(record: Position<'_>, origin: Option<Position<'_>>) -> i64 {
-    origin.filter(|origin| origin.partition() == record.partition()).unwrap_or(record).offset
-}
-
-/// The newest unselected record of each selected key in one partition.
-struct NewestRecords {
-    selected: BTreeSet<i64>,
-    by_key: HashMap<KeyDigest, i64>,
-}
-
-impl NewestRecords {
-    fn new(messages: &[Keyed]) -> Self {
-        Self {
-            selected: messages.iter().map(|message| message.offset).collect(),
-            by_key: messages.iter().map(|message| (message.key, -1)).collect(),
-        }
-    }
-
-    fn add(&mut self, key: KeyDigest, offset: i64) {
-        if let Some(newest) = self.by_key.get_mut(&key)
-            && !self.selected.contains(&offset)
-        {
-            *newest = offset.max(*newest);
-        }
-    }
-
-    fn supersedes(&self, message: &Keyed) -> bool {
-        self.by_key.get(&message.key).is_some_and(|newest| *newest > message.offset)
-    }
+fn first_timestamp(replayed: &Record) -> Option<Millis> {
+    str::from_utf8(replayed.header(ORIGINAL_TIMESTAMP)?).ok()?.parse().ok()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kafka::record::Record;
+    use crate::kafka::TopicId;
     use crate::scan::samples;
 
-    fn keyed(key: &'static str, offset: i64) -> Keyed {
-        let record = Record {
-            partition: 0,
-            offset,
-            timestamp: 0,
-            key: Some(key.into()),
-            value: None,
-            headers: Default::default(),
-            codec: None,
-        };
-        Keyed { key: KeyDigest::from_record(&record).expect("a key"), offset, dead_letter: (0, offset) }
+    /// The offset is the timestamp too.
+    fn record(key: &'static str, partition: i32, offset: i64) -> Record {
+        let (key, value) = (Some(key.into()), Some("value".into()));
+        Record { partition, offset, timestamp: offset, key, value, headers: Default::default(), codec: None }
+    }
+
+    fn keyed(records: &[Record]) -> KeyedMessages {
+        let mut messages = KeyedMessages::default();
+        for record @ &Record { partition, offset, timestamp, .. } in records {
+            let key = KeyDigest::from_record(record).expect("a key");
+            messages.insert(
+                &Coordinates::new("orders", partition, offset),
+                Keyed { key, offset, timestamp, dead_letter: (0, offset) },
+            );
+        }
+        messages
     }
 
     #[test]
-    fn only_an_unselected_newer_record_supersedes() {
-        let selected = [keyed("a", 1), keyed("b", 2), keyed("a", 4), keyed("b", 5)];
-        let mut newest = NewestRecords::new(&selected);
-        for record in selected.iter().chain(&[keyed("a", 3), keyed("b", 0), keyed("c", 9)]) {
-            newest.add(record.key, record.offset);
+    fn newer_records_supersede_in_any_partition() {
+        let selected = [record("a", 0, 1), record("b", 0, 2), record("b", 0, 5), record("c", 0, 6), record("d", 0, 7)];
+        let others =
+            [record("a", 0, 3), record("b", 0, 0), record("c", 1, 4), Record { value: None, ..record("d", 1, 8) }];
+        let messages = keyed(&selected);
+        for (rule, ignores_selected, expected) in [
+            (SupersededBy::AnyRecord, true, "1,7"),
+            (SupersededBy::AnyRecord, false, "1-2,7"),
+            (SupersededBy::Tombstone, false, "7"),
+        ] {
+            let mut newer = NewerRecords::new(&messages, "orders", rule);
+            if ignores_selected {
+                newer.ignore_selected(&messages);
+            }
+            for record in selected.iter().chain(&others) {
+                let at = Position {
+                    topic: "orders",
+                    id: TopicId::nil(),
+                    partition: record.partition,
+                    offset: record.offset,
+                };
+                newer.add(record, at, &Lineage::default());
+            }
+            let mut superseded = Superseded::default();
+            newer.report(&messages, &mut superseded);
+            assert_eq!(superseded.dead_letters[&0].to_ranges(), expected, "{rule:?}");
         }
-        assert_eq!(selected.map(|message| newest.supersedes(&message)), [true, false, false, false]);
     }
 
     #[test]
     fn unrequested_check_reads_only_short_compacted_targets() {
-        let by_partition = BTreeMap::from([(TopicPartition::new("orders", 0), vec![keyed("a", 7)])]);
-        let messages = KeyedMessages { by_partition, ..KeyedMessages::default() };
-        let compacted = |log| samples::topic_info("orders", log, &[("cleanup.policy", "compact")]);
         let orders = BTreeSet::from(["orders".to_owned()]);
         let none = BTreeSet::new();
-        let rows = [
-            (compacted(0..100), Search::Compacted(&orders), (1, true)),
-            (compacted(0..100), Search::Compacted(&none), (0, true)),
-            (compacted(0..1_000_000), Search::Compacted(&orders), (0, false)),
-            (compacted(0..1_000_000), Search::Full, (1, true)),
-            (samples::topic_info("orders", 0..100, &[]), Search::Compacted(&orders), (0, true)),
-            (samples::topic_info("orders", 0..100, &[]), Search::Full, (1, true)),
-            (samples::deny_read(compacted(0..100)), Search::Full, (0, false)),
-        ];
-        for (row, (topic, search, expected)) in rows.into_iter().enumerate() {
-            let (spans, is_complete) = messages.spans(&BTreeMap::from([("orders".into(), topic)]), search);
-            assert_eq!((spans.len(), is_complete), expected, "row {row}");
+        for (policy, search, is_read) in [
+            ("compact", Search::Quick(&orders), true),
+            ("compact", Search::Quick(&none), false),
+            ("delete", Search::Automatic(&orders), false),
+            ("delete", Search::Full, true),
+        ] {
+            let topic = samples::topic_info("orders", 0..100, &[("cleanup.policy", policy)]);
+            assert_eq!(search.rule("orders", &topic, &Format::default()).is_some(), is_read, "{policy}");
+        }
+        let messages = keyed(&[record("a", 0, 7)]);
+        for (end, fits) in [(100, true), (1_000_000, false)] {
+            let topic = samples::topic_info("orders", 0..end, &[]);
+            let mut newer = NewerRecords::new(&messages, "orders", SupersededBy::AnyRecord);
+            let mut budget = MAX_RECORDS;
+            assert_eq!(newer.limit_to(&mut budget, &messages, &topic), fits);
+            assert_eq!(newer.unread(&topic).is_empty(), !fits);
         }
     }
 }

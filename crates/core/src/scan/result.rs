@@ -7,7 +7,7 @@ use super::added_partitions::{AddedPartitions, HashedKey};
 use super::edit::pass::EditResult;
 use super::identity::MessageSet;
 use super::message::{Message, State};
-use super::newer_records::KeyedMessages;
+use super::newer_records::{Keyed, KeyedMessages, first_offset};
 use super::resolve::{KeyDigest, PayloadSource};
 use super::select::Filter;
 use super::select::misses::Misses;
@@ -188,6 +188,8 @@ pub struct EarlierReplays {
 pub struct PayloadSources {
     pub original: u64,
     pub embedded_only: u64,
+    /// Their dead letters.
+    pub embedded: PartitionSets,
     /// The `embedded_only` messages by source topic.
     pub embedded_by_topic: BTreeMap<String, u64>,
     pub inexact: PartitionSets,
@@ -225,7 +227,7 @@ pub struct RecordChecks {
     pub context_too_large: PartitionSets,
     pub keyless: PartitionSets,
     pub not_committed: PartitionSets,
-    pub aborted: u64,
+    pub aborted: PartitionSets,
     pub implausible: u64,
     pub expires_soon: u64,
 }
@@ -265,7 +267,16 @@ impl ScanResult {
             insert(&mut self.from_other_topics, dead_letter);
         }
         if let Some(key) = findings.key {
-            self.keys.messages.insert(message, key);
+            let keyed = Keyed {
+                key,
+                offset: first_offset(message.source(), Some(message.origin())),
+                timestamp: findings
+                    .original_timestamp
+                    .or(dead_letter.original_timestamp)
+                    .unwrap_or(dead_letter.timestamp),
+                dead_letter: (dead_letter.partition, dead_letter.offset),
+            };
+            self.keys.messages.insert(dead_letter.source.record(), keyed);
         }
         self.breakdown.add(dead_letter);
         if self.samples.len() < MAX_SAMPLES {
@@ -302,7 +313,6 @@ impl ScanResult {
     }
 
     fn count_details(&mut self, dead_letter: &DeadLetter, findings: &Findings) {
-        self.records.aborted += u64::from(findings.aborted);
         self.records.implausible += u64::from(findings.implausible);
         self.records.expires_soon += u64::from(findings.expires_soon);
         self.records.at_delivery_limit += u64::from(dead_letter.cause == Cause::DeliveryLimit);
@@ -337,6 +347,7 @@ impl ScanResult {
             (PayloadSource::Original, _) => self.payloads.original += 1,
             (PayloadSource::Embedded, replaced) => {
                 self.payloads.embedded_only += 1;
+                insert(&mut self.payloads.embedded, dead_letter);
                 *self.payloads.embedded_by_topic.entry(dead_letter.source.record().topic.clone()).or_default() += 1;
                 if replaced {
                     insert(&mut self.positions.replaced_with_embedded, dead_letter);
@@ -357,6 +368,7 @@ impl ScanResult {
             (findings.context_too_large, &mut self.records.context_too_large),
             (findings.too_large, &mut self.records.too_large),
             (findings.keyless, &mut self.records.keyless),
+            (findings.aborted, &mut self.records.aborted),
             (findings.not_committed, &mut self.records.not_committed),
             (findings.inexact, &mut self.payloads.inexact),
             (findings.misplaced, &mut self.positions.misplaced),

@@ -4,7 +4,10 @@ use super::Tone;
 use super::text::{self, counted, duration, number, pluralize, sanitize};
 use crate::api::QueueView;
 use jiff::Timestamp;
-use redrive_api::{AutoReplay, AutoReplayState as State, AutoReplayStatus, ProblemType};
+use redrive_api::{AutoReplay, AutoReplayState as State, AutoReplayStatus, Hold, ProblemType, addresses};
+
+/// Keeps a command or a link short enough to use.
+const MAX_RANGES: usize = 50;
 
 pub struct AutoReplaySummary {
     pub is_on: bool,
@@ -18,7 +21,10 @@ pub struct AutoReplaySummary {
     pub problem: Option<String>,
     /// The replay that is running, paused or blocked.
     pub replay: Option<String>,
+    /// The messages that have used up their attempts.
     pub parked: Option<ParkedMessages>,
+    /// The messages that a preview problem holds, by problem.
+    pub held: Vec<ParkedMessages>,
 }
 
 pub struct ParkedMessages {
@@ -40,14 +46,15 @@ impl AutoReplaySummary {
             problem: None,
             replay: None,
             parked: None,
+            held: Vec::new(),
         };
         let Some(policy) = policy else { return summary };
         let Some(status) = queue.auto_replay_status() else {
             return Self { value: "not started".into(), note: "the operator may be down or too old".into(), ..summary };
         };
         (summary.value, summary.note) = brief(status, policy.max_attempts, now);
-        let [waiting, outside, parked] =
-            [status.waiting, status.outside_selection, status.parked].map(|count| count.min(open.unwrap_or(count)));
+        let [waiting, outside, parked] = [status.waiting, status.outside_selection, status.parked - status.held]
+            .map(|count| count.min(open.unwrap_or(count)));
         if waiting > 0 {
             summary.counts.push(format!("Waiting for an attempt: {}.", number(waiting)));
         }
@@ -62,13 +69,16 @@ impl AutoReplaySummary {
                 filters: parked_filters(policy, !queue.id().is_consumer_group()),
             });
         }
+        if open != Some(0) {
+            summary.held = status.holds.iter().filter(|hold| !hold.offsets.is_empty()).map(held).collect();
+        }
         Self { tone: tone(status), problem: blocked(status), replay: status.replay.clone(), ..summary }
     }
 }
 
 /// Whether the operator is working on all `open` messages, so that no user needs to.
 pub fn is_recovering(status: &AutoReplayStatus, open: i64) -> bool {
-    let is_held = status.is_blocked() || status.state == State::Suspended;
+    let is_held = status.is_blocked() || matches!(status.state, State::Suspended | State::WaitingForConsumer);
     !is_held && status.waiting >= open && (open > 0 || status.state == State::Running)
 }
 
@@ -76,6 +86,7 @@ fn tone(status: &AutoReplayStatus) -> Tone {
     match status.state {
         _ if status.is_blocked() => Tone::Attention,
         State::Idle if status.parked > 0 => Tone::Attention,
+        State::WaitingForConsumer => Tone::Attention,
         State::Running | State::Scheduled | State::StillFailing | State::BackingOff => Tone::Running,
         _ => Tone::Plain,
     }
@@ -84,6 +95,9 @@ fn tone(status: &AutoReplayStatus) -> Tone {
 fn brief(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String, String) {
     let replay = sanitize(status.replay.as_deref().unwrap_or_default());
     let (value, note) = match status.state {
+        State::Idle if status.held > 0 => {
+            return (format!("{} parked", number(status.parked)), "for you to decide".into());
+        }
         State::Idle if status.parked > 0 => {
             return (format!("{} parked", number(status.parked)), format!("after {}", counted(attempts, "attempt")));
         }
@@ -91,6 +105,7 @@ fn brief(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String, S
         State::Idle => ("on", "nothing is waiting".into()),
         State::Running => ("running", replay),
         State::WaitingForReplay => ("waiting", format!("{replay} goes first")),
+        State::WaitingForConsumer => ("waiting", "the consumer has not processed the last messages".into()),
         State::Counting => ("waiting", "counting the messages".into()),
         State::QueueNotReady => ("waiting", "the queue is not ready".into()),
         State::Blocked => ("blocked", sanitize(status.blocked_by.as_deref().unwrap_or("cannot create a replay"))),
@@ -142,6 +157,29 @@ fn explain_parked(count: i64, attempts: u32) -> String {
         "{messages} <is|are> parked after {attempts}. Fix the cause and replay <it|them>, or dismiss <it|them>."
     );
     pluralize(count, &text)
+}
+
+fn held(hold: &Hold) -> ParkedMessages {
+    let cause = match hold.problem.as_str() {
+        "NewerRecordSameKey" | "Superseded" => {
+            "a replay could undo a newer value or a deletion of <its key|their keys>"
+        }
+        "TooLarge" => "<it exceeds|they exceed> the topic's max.message.bytes",
+        "LedgerWasLost" => "<it|they> failed before the ledger was lost, and may have been handled already",
+        "PredatesQueue" => "<it|they> failed before the queue was declared, and may have been handled already",
+        "HeadersLost" => "<it|they> would be sent without <its|their> headers",
+        "AbortedOriginal" => "<its|their> transaction was aborted",
+        "EditUnfinished" => "a replay was to send <it|them> with an edit",
+        _ => "a preview of <its|their> replay shows why",
+    };
+    let text = format!("{} <is|are> parked ({}): {cause}.", counted(hold.messages, "message"), hold.problem);
+    let mut explanation = sanitize(&pluralize(hold.messages, &text));
+    let mut addresses = sanitize(&addresses(&hold.offsets));
+    if let Some((end, _)) = addresses.match_indices(',').nth(MAX_RANGES - 1) {
+        addresses.truncate(end);
+        explanation += " These are the first ones, and the next appear once they are closed.";
+    }
+    ParkedMessages { explanation, filters: vec![("message", addresses)] }
 }
 
 /// Only a share group's dead letters differ in their cause.

@@ -1,9 +1,10 @@
 //! Automatic replay: creates a DLQReplay when a queue's messages are due, as a CronJob creates Jobs.
 //!
-//! This is the last stage of a reconcile before the status is written. This file observes and applies; the modules are pure.
+//! This is the last stage of a reconcile before the status is written. This file observes and applies; `decision` is pure.
 
 mod decision;
 pub mod events;
+pub mod ledger_loss;
 mod manifest;
 mod message;
 mod runs;

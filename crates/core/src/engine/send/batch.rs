@@ -2,6 +2,7 @@
 
 use super::dead_letters::{DeadLetterReader, PendingDeadLetter, ReadDeadLettersError};
 use super::editing::BatchEditor;
+use super::key_guard::KeyGuard;
 use super::moves::MovesBuilder;
 use super::payloads::{Content, FetchedPayloads};
 use super::route::{LimitsByTopic, Route};
@@ -13,6 +14,7 @@ use crate::kafka::sender::{Acknowledgment, OutgoingRecord};
 use crate::kafka::settings::Settings;
 use crate::ledger::Move;
 use crate::scan::prepare::{RecordBuilder, original_timestamp};
+use crate::scan::scope::ScanError;
 use crate::scan::selected::SelectedDeadLetter;
 use crate::schemas::PayloadError;
 use futures::StreamExt;
@@ -34,6 +36,8 @@ pub enum BuildBatchError {
     ReadDeadLetters(#[from] ReadDeadLettersError),
     #[error("cannot load the schemas that the edit needs: {0}")]
     LoadSchemas(#[from] PayloadError),
+    #[error("cannot check the target for newer records: {0}")]
+    NewerRecords(#[from] Box<ScanError>),
 }
 
 /// The routing rules and limits for building a batch.
@@ -73,6 +77,16 @@ impl Batch {
         PartitionSets::from_pairs(
             self.dead_letters.iter().map(|dead_letter| (dead_letter.partition, dead_letter.offset)),
         )
+    }
+
+    /// Makes the messages for which `reason` returns one unsendable.
+    pub fn leave_out(&mut self, reason: impl Fn(&SelectedDeadLetter, &OutgoingRecord) -> Option<UnsendableReason>) {
+        self.bytes = 0;
+        let records = std::mem::take(&mut self.records);
+        for (dead_letter, record) in std::mem::take(&mut self.dead_letters).into_iter().zip(records) {
+            let record = reason(&dead_letter, &record).map_or(Ok(record), Err);
+            self.add(dead_letter, record);
+        }
     }
 
     fn add_all(&mut self, routing: Routing<'_>, messages: impl Iterator<Item = Resolved>) {
@@ -151,6 +165,8 @@ impl Batch {
 
 /// Builds batches from the remaining dead letters.
 pub struct BatchBuilder {
+    /// Only an automatic replay uses it.
+    pub key_guard: KeyGuard,
     reader: DeadLetterReader,
     fetcher: Fetcher,
     editor: Option<BatchEditor>,
@@ -169,6 +185,7 @@ impl BatchBuilder {
             editor,
             fetcher: Fetcher::new(settings),
             ahead: None,
+            key_guard: KeyGuard::default(),
             message_bytes: INITIAL_MESSAGE_BYTES,
             rejected: BTreeMap::new(),
         }

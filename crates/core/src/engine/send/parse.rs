@@ -5,6 +5,7 @@ use super::route::Route;
 use super::unsendable::UnsendableReason;
 use crate::engine::Job;
 use crate::kafka::record::{Header, HeadersWriter, Record};
+use crate::ledger::ReplayIndex;
 use crate::ledger::{Lineage, Position};
 use crate::queue::format::broker::MAX_CONTEXT_BYTES;
 use crate::scan::classifier::trace::Tracer;
@@ -18,6 +19,7 @@ pub struct Parser {
     group: String,
     route: Route,
     lineage: Arc<Lineage>,
+    earlier: Arc<ReplayIndex>,
     tracer: Tracer,
     /// `None` unless context headers are forwarded.
     error_headers: Option<HeadersWriter>,
@@ -29,6 +31,7 @@ impl Parser {
             group: job.start.group.clone(),
             route: job.route.clone(),
             lineage: job.lineage.clone(),
+            earlier: job.earlier.clone(),
             tracer: Tracer::new(
                 &job.queue.admin,
                 &job.queue.settings,
@@ -44,10 +47,11 @@ impl Parser {
         let mut untraced = Vec::new();
         let mut links = Vec::new();
         for dead_letter in parsed.iter_mut().flatten().map(|parsed| &mut parsed.0) {
+            dead_letter.attempt = self.earlier.returns_of_reopened(dead_letter.partition, dead_letter.offset) + 1;
             let record = Position::new(dead_letter.source.record(), dead_letter.source_id);
             let Some(link) = self.lineage.link(record) else { continue };
             if link.replay.group == self.group {
-                dead_letter.attempt = link.sent().attempt + 1;
+                dead_letter.attempt = dead_letter.attempt.max(link.sent().attempt + 1);
             }
             if let Some(origin) = link.origin() {
                 dead_letter.replayed_from = Some(Box::new(origin.into()));

@@ -36,6 +36,10 @@ pub enum UnsendableReason {
     InexactCopy { original: Coordinates },
     #[error("it cannot be edited: {0}")]
     EditFailed(String),
+    #[error("its key has a newer record")]
+    Superseded,
+    #[error("an earlier message with its key has returned")]
+    KeyReturned,
     #[error(transparent)]
     UnknownTarget(#[from] UnknownTargetError),
     #[error("{0}")]

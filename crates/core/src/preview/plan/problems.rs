@@ -2,6 +2,7 @@
 //! blocks, but `onUnsendable: Skip` turns problems with specific messages into warnings.
 
 mod applications;
+mod automatic;
 mod edits;
 mod groups;
 mod messages;
@@ -17,6 +18,7 @@ pub use safety::ledger_unwritable_message;
 
 use crate::api::{Action, OnUnsendable, Problem, ProblemType};
 use crate::api::{Remedy, SpecField};
+use crate::backlog::Holds;
 use crate::kafka::offset_set::PartitionSets;
 use rule::MessageProblem;
 
@@ -26,10 +28,12 @@ pub struct Evaluation {
     pub skipped: PartitionSets,
     /// How many messages have no problem of their own.
     pub sendable: u64,
+    /// The skipped messages that an automatic replay leaves to a user.
+    pub holds: Holds,
 }
 
 /// Rules for problems that can be avoided by skipping the affected messages.
-const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 17] = [
+const MESSAGE_RULES: &[fn(&RuleInput<'_>) -> Vec<MessageProblem>] = &[
     applications::no_coordinates,
     applications::internal_topic,
     applications::not_committed,
@@ -49,14 +53,27 @@ const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 17] = [
     edits::other_version_sent,
 ];
 
+/// Rules for warnings about specific messages. A user may send those, but an automatic replay does not.
+const MESSAGE_WARNINGS: &[fn(&RuleInput<'_>) -> Vec<MessageProblem>] = &[
+    warnings::newer_record_same_key,
+    warnings::superseded,
+    safety::originals_gone,
+    warnings::ledger_was_lost,
+    warnings::received_since,
+    positions::positions_differ,
+    warnings::headers_lost,
+    warnings::aborted_original,
+    edits::edit_unfinished,
+    groups::no_live_consumers,
+];
+
 /// Rules for problems with the replay as a whole. They run only if at least one message is selected.
-const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 34] = [
+const REPLAY_RULES: &[fn(&RuleInput<'_>) -> Vec<Problem>] = &[
     safety::target_is_dead_letter_topic,
     readers::other_readers,
     groups::dead_letters_would_be_lost,
     groups::group_not_initialized,
     groups::no_settling_group,
-    groups::no_live_consumers,
     groups::consumer_may_stall,
     applications::retry_topics,
     applications::below_commit_interval,
@@ -67,24 +84,17 @@ const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 34] = [
     safety::ledger_unwritable,
     safety::newer_records_unknown,
     warnings::already_replayed,
-    warnings::received_since,
-    warnings::headers_lost,
-    positions::positions_differ,
     warnings::payload_expires_soon,
     warnings::duplicate_entries,
     warnings::step_timeout_short,
     partitioning::keys_change_partition,
     warnings::timestamps_implausible,
-    warnings::newer_record_same_key,
-    warnings::aborted_original,
-    warnings::superseded,
     warnings::exclusion_unused,
     warnings::source_address_unmatched,
     partitioning::tolerance_reorders_keys,
     warnings::original_timestamps,
     edits::edit_unused,
     edits::edited_before,
-    edits::edit_unfinished,
 ];
 
 pub fn find(input: &RuleInput<'_>) -> Evaluation {
@@ -95,9 +105,13 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
     if messages > 0 {
         replay_problems.extend(REPLAY_RULES.iter().flat_map(|rule| rule(input)));
     } else {
-        // This explains an empty selection if every message is superseded.
-        replay_problems.extend(warnings::newer_record_same_key(input));
+        replay_problems.extend(safety::newer_records_unknown(input));
     }
+    let warnings = MESSAGE_WARNINGS.iter().flat_map(|rule| rule(input));
+    if input.request.is_automatic {
+        return automatic::evaluate(input, message_problems.into_iter().chain(warnings).collect(), replay_problems);
+    }
+    replay_problems.extend(warnings.map(|warning| warning.problem));
     let always_skipped = always_skipped(input);
     let mut unsendable = always_skipped.clone();
     for entry in &message_problems {
@@ -121,7 +135,7 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
         problems.push(problem);
     }
     problems.extend(replay_problems);
-    Evaluation { problems, skipped: if skips { unsendable } else { always_skipped }, sendable }
+    Evaluation { problems, skipped: if skips { unsendable } else { always_skipped }, sendable, holds: Holds::default() }
 }
 
 /// Turns a problem into a warning, without the remedies that would only leave its messages out in another way.

@@ -176,21 +176,42 @@ fn batch_limit_applies_if_any_share_group_reads_target() {
 }
 
 #[test]
-fn only_a_user_may_overwrite_a_newer_value() {
-    let changes: [fn(&mut PreviewObservation); 3] = [
-        |observed| observed.superseded.dead_letters = sets(0..1),
-        |observed| observed.superseded.is_incomplete = true,
-        |observed| observed.scan.payloads.embedded_by_topic = [("orders".into(), 1)].into(),
+fn problem_holds_only_its_messages_in_an_automatic_replay() {
+    type Change = fn(&mut PreviewObservation);
+    let changes: [(Change, &str); 5] = [
+        (|observed| observed.superseded.dead_letters = sets(0..2), "NewerRecordSameKey"),
+        (|observed| observed.scan.payloads.embedded = sets(0..2), "NewerRecordSameKey"),
+        (|observed| observed.scan.records.too_large = sets(0..2), "TooLarge"),
+        (|observed| observed.scan.records.aborted = sets(0..2), "AbortedOriginal"),
+        (|observed| observed.scan.positions.misplaced = sets(0..2), "PositionsDiffer"),
     ];
-    let is_blocked = |is_automatic, observed: &PreviewObservation| {
-        problem(&planned_for(is_automatic, &json!({}), observed), ProblemType::NewerRecordSameKey)
-            .is_some_and(|found| found.blocking)
-    };
-    for (row, change) in changes.into_iter().enumerate() {
-        let mut observed = samples::observed(&[("orders", 0..5)]);
-        observed.topics.insert("orders".into(), samples::topic_info("orders", 0..100, &[(config::CLEANUP, "compact")]));
-        assert!(!is_blocked(true, &observed), "a compacted topic alone is no reason");
+    for (change, name) in changes {
+        let mut observed = compacted_with_consumer();
         change(&mut observed);
-        assert_eq!((is_blocked(true, &observed), is_blocked(false, &observed)), (true, false), "{row}");
+        let PreviewPlan { preview, skipped, .. } = planned_for(true, &json!({}), &observed);
+        let holds: Vec<_> = preview.holds.iter().map(|hold| (hold.problem.as_str(), hold.messages)).collect();
+        assert_eq!((holds, skipped), (vec![(name, 2)], sets(0..2)), "{}", preview.summary);
+        assert!(preview.problems.iter().all(|problem| !problem.blocking), "{}", preview.summary);
+        assert!(planned(&json!({}), &observed).skipped.is_empty(), "a user decides about {name}");
     }
+}
+
+#[test]
+fn passing_problem_postpones_its_messages_and_blocks_if_none_is_left() {
+    let mut observed = compacted_with_consumer();
+    for (uncommitted, is_unchecked, is_blocked) in [(3..5, false, false), (0..5, false, true), (3..5, true, true)] {
+        observed.scan.records.not_committed = sets(uncommitted.clone());
+        observed.superseded.is_incomplete = is_unchecked;
+        let PreviewPlan { preview, skipped, .. } = planned_for(true, &json!({}), &observed);
+        assert_eq!((preview.holds.len(), skipped), (0, sets(uncommitted)));
+        assert_eq!(preview.problems.iter().any(|problem| problem.blocking), is_blocked, "{}", preview.summary);
+    }
+}
+
+fn compacted_with_consumer() -> PreviewObservation {
+    let mut observed = samples::observed(&[("orders", 0..5)]);
+    observed.topics.insert("orders".into(), samples::topic_info("orders", 0..100, &[(config::CLEANUP, "compact")]));
+    let topics = ["orders".to_owned()].into();
+    observed.readers.push(Reader { group: "orders".into(), kind: GroupKind::Share, members: 1, topics });
+    observed
 }

@@ -60,7 +60,7 @@ impl Scanner<'_> {
         self.scan(spans.to_vec()).await?;
         let classifier = &self.classifier;
         let lineage = &classifier.past.lineage;
-        self.result.keys.messages.superseded(classifier.scope.settings, &classifier.topics, lineage, Search::Full).await
+        self.result.keys.messages.superseded(classifier.scope, &classifier.topics, lineage, Search::Full).await
     }
 
     /// Returns the messages that these dead letters stand for.

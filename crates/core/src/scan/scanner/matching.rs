@@ -151,6 +151,7 @@ impl Remainder {
         if let Some(entry) = &replay.unconfirmed {
             unconfirmed.add(&entry.expired);
             unconfirmed.add(&entry.skipped);
+            unconfirmed.add(&entry.reopened);
         }
         Ok(Self { uid: start.uid.clone(), unsent, unconfirmed })
     }

@@ -10,7 +10,7 @@ use crate::api::{
 use crate::controllers::queue::common::observe::snapshot::{OpenCount, OpenSummary};
 use crate::controllers::queue::common::plan::to_time;
 use kube::ResourceExt;
-use redrive_core::backlog::AttemptGroup;
+use redrive_core::backlog::{Holds, Waiting};
 use redrive_core::signed;
 use redrive_core::time::Millis;
 
@@ -40,7 +40,10 @@ pub struct Decision {
 pub fn has_work(object: &dyn QueueResource, count: Option<&OpenCount>) -> bool {
     let has_waiting = match (&object.auto_replay(), count) {
         (Some(policy), Some(OpenCount::Counted { summary, .. })) => {
-            summary.attempts.groups.iter().any(|group| group.attempts < policy.max_attempts)
+            let groups = summary.attempts.groups.iter().filter(|group| group.attempts < policy.max_attempts);
+            let held =
+                previous_status(object).map_or(0, |status| open_holds(status, policy, summary).dead_letters().count());
+            groups.map(|group| group.messages).sum::<u64>() > held
         }
         _ => false,
     };
@@ -63,11 +66,12 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
     };
     let mut next = None;
     if let Some(OpenCount::Counted { summary, is_provisional }) = inputs.count {
-        set_counts(&mut status, policy, summary);
+        let waiting = set_counts(&mut status, policy, summary);
+        status.overdue_time = overdue_time(inputs, policy, &status, summary, &waiting);
         if status.waiting == 0 && !is_provisional && runs::unfinished(&status).is_none() {
             reset_backoff(&mut status);
         }
-        next = schedule::next_run(policy, history(&status, summary), now).map(|run| (run, summary));
+        next = schedule::next_run(policy, history(&status, summary, &waiting), now).map(|run| (run, summary));
     }
     (status.state, status.replay) = state(inputs, &status, next.map(|(run, _)| run));
     if let Some((run, summary)) = next
@@ -78,7 +82,8 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
             status.next_run_time = to_time(run.at);
         } else {
             let number = status.last_run.as_ref().map_or(1, |last| last.number + 1);
-            let run = Run { number, attempts: run.attempts, lost: &summary.attempts.lost };
+            let excluded = status.holds.iter().flat_map(|hold| &hold.offsets).chain(&summary.attempts.lost).collect();
+            let run = Run { number, attempts: run.attempts, messages: status.waiting.unsigned_abs(), excluded };
             decision.create = Some(manifest::build(object, policy, &run, now));
         }
     }
@@ -124,20 +129,55 @@ fn to_cancel(object: &dyn QueueResource, replays: &[ReplaySummary]) -> Vec<Strin
     running.map(|replay| replay.name.clone()).collect()
 }
 
-fn set_counts(status: &mut AutoReplayStatus, policy: &AutoReplay, summary: &OpenSummary) {
-    let groups = &summary.attempts.groups;
-    let (waiting, parked) = groups.split_at(groups.partition_point(|group| group.attempts < policy.max_attempts));
-    let count = |groups: &[AttemptGroup]| groups.iter().map(|group| group.messages).sum::<u64>();
-    status.waiting = signed(count(waiting));
-    status.parked = signed(count(parked));
-    status.outside_selection = signed(summary.pending.saturating_sub(count(groups)));
-    let manual = parked.iter().filter_map(|group| group.oldest_failure).chain(summary.attempts.oldest_other);
-    status.oldest_manual_time = manual.min().and_then(to_time);
+/// Returns the holds of the status without the messages that have been closed since.
+fn open_holds(status: &AutoReplayStatus, policy: &AutoReplay, summary: &OpenSummary) -> Holds {
+    let mut holds = Holds::default();
+    for hold in &status.holds {
+        holds.add(&hold.problem, summary.attempts.waiting_among(&hold.offsets, policy.max_attempts));
+    }
+    holds
 }
 
-fn history<'a>(status: &AutoReplayStatus, summary: &'a OpenSummary) -> History<'a> {
+fn set_counts(status: &mut AutoReplayStatus, policy: &AutoReplay, summary: &OpenSummary) -> Waiting {
+    let attempts = &summary.attempts;
+    let holds = open_holds(status, policy, summary);
+    let waiting = attempts.waiting(holds.dead_letters(), policy.max_attempts);
+    let selected: u64 = attempts.groups.iter().map(|group| group.messages).sum();
+    status.waiting = signed(waiting.messages);
+    status.parked = signed(selected - waiting.messages);
+    status.held = signed(holds.dead_letters().count()).min(status.parked);
+    status.holds = holds.to_status();
+    status.outside_selection = signed(summary.pending.saturating_sub(selected));
+    let exhausted = attempts.groups.iter().filter(|group| group.attempts >= policy.max_attempts);
+    let manual =
+        exhausted.filter_map(|group| group.oldest_failure).chain(attempts.oldest_other).chain(waiting.oldest_held);
+    status.oldest_manual_time = manual.min().and_then(to_time);
+    waiting
+}
+
+/// A wait for the consumer counts from when it was first seen, because a user's replay may have begun it.
+fn overdue_time(
+    inputs: &Inputs<'_>,
+    policy: &AutoReplay,
+    status: &AutoReplayStatus,
+    summary: &OpenSummary,
+    waiting: &Waiting,
+) -> Option<Time> {
+    if inputs.object.is_suspended() {
+        return None;
+    }
+    match waiting.since {
+        Some(since) => to_time(since.saturating_add(policy.max_delay.as_millis())),
+        None if summary.unsettled > 0 => {
+            status.overdue_time.clone().or(to_time(inputs.now + policy.max_delay.as_millis()))
+        }
+        None => None,
+    }
+}
+
+fn history<'a>(status: &AutoReplayStatus, summary: &OpenSummary, waiting: &'a Waiting) -> History<'a> {
     History {
-        groups: &summary.attempts.groups,
+        groups: &waiting.groups,
         newest_failure: summary.newest_failure,
         last_run_end: status.last_run.as_ref().and_then(|run| run.end_time.as_ref()).map(|end| end.0.as_millisecond()),
         stopped_runs: status.stopped_runs,
@@ -161,6 +201,11 @@ fn state(inputs: &Inputs<'_>, status: &AutoReplayStatus, next: Option<NextRun>) 
         return (state, Some(replay.name.clone()));
     }
     let is_provisional = match inputs.count {
+        Some(OpenCount::Counted { summary, .. })
+            if inputs.is_ready && summary.unsettled > 0 && inputs.has_consumer != Some(false) =>
+        {
+            return (State::WaitingForConsumer, None);
+        }
         Some(OpenCount::Counted { is_provisional, .. }) if inputs.is_ready => *is_provisional,
         Some(OpenCount::Counting) if inputs.is_ready => return (State::Counting, None),
         _ => return (State::QueueNotReady, None),

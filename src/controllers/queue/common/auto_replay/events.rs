@@ -29,8 +29,15 @@ pub fn publish(
             _ => {}
         }
     }
-    if after.parked > before.parked {
-        let count = after.parked.unsigned_abs();
+    if after.held > before.held {
+        let count = after.held;
+        let problems = after.holds.iter().map(|hold| hold.problem.as_str()).collect::<Vec<_>>().join(", ");
+        let note =
+            format!("{count} <message is|messages are> held by {problems}. Check, then replay or dismiss <it|them>");
+        events.warning(&object, "MessagesParked", ACTION, pluralize(count, &note));
+    }
+    let count = after.parked - after.held;
+    if count > before.parked - before.held {
         let note = format!(
             "{count} <message has|messages have> reached spec.autoReplay.maxAttempts and <is|are> parked. Fix the cause and \
              replay <it|them>, or dismiss <it|them>"

@@ -7,31 +7,37 @@ use crate::api::{
 };
 use crate::controllers::queue::common::plan::to_time;
 use kube::ResourceExt;
+use redrive_core::scan::newer_records::MAX_MESSAGES;
 use redrive_core::time::Millis;
+use std::collections::BTreeMap;
 
 /// Leaves room for the suffix within the 253 characters of a name.
 const MAX_QUEUE_NAME_CHARS: usize = 220;
+
+/// The API's limit for the partitions of a selection.
+const MAX_PARTITIONS: usize = 1000;
 
 pub struct Run<'a> {
     pub number: u32,
     /// The run takes the messages that have returned this many times.
     pub attempts: u32,
-    /// See [`redrive_core::backlog::Attempts::lost`].
-    pub lost: &'a [(i32, String)],
+    /// How many such messages are waiting.
+    pub messages: u64,
+    /// The lost and the held messages, which wait for a user.
+    pub excluded: Vec<&'a PartitionRanges>,
 }
 
 /// The selection names no messages. The replay applies it to the ledger itself, so a stale count can't cause an early or an
 /// extra attempt.
 pub fn build(queue: &dyn QueueResource, policy: &AutoReplay, run: &Run<'_>, now: Millis) -> DLQReplay {
     let attempts = run.attempts.cast_signed();
-    let ranges =
-        |(partition, ranges): &(i32, String)| PartitionRanges { partition: *partition, ranges: ranges.clone() };
     let selection = Selection {
         min_attempts: (attempts > 0).then_some(attempts),
         max_attempts: Some(attempts + 1),
         dead_lettered: Some(Period { from: None, until: to_time(schedule::due_before(policy, run.attempts, now)) }),
-        // Lost messages have their own alert, and would block all others.
-        exclude_offsets: run.lost.iter().map(ranges).collect(),
+        exclude_offsets: by_partition(&run.excluded),
+        // A run can check only this many keys. A limit costs another scan, so it is set only if it is needed.
+        limit: (run.messages > MAX_MESSAGES as u64).then_some(MAX_MESSAGES as i32),
         ..policy.selection.to_selection()
     };
     let spec = DLQReplaySpec {
@@ -48,6 +54,18 @@ pub fn build(queue: &dyn QueueResource, policy: &AutoReplay, run: &Run<'_>, now:
     replay.labels_mut().insert(AUTO_REPLAY_RUN.into(), run.number.to_string());
     replay.owner_references_mut().extend(queue.owner_reference());
     replay
+}
+
+fn by_partition(list: &[&PartitionRanges]) -> Vec<PartitionRanges> {
+    let mut merged = BTreeMap::<i32, Vec<&str>>::new();
+    for entry in list {
+        merged.entry(entry.partition).or_default().push(&entry.ranges);
+    }
+    merged
+        .into_iter()
+        .take(MAX_PARTITIONS)
+        .map(|(partition, ranges)| PartitionRanges { partition, ranges: ranges.join(",") })
+        .collect()
 }
 
 /// Queues of both kinds may have the same name.

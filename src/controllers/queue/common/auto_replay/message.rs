@@ -5,6 +5,9 @@ use crate::api::{AutoReplayState as State, AutoReplayStatus, MAX_QUOTED_CHARS, P
 pub fn describe(status: &AutoReplayStatus) -> String {
     let replay = status.replay.as_deref().unwrap_or_default();
     match status.state {
+        State::Idle if status.held > 0 => {
+            "the messages in holds are not safe to send unattended. Check them, then replay or dismiss them".into()
+        }
         State::Idle if status.parked > 0 => {
             "the parked messages get no further attempts. Fix the cause and replay them, or dismiss them".into()
         }
@@ -16,6 +19,11 @@ pub fn describe(status: &AutoReplayStatus) -> String {
         State::BackingOff => "the last replay stopped early, so the next one waits until nextRunTime".into(),
         State::Running => format!("DLQReplay {replay} is running"),
         State::WaitingForReplay => format!("DLQReplay {replay} was started by a user, and goes first"),
+        State::WaitingForConsumer => {
+            "replayed messages have not settled, and nothing more is sent until they do. If this \
+             lasts, check whether the consumer is stuck"
+                .into()
+        }
         State::Counting => "the open messages are being counted".into(),
         State::Blocked => blocked(replay, status.blocked_by.as_deref().unwrap_or_default()),
         State::NoConsumer => "the group has no consumer. Start one, and the replay follows".into(),
@@ -31,8 +39,6 @@ pub fn describe(status: &AutoReplayStatus) -> String {
 fn blocked(replay: &str, cause: &str) -> String {
     let remedy = if cause == ProblemType::OtherReaders.to_string() {
         "If the groups that its status names may receive the messages again, add them to spec.autoReplay.allowOtherReaders"
-    } else if cause == ProblemType::NewerRecordSameKey.to_string() {
-        "It could overwrite newer values in a compacted topic. Its status says which messages. Dismiss those whose key has changed, and the others follow"
     } else {
         "Fix what its status reports, or replay or dismiss the affected messages yourself"
     };

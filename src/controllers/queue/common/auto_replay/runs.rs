@@ -1,8 +1,9 @@
 //! Follows a queue's automatic replays: how the last one ended, and which old ones can go. Pure.
 
 use crate::api::outcome::{self, Reason, Stage};
-use crate::api::{Action, AutoReplayRun, AutoReplayStatus, DLQReplay, DLQReplayStatus, Time};
+use crate::api::{Action, AutoReplayRun, AutoReplayStatus, DLQReplay, DLQReplayStatus, Hold, Time};
 use kube::ResourceExt;
+use redrive_core::backlog::Holds;
 
 /// How many finished automatic replays are kept. The ledger has them all.
 const KEPT_RUNS: usize = 3;
@@ -31,6 +32,7 @@ pub struct End {
     pub settled: i64,
     /// The first problem that blocked it.
     pub problem: Option<String>,
+    pub holds: Vec<Hold>,
 }
 
 impl ReplaySummary {
@@ -68,6 +70,7 @@ impl End {
             reason: outcome::reason_of(&status.conditions).unwrap_or(Reason::Failed),
             settled: status.progress.as_ref().map_or(0, |progress| progress.settled),
             problem: problems.find(|problem| problem.blocking).map(|problem| problem.type_.to_string()),
+            holds: status.preview.as_ref().map(|preview| preview.holds.clone()).unwrap_or_default(),
         })
     }
 }
@@ -76,7 +79,7 @@ pub fn unfinished(status: &AutoReplayStatus) -> Option<&AutoReplayRun> {
     status.last_run.as_ref().filter(|run| run.end_time.is_none())
 }
 
-/// Brings `lastRun`, `stoppedRuns` and `blockedBy` up to date. `replays` must be sorted by run.
+/// Brings `lastRun`, `stoppedRuns`, `holds` and `blockedBy` up to date. `replays` must be sorted by run.
 pub fn record(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now: &Time) {
     record_last_run(status, replays, now);
     // A run is missing from the status if the status write after its creation failed.
@@ -96,7 +99,7 @@ pub fn record(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now: &Ti
 
 fn record_last_run(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now: &Time) {
     let Some(run) = status.last_run.as_mut().filter(|run| run.end_time.is_none()) else { return };
-    let deleted = End { at: now.clone(), reason: Reason::Cancelled, settled: 0, problem: None };
+    let deleted = End { at: now.clone(), reason: Reason::Cancelled, settled: 0, problem: None, holds: Vec::new() };
     let end = match replays.iter().find(|replay| replay.name == run.name && replay.run.is_some()) {
         None => &deleted,
         Some(ReplaySummary { end: Some(end), .. }) => end,
@@ -108,6 +111,12 @@ fn record_last_run(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now
         }
     };
     run.end_time = Some(end.at.clone());
+    status.holds.extend(end.holds.iter().cloned());
+    // A run that only parked messages has done its work, unless the status has no room to remember them.
+    if end.reason == Reason::NothingSelected && !end.holds.is_empty() && Holds::have_room(&status.holds) {
+        status.blocked_by = None;
+        return;
+    }
     if end.reason.stage() != Stage::Succeeded || end.reason == Reason::NothingSelected {
         status.stopped_runs += 1;
     } else if end.settled > 0 {

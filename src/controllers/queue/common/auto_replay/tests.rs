@@ -1,7 +1,7 @@
 use super::decision::{Decision, Inputs, after_creation, decide, has_work};
 use super::runs::{End, ReplaySummary};
 use crate::api::outcome::Reason;
-use crate::api::{AutoReplayState as State, AutoReplayStatus, OnUnsendable, ShareGroupDLQ};
+use crate::api::{AutoReplayState as State, AutoReplayStatus, Hold, OnUnsendable, PartitionRanges, ShareGroupDLQ};
 use crate::controllers::queue::common::observe::snapshot::{OpenCount, OpenSummary};
 use crate::controllers::queue::common::plan::to_time;
 use kube::ResourceExt;
@@ -17,6 +17,8 @@ struct Case {
     summary: OpenSummary,
     is_provisional: bool,
     replays: Vec<ReplaySummary>,
+    /// What the next run holds.
+    holds: Vec<Hold>,
     is_ready: bool,
     has_consumer: Option<bool>,
     now: Millis,
@@ -39,6 +41,7 @@ impl Case {
             summary: OpenSummary { count, attempts, newest_failure: Some(0), ..OpenSummary::default() },
             is_provisional: false,
             replays: Vec::new(),
+            holds: Vec::new(),
             is_ready: true,
             has_consumer: Some(true),
             now: 30 * MINUTE,
@@ -73,10 +76,20 @@ impl Case {
             self.reconcile();
         }
         let problem = (reason == Reason::Blocked).then(|| "OtherReaders".into());
-        let end = End { at: to_time(self.now).expect("a time"), reason, settled, problem };
+        let end = End {
+            at: to_time(self.now).expect("a time"),
+            reason,
+            settled,
+            problem,
+            holds: std::mem::take(&mut self.holds),
+        };
         assert!(self.replays.last_mut().expect("a run").end.replace(end).is_none(), "a run was started");
         self.reconcile().0
     }
+}
+
+fn ranges(ranges: &str) -> Vec<PartitionRanges> {
+    vec![PartitionRanges { partition: 0, ranges: ranges.into() }]
 }
 
 fn user_replay() -> ReplaySummary {
@@ -86,7 +99,7 @@ fn user_replay() -> ReplaySummary {
 #[test]
 fn run_selects_one_attempt_and_overrides_nothing() {
     let mut case = Case::new(&[(2, 7), (3, 1)]);
-    case.summary.attempts.lost = vec![(0, "4-6".into())];
+    case.summary.attempts.lost = ranges("4-6");
     let replay = case.reconcile().1.create.expect("a run");
     let expected = json!({
         "causes": ["DeliveryLimit"], "minAttempts": 2, "maxAttempts": 3, "deadLettered": {"until": "1970-01-01T00:26:00Z"},
@@ -104,7 +117,8 @@ fn run_selects_one_attempt_and_overrides_nothing() {
 #[test]
 fn each_obstacle_prevents_a_run() {
     type Obstacle = fn(&mut Case);
-    let obstacles: [(Obstacle, State); 9] = [
+    let obstacles: [(Obstacle, State); 10] = [
+        (|case| case.summary.unsettled = 1, State::WaitingForConsumer),
         (|case| case.object.spec.suspend = true, State::Suspended),
         (|case| case.is_ready = false, State::QueueNotReady),
         (|case| case.has_consumer = None, State::QueueNotReady),
@@ -203,4 +217,34 @@ fn old_runs_are_deleted_unless_watched() {
     }
     case.replays[1].is_watched = true;
     assert_eq!(case.reconcile().1.delete, ["orders-auto-3", "orders-auto-1"]);
+}
+
+#[test]
+fn held_messages_are_parked_and_excluded_until_they_are_closed() {
+    let mut case = Case::new(&[(0, 3)]);
+    case.summary.attempts.dead_letters.insert(0, [(0, (0..3).collect())].into());
+    case.summary.attempts.lost = ranges("7");
+    case.holds = vec![Hold { problem: "TooLarge".into(), messages: 2, offsets: ranges("0-1") }];
+    let status = case.run(Reason::NothingSelected, 0);
+    assert_eq!((status.waiting, status.parked, status.held, status.stopped_runs), (1, 2, 2, 0));
+    case.now += MINUTE;
+    let selection = case.reconcile().1.create.and_then(|run| run.spec.selection).expect("a run");
+    assert_eq!(selection.exclude_offsets, ranges("0-1,7"));
+
+    case.summary.attempts.dead_letters.insert(0, [(0, (1..2).collect())].into());
+    case.summary.attempts.groups[0].messages = 1;
+    let status = case.run(Reason::AllSettled, 1);
+    assert_eq!((status.state, status.parked, &status.holds[0].offsets), (State::Idle, 1, &ranges("1")));
+    assert!(!has_work(&case.object, Some(&case.count())));
+}
+
+#[test]
+fn any_wait_becomes_overdue_after_max_delay() {
+    assert_eq!(Case::new(&[(0, 1)]).reconcile().0.overdue_time, to_time(60 * MINUTE));
+    let mut case = Case::new(&[(5, 1)]);
+    assert_eq!(case.reconcile().0.overdue_time, None);
+    case.summary.unsettled = 1;
+    case.reconcile();
+    case.now += 10 * MINUTE;
+    assert_eq!(case.reconcile().0.overdue_time, to_time(90 * MINUTE));
 }

@@ -1,6 +1,6 @@
 //! Problems with an edit, or with the lack of one.
 
-use super::rule::{MessageProblem, RuleInput, problem};
+use super::rule::{MessageProblem, RuleInput, intersection, problem};
 use crate::api::text::pluralize;
 use crate::api::{Action, Problem, ProblemSubtype, ProblemType};
 use crate::kafka::offset_set::PartitionSets;
@@ -53,12 +53,13 @@ pub(super) fn edited_before(input: &RuleInput<'_>) -> Vec<Problem> {
 }
 
 /// Warns a user who replays, without any edit, what an edited replay left unsent.
-pub(super) fn edit_unfinished(input: &RuleInput<'_>) -> Vec<Problem> {
+pub(super) fn edit_unfinished(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let spec = input.request.spec;
     let is_remainder = spec.selection.as_ref().is_some_and(|selection| selection.remainder_of.is_some());
     if spec.edit.is_some() || is_remainder || spec.action == Action::Dismiss {
         return Vec::new();
     }
+    let mut problems = Vec::new();
     let candidates = input.observed.history.candidates_for(&input.observed.scan.selected);
     for replay in candidates.filter(|replay| replay.is_for_group(input.request.group) && replay.start().edit.is_some())
     {
@@ -66,15 +67,15 @@ pub(super) fn edit_unfinished(input: &RuleInput<'_>) -> Vec<Problem> {
         let mut unsent = intersection(&input.observed.scan.selected, &start.selected);
         unsent.subtract(&start.skipped);
         unsent.subtract(&replay.sent_or_uncertain_to(start.destination.topic.as_deref()));
-        if let count @ 1.. = unsent.count() {
-            let message = format!(
+        let found = MessageProblem::new(ProblemType::AlreadyReplayed, &unsent, |count| {
+            format!(
                 "{} was to send {count} of these messages with an edit, and this replay sends <it|them> unedited; to keep the edit, continue that replay instead",
                 start.name
-            );
-            return already_replayed(ProblemSubtype::EditUnfinished, count, &message);
-        }
+            )
+        });
+        problems.extend(found.map(|found| found.with_subtype(ProblemSubtype::EditUnfinished)));
     }
-    Vec::new()
+    problems
 }
 
 fn already_replayed(subtype: ProblemSubtype, count: u64, message: &str) -> Vec<Problem> {
@@ -146,12 +147,4 @@ fn sent_differently(input: &RuleInput<'_>, replay: &StartedReplay) -> PartitionS
 
 fn has_same_edit(input: &RuleInput<'_>, start: &Start) -> bool {
     start.edit.as_ref().map(|edit| &edit.digest) == input.observed.scan.edit.as_ref().map(|edit| &edit.digest)
-}
-
-fn intersection(first: &PartitionSets, second: &PartitionSets) -> PartitionSets {
-    let mut only_first = first.clone();
-    only_first.subtract(second);
-    let mut both = first.clone();
-    both.subtract(&only_first);
-    both
 }

@@ -1,7 +1,7 @@
 //! Problems with the group whose progress the replay follows.
 
-use super::messages::grant;
-use super::rule::{RuleInput, problem};
+use super::messages::{for_target, grant};
+use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::text::counted;
 use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType, Strategy, Target, clip};
 use crate::api::{Remedy, SpecField};
@@ -202,20 +202,20 @@ pub(super) fn no_settling_group(input: &RuleInput<'_>) -> Vec<Problem> {
     ]
 }
 
-pub(super) fn no_live_consumers(input: &RuleInput<'_>) -> Vec<Problem> {
+pub(super) fn no_live_consumers(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let Some(group) = input.settling_group else { return Vec::new() };
     // Redrive cannot count the members of a streams group.
     if input.observed.groups.get(group).is_some_and(|info| info.kind == Some(GroupKind::Streams)) {
         return Vec::new();
     }
-    let idle = input.targets.iter().filter(|target| target.exists && target.live_consumers == 0);
+    let idle = input.targets.iter().filter(|target| target.exists && target.messages > 0 && target.live_consumers == 0);
     let to_problem = |target: &PreviewTarget| {
         let message = format!(
             "no member of group {group} is reading {} ({}); start its consumers, because the first step waits only a limited time for them",
             target.topic,
             counted(target.messages.unsigned_abs(), "message")
         );
-        problem(ProblemType::NoLiveConsumers, target.messages.unsigned_abs(), message)
+        for_target(input, ProblemType::NoLiveConsumers, target, message)
     };
     idle.map(to_problem).collect()
 }

@@ -19,9 +19,11 @@ pub(super) fn keys_change_partition(input: &RuleInput<'_>) -> Vec<Problem> {
     Placement::new(input).problems()
 }
 
-/// A tolerated message is sent again after the later messages of its key, and compaction keeps whichever comes last.
+/// A tolerated message is sent again after the later messages of its key, and compaction keeps whichever comes last. An
+/// automatic replay holds such a message instead.
 pub(super) fn tolerance_reorders_keys(input: &RuleInput<'_>) -> Vec<Problem> {
-    if input.request.spec.canary.max_returned.is_zero() || input.settling_group.is_none() {
+    if input.request.spec.canary.max_returned.is_zero() || input.settling_group.is_none() || input.request.is_automatic
+    {
         return Vec::new();
     }
     let is_compacted =

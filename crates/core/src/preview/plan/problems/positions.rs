@@ -1,12 +1,12 @@
 //! Problems with source positions that name another record than the one that failed.
 
-use super::rule::{MessageProblem, RuleInput, if_any, problem};
+use super::rule::{MessageProblem, RuleInput, if_any_of, problem};
 use crate::api::text::pluralize;
-use crate::api::{Problem, ProblemSubtype, ProblemType};
+use crate::api::{ProblemSubtype, ProblemType};
 
 /// Only a warning, because the rules for copies and for messages without one decide whether the replay is blocked.
-pub(super) fn positions_differ(input: &RuleInput<'_>) -> Vec<Problem> {
-    if_any(input.observed.scan.positions.misplaced.count(), |count| {
+pub(super) fn positions_differ(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    if_any_of(&input.observed.scan.positions.misplaced, |count| {
         let message = format!(
             "the source <position|positions> in {count} dead <letter does|letters do> not match the <record|records> there, as after a migration that shifted the offsets. <That record is|Those records are> never sent, so only a dead letter's own copy can be"
         );

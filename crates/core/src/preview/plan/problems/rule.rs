@@ -57,3 +57,19 @@ pub(super) fn problem(type_: ProblemType, messages: u64, message: String) -> Pro
 pub(super) fn if_any(count: u64, build: impl FnOnce(u64) -> Problem) -> Vec<Problem> {
     if count == 0 { Vec::new() } else { vec![build(count)] }
 }
+
+pub(super) fn intersection(first: &PartitionSets, second: &PartitionSets) -> PartitionSets {
+    let mut only_first = first.clone();
+    only_first.subtract(second);
+    let mut both = first.clone();
+    both.subtract(&only_first);
+    both
+}
+
+/// Builds one problem from the number of dead letters, if there are any.
+pub(super) fn if_any_of(dead_letters: &PartitionSets, build: impl FnOnce(u64) -> Problem) -> Vec<MessageProblem> {
+    match dead_letters.count() {
+        0 => Vec::new(),
+        count => vec![MessageProblem { problem: build(count), dead_letters: dead_letters.clone() }],
+    }
+}

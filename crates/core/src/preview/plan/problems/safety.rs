@@ -1,11 +1,12 @@
 //! Problems with the cluster, the ledger or the target that make any replay unsafe.
 
-use super::messages::another_target;
-use super::rule::{RuleInput, problem};
+use super::messages::{another_target, dead_letters_from};
+use super::rule::{MessageProblem, RuleInput, intersection, problem};
 use crate::api::{Problem, ProblemType};
 use crate::ledger::Ledger;
 use crate::preview::plan::input::target_topic;
 use crate::queue::internal_topics::UncreatableTopic;
+use crate::scan::newer_records::MAX_MESSAGES;
 
 /// Consumers of a dead-letter topic would mistake replayed records for dead letters written by the broker.
 pub(super) fn target_is_dead_letter_topic(input: &RuleInput<'_>) -> Vec<Problem> {
@@ -68,30 +69,31 @@ pub(super) fn not_fenceable(input: &RuleInput<'_>) -> Vec<Problem> {
     vec![Problem { blocking: false, ..warning }]
 }
 
-/// Only a user can decide to send a message that may replace a newer value in a compacted topic.
+/// Blocks a replay that promises to leave superseded messages out, if not all could be checked.
 pub(super) fn newer_records_unknown(input: &RuleInput<'_>) -> Vec<Problem> {
-    let observed = input.observed;
-    if !input.request.is_automatic || !observed.superseded.dead_letters.is_empty() {
+    let skips = input.request.spec.selection.as_ref().is_some_and(|selection| selection.skip_superseded);
+    if !input.observed.superseded.is_incomplete || !(skips || input.request.is_automatic) {
         return Vec::new();
     }
-    let mut problems = Vec::new();
-    for target in input.targets {
-        if !observed.topics.get(&target.topic).is_some_and(|topic| topic.is_compacted()) {
-            continue;
-        }
-        // A tombstone removes the original, and later disappears itself.
-        let reason = if observed.scan.payloads.embedded_by_topic.contains_key(&target.topic) {
-            "the originals of some messages are gone, so their keys may have been updated or deleted"
-        } else if observed.superseded.is_incomplete {
-            "not every message could be checked for a newer record with the same key"
-        } else {
-            continue;
-        };
-        let message = format!("{} is compacted, and {reason}", target.topic);
-        problems.push(Problem {
-            blocking: true,
-            ..Problem::new(ProblemType::NewerRecordSameKey, target.messages, message)
-        });
+    let message = format!(
+        "skipping superseded messages cannot check every message: it needs Read on the source topics, and at most {MAX_MESSAGES} matching messages. Grant that, or narrow the selection by source partition or time"
+    );
+    vec![Problem { blocking: true, ..problem(ProblemType::NewerRecordSameKey, 0, message) }]
+}
+
+/// A tombstone removes the original and later disappears itself, so only a user can tell whether the copy is stale.
+pub(super) fn originals_gone(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    if !input.request.is_automatic {
+        return Vec::new();
     }
-    problems
+    let topics = &input.observed.topics;
+    let compacted =
+        dead_letters_from(input, |source| topics.get(&source.topic).is_some_and(|topic| topic.is_compacted()));
+    let mut gone = intersection(&compacted, &input.observed.scan.payloads.embedded);
+    gone.subtract(&input.observed.superseded.dead_letters);
+    Vec::from_iter(MessageProblem::new(ProblemType::NewerRecordSameKey, &gone, |count| {
+        format!(
+            "{count} <message is|messages are> no longer in <its|their> compacted topic, so <its key|their keys> may have been updated or deleted"
+        )
+    }))
 }

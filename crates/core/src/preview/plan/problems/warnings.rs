@@ -1,15 +1,14 @@
-//! Warnings, which do not block a replay. Only `original_timestamps` and `newer_record_same_key` can also block.
+//! Warnings, which do not block a replay. Only `original_timestamps` can also block.
 
 use super::applications::wait_for;
 use super::groups::age_when_sent;
-use super::rule::{RuleInput, if_any, problem};
+use super::rule::{MessageProblem, RuleInput, if_any, if_any_of, problem};
 use crate::api::text::pluralize;
 use crate::api::{Canary, Problem, ProblemSubtype, ProblemType, Target};
 use crate::api::{Remedy, SpecField};
 use crate::engine::canary::Policy;
-use crate::kafka::offset_set::parse_ranges;
+use crate::kafka::offset_set::{PartitionSets, parse_ranges};
 use crate::preview::observe::RequiredHeaders;
-use crate::scan::newer_records::MAX_MESSAGES;
 use crate::scan::select::Filter;
 use crate::scan::topics::{TIMESTAMP_TYPE, TopicInfo};
 
@@ -35,9 +34,9 @@ pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
     })
 }
 
-pub(super) fn received_since(input: &RuleInput<'_>) -> Vec<Problem> {
+pub(super) fn received_since(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let Some(received) = &input.observed.received else { return Vec::new() };
-    if_any(received.dead_letters.count(), |count| {
+    if_any_of(&received.dead_letters, |count| {
         let message = format!(
             "group {} has received {count} of the messages since, through the replay {}, and <it|they> did not fail again. Replaying would deliver <it|them> A SECOND TIME; dismiss <it|them> instead",
             input.request.group, received.replay
@@ -45,6 +44,24 @@ pub(super) fn received_since(input: &RuleInput<'_>) -> Vec<Problem> {
         problem(ProblemType::AlreadyReplayed, count, pluralize(count, &message))
             .with_subtype(ProblemSubtype::ReceivedSince)
     })
+}
+
+pub(super) fn ledger_was_lost(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    let Some(loss) = &input.observed.history.loss else { return Vec::new() };
+    let mut older = PartitionSets::new();
+    for (partition, offsets) in &input.observed.scan.selected {
+        *older.partition_mut(*partition) = offsets.within(0, loss.ends.get(partition).copied().unwrap_or(0));
+    }
+    older.remove_empty_partitions();
+    let found = MessageProblem::new(ProblemType::AlreadyReplayed, &older, |count| {
+        format!(
+            "{count} message<|s> failed before the ledger was lost, and may have been replayed or dismissed already"
+        )
+    });
+    let check = Remedy::manual("check the application, and dismiss what it has processed");
+    Vec::from_iter(
+        found.map(|found| found.with_subtype(ProblemSubtype::LedgerWasLost).with_remedy(check).with_exclusion()),
+    )
 }
 
 /// A mistyped offset would send the very message that the user meant to exclude. An open-ended range is not reported, because
@@ -79,12 +96,12 @@ pub(super) fn source_address_unmatched(input: &RuleInput<'_>) -> Vec<Problem> {
     unmatched.map(|unmatched| problem(ProblemType::ExclusionUnused, 0, describe(unmatched))).collect()
 }
 
-pub(super) fn headers_lost(input: &RuleInput<'_>) -> Vec<Problem> {
+pub(super) fn headers_lost(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let scan = &input.observed.scan;
     if input.observed.application.is_some() {
         return Vec::new();
     }
-    if_any(scan.payloads.embedded_only, |embedded| {
+    if_any_of(&scan.payloads.embedded, |embedded| {
         let replaced = match scan.positions.replaced_with_embedded.count() {
             0 => String::new(),
             replaced => format!("; for {replaced} of them, the topic was recreated"),
@@ -206,8 +223,8 @@ fn old_records_problem(topic: &str, info: &TopicInfo, age_millis: i64) -> Option
     Some((true, message))
 }
 
-pub(super) fn superseded(input: &RuleInput<'_>) -> Vec<Problem> {
-    if_any(input.observed.scan.payloads.compacted_away.count(), |count| {
+pub(super) fn superseded(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    if_any_of(&input.observed.scan.payloads.compacted_away, |count| {
         let message = format!(
             "{count} <message is|messages are> superseded: compaction removed <it|them> because <a newer record has the same key|newer records have the same keys>. <It is|They are> skipped, and stay<s|> open until you dismiss <it|them>"
         );
@@ -224,17 +241,10 @@ pub(super) fn timestamps_implausible(input: &RuleInput<'_>) -> Vec<Problem> {
     })
 }
 
-/// Blocks an automatic replay, and one that skips superseded messages if not all could be checked.
-pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<Problem> {
+pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let superseded = &input.observed.superseded;
     let skips = input.request.spec.selection.as_ref().is_some_and(|selection| selection.skip_superseded);
-    if skips && superseded.is_incomplete {
-        let message = format!(
-            "skipping superseded messages cannot check every message: it needs Read on the source topics, and at most {MAX_MESSAGES} matching messages. Grant that, or narrow the selection by source partition or time"
-        );
-        return vec![Problem { blocking: true, ..problem(ProblemType::NewerRecordSameKey, 0, message) }];
-    }
-    if_any(superseded.dead_letters.count(), |count| {
+    if_any_of(&superseded.dead_letters, |count| {
         let mut names: Vec<_> = superseded.examples.iter().map(ToString::to_string).collect();
         if count > names.len() as u64 {
             names.push("...".into());
@@ -245,19 +255,22 @@ pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<Problem> {
             let message = format!("{found}. <It is|They are> left out, and stay<s|> open until you dismiss <it|them>");
             return problem(ProblemType::Superseded, count, pluralize(count, &message));
         }
-        let cause =
-            format!("{found}. The source topic is compacted, so a replayed record would overwrite the newer value");
+        let mut topics = superseded.examples.iter().filter_map(|example| input.observed.topics.get(&example.topic));
+        let cause = if topics.all(TopicInfo::is_compacted) {
+            format!("{found}. The source topic is compacted, so a replayed record would overwrite the newer value")
+        } else {
+            format!("{found}. A tombstone has deleted the key since, so a replayed record would bring it back")
+        };
         let found = problem(ProblemType::NewerRecordSameKey, count, pluralize(count, &cause));
         if input.request.is_automatic {
-            return Problem { blocking: true, ..found }
-                .with_remedy(Remedy::manual("dismiss <it|them>, unless the older value is the right one"));
+            return found.with_remedy(Remedy::manual("dismiss <it|them>, unless the older value is the right one"));
         }
         found.with_remedy(Remedy::set("leave out superseded messages", [SpecField::SkipSuperseded.to(true)]))
     })
 }
 
-pub(super) fn aborted_original(input: &RuleInput<'_>) -> Vec<Problem> {
-    if_any(input.observed.scan.records.aborted, |count| {
+pub(super) fn aborted_original(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    if_any_of(&input.observed.scan.records.aborted, |count| {
         let message = format!(
             "{count} <message is from an aborted transaction|messages are from aborted transactions>, so consumers with read_committed were never meant to see <it|them>; exclude <it|them> unless you are sure"
         );

@@ -1,0 +1,158 @@
+//! Checks the keys of each batch of an automatic replay. A message is left out if its key has got a newer record since the
+//! preview, or if an earlier message with its key has returned. The next run's preview then holds or postpones it.
+//!
+//! Everything here is read again from Kafka, so a new owner makes the same checks.
+
+use super::batch::{Batch, BuildBatchError};
+use super::dead_letters::DeadLetterReader;
+use super::unsendable::UnsendableReason;
+use crate::engine::Job;
+use crate::engine::accounting::Account;
+use crate::engine::progress::StatusReporter;
+use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::reader::Fetcher;
+use crate::kafka::sender::OutgoingRecord;
+use crate::kafka::{Coordinates, TopicPartition};
+use crate::ledger::Position;
+use crate::scan::newer_records::{Keyed, KeyedMessages, NewerRecords, Superseded, SupersededBy, first_offset};
+use crate::scan::resolve::KeyDigest;
+use crate::scan::topics::look_up;
+use std::collections::{BTreeMap, HashSet};
+
+const KEYS_PER_FETCH: usize = 10_000;
+
+#[derive(Default)]
+pub struct KeyGuard {
+    /// `None` until the first batch.
+    stateful: Option<StatefulTargets>,
+    superseded: Superseded,
+    /// The returned messages whose keys are in `returned_keys`.
+    returned: PartitionSets,
+    returned_keys: BTreeMap<TopicPartition, HashSet<KeyDigest>>,
+}
+
+/// The targets in which a newer record matters, and the messages for them.
+#[derive(Default)]
+struct StatefulTargets {
+    messages: KeyedMessages,
+    by_topic: BTreeMap<String, NewerRecords>,
+}
+
+impl KeyGuard {
+    /// Reads what has happened since the last call.
+    pub async fn refresh(
+        &mut self,
+        job: &Job,
+        account: &Account,
+        progress: &StatusReporter,
+    ) -> Result<(), BuildBatchError> {
+        let mut returned = account.returned_offsets().clone();
+        returned.subtract(&self.returned);
+        read_keys(job, returned.clone(), progress, |source, message| {
+            self.returned_keys.entry(source.topic_partition()).or_default().insert(message.key);
+        })
+        .await?;
+        self.returned.add(&returned);
+        let stateful = match &mut self.stateful {
+            Some(stateful) => stateful,
+            None => self.stateful.insert(StatefulTargets::read(job, account.remaining(), progress).await?),
+        };
+        let names = stateful.by_topic.keys().cloned().collect();
+        for (name, topic) in look_up(&job.queue.admin, &names).await.map_err(Box::new)? {
+            let Some(newer) = stateful.by_topic.get_mut(&name) else { continue };
+            newer
+                .catch_up(&job.queue.settings, &topic, &job.lineage, || progress.note_response())
+                .await
+                .map_err(Box::new)?;
+            newer.report(&stateful.messages, &mut self.superseded);
+        }
+        Ok(())
+    }
+
+    /// Whether every message of the batch has to wait for one that has returned.
+    pub fn postpones_all(&self, batch: &Batch) -> bool {
+        !batch.records.is_empty() && batch.records.iter().all(|record| self.has_returned_key(record))
+    }
+
+    pub fn apply(&self, batch: &mut Batch) {
+        batch.leave_out(|dead_letter, record| {
+            if self.superseded.dead_letters.contains(dead_letter.partition, dead_letter.offset) {
+                return Some(UnsendableReason::Superseded);
+            }
+            self.has_returned_key(record).then_some(UnsendableReason::KeyReturned)
+        });
+    }
+
+    fn has_returned_key(&self, record: &OutgoingRecord) -> bool {
+        let Some(keys) = self.returned_keys.get(&*record.to) else { return false };
+        record.key.as_deref().is_some_and(|key| keys.contains(&KeyDigest::new(key)))
+    }
+}
+
+impl StatefulTargets {
+    /// Also makes the long first read of each target, so that the one just before a send is short.
+    async fn read(job: &Job, remaining: PartitionSets, progress: &StatusReporter) -> Result<Self, BuildBatchError> {
+        let mut targets = BTreeMap::new();
+        for (name, topic) in look_up(&job.queue.admin, &job.targets()).await.map_err(Box::new)? {
+            if let Some(rule) = SupersededBy::of(&topic, &job.route.provenance.format) {
+                targets.insert(name, (topic, rule));
+            }
+        }
+        let mut stateful = Self::default();
+        if !targets.is_empty() {
+            read_keys(job, remaining, progress, |source, message| stateful.messages.insert(source, message)).await?;
+        }
+        for (name, (topic, rule)) in targets {
+            let mut newer = NewerRecords::new(&stateful.messages, &name, rule);
+            newer.own_replay = Some(job.route.provenance.replay.clone());
+            newer.seek(&job.queue.admin, &stateful.messages, &topic).await.map_err(Box::new)?;
+            newer
+                .catch_up(&job.queue.settings, &topic, &job.lineage, || progress.note_response())
+                .await
+                .map_err(Box::new)?;
+            stateful.by_topic.insert(name, newer);
+        }
+        Ok(stateful)
+    }
+}
+
+/// Visits each of these messages that has a key. If its original is gone, the dead letter's copy stands in.
+async fn read_keys(
+    job: &Job,
+    dead_letters: PartitionSets,
+    progress: &StatusReporter,
+    mut visit: impl FnMut(&Coordinates, Keyed),
+) -> Result<(), BuildBatchError> {
+    if dead_letters.is_empty() {
+        return Ok(());
+    }
+    let fetcher = Fetcher::new(&job.queue.settings);
+    let mut reader = DeadLetterReader::new(job, dead_letters);
+    loop {
+        let pending = reader.peek(0, KEYS_PER_FETCH).await?;
+        if pending.is_empty() {
+            return Ok(());
+        }
+        reader.take(pending.len());
+        let mut messages = Vec::new();
+        let mut wanted = Vec::new();
+        for parsed in pending.into_iter().flat_map(|pending| pending.parsed) {
+            let message = parsed.dead_letter;
+            let copy = Coordinates::new(&job.dead_letter_topic, message.partition, message.offset);
+            if job.route.knows_source(message.source.record()) && !job.route.is_replaced(&message) {
+                wanted.push(message.source.record().clone());
+            }
+            wanted.extend(parsed.claim.embedded.map(|_| copy.clone()));
+            messages.push((message, copy));
+        }
+        let records =
+            fetcher.fetch_as(&wanted, |record, _| (KeyDigest::from_record(&record), record.timestamp)).await?;
+        progress.note_response();
+        for (message, copy) in messages {
+            let source = message.source.record();
+            let Some(&(Some(key), timestamp)) = records.get(source).or(records.get(&copy)) else { continue };
+            let offset = first_offset(Position::new(source, message.source_id), Some(message.origin()));
+            visit(source, Keyed { key, offset, timestamp, dead_letter: (message.partition, message.offset) });
+        }
+    }
+}

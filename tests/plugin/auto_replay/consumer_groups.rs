@@ -1,0 +1,184 @@
+//! Automatic replay for a consumer group, judged by what the consumer processed.
+
+use super::application::{Application, Behavior};
+use crate::plugin::user::{User, assert_contains, suggested_command};
+use crate::support::{GroupScenario, base64, until};
+use kube::Api;
+use redrive::api::{AutoReplayState as State, AutoReplayStatus, ConsumerGroupDLQ};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+struct Outage {
+    scenario: GroupScenario,
+    application: Application,
+}
+
+impl Outage {
+    /// The records, given as keys and values, fail in a queue without automatic replay.
+    async fn start(name: &str, records: &[(&str, &str)]) -> Self {
+        let scenario = GroupScenario::start(name).await;
+        let outage = Self { application: Application::start(&scenario), scenario };
+        outage.apply(Value::Null).await;
+        outage.produce(records).await;
+        outage.scenario.until_open(records.len()).await;
+        outage.scenario.until_committed().await;
+        outage
+    }
+
+    async fn produce(&self, records: &[(&str, &str)]) {
+        let records: Vec<_> = records
+            .iter()
+            .map(|(key, value)| json!({"partition": 0, "key": base64(key), "value": base64(value)}))
+            .collect();
+        self.scenario
+            .base
+            .clients
+            .request("produce", json!({"topic": self.scenario.base.name, "records": records}))
+            .await;
+    }
+
+    async fn configure_source(&self, configs: Value) {
+        let request = json!({"resource": "TOPIC", "name": self.scenario.base.name, "set": configs});
+        self.scenario.base.clients.request("alterConfigs", request).await;
+    }
+
+    async fn apply(&self, policy: Value) {
+        self.scenario.apply_queue(json!({"autoReplay": policy, "commitIntervalSeconds": 1})).await;
+    }
+
+    async fn enable(&self, step_timeout: u32) {
+        self.apply(
+            json!({"delay": "1s", "maxDelay": "2s", "maxAttempts": 20, "canary": {"stepTimeoutSeconds": step_timeout}}),
+        )
+        .await;
+    }
+
+    async fn until(&self, goal: &str, is_reached: impl Fn(&AutoReplayStatus) -> bool) -> AutoReplayStatus {
+        let status = async || {
+            let queue = self.scenario.queue(&self.scenario.base.name).await;
+            *queue.status.and_then(|status| status.auto_replay.clone()).unwrap_or_default()
+        };
+        until(goal, status, is_reached).await
+    }
+
+    async fn until_idle(&self, parked: i64) -> AutoReplayStatus {
+        self.until("the recovery", |status| {
+            status.state == State::Idle && status.last_run.is_some() && status.parked == parked
+        })
+        .await
+    }
+
+    async fn recreate_queue(&self) {
+        let base = &self.scenario.base;
+        let queues = Api::<ConsumerGroupDLQ>::namespaced(base.replays().into_client(), &base.namespace);
+        queues.delete(&base.name, &Default::default()).await.expect("the queue is deleted");
+        base.replays()
+            .delete_collection(&Default::default(), &Default::default())
+            .await
+            .expect("the replays are deleted");
+        let replays = async || base.replays().list(&Default::default()).await.expect("the replays").items.len();
+        until("the deletion", replays, |count| *count == 0).await;
+        self.enable(60).await;
+    }
+}
+
+#[tokio::test]
+async fn updates_of_one_key_stay_in_order_across_runs() {
+    let values = ["0", "1", "2", "3", "4", "5", "6", "7", "8", "9"];
+    let outage = Outage::start("auto-order", &values.map(|value| ("account", value))).await;
+    outage.enable(60).await;
+    outage.until("a run during the outage", |status| status.stopped_runs > 0).await;
+    outage.application.set(Behavior::Works);
+    outage.until_idle(0).await;
+    assert_eq!(outage.application.processed(), values);
+}
+
+#[tokio::test]
+async fn hung_consumer_gets_one_message() {
+    let outage = Outage::start("auto-hung", &[("a", "0"), ("b", "1"), ("c", "2"), ("d", "3")]).await;
+    outage.application.set(Behavior::Hangs);
+    outage.enable(2).await;
+    // The next run would be due four seconds after the first.
+    let status = outage
+        .until("the wait", |status| {
+            let end = status.last_run.as_ref().and_then(|run| run.end_time.as_ref());
+            end.is_some_and(|end| jiff::Timestamp::now().as_second() > end.0.as_second() + 6)
+        })
+        .await;
+    assert_eq!((status.state, status.waiting, status.overdue_time.is_some()), (State::WaitingForConsumer, 3, true));
+    assert_eq!(outage.scenario.source_records().await.len(), 4 + 1);
+    User::in_namespace("auto-hung").await.expect_output("show auto-hung", 0, &["the consumer has not processed"]).await;
+    outage.application.set(Behavior::Works);
+    outage.until_idle(0).await;
+    assert_eq!(outage.application.processed(), ["0", "1", "2", "3"]);
+}
+
+#[tokio::test]
+async fn lagging_consumer_is_drained_by_one_run() {
+    let outage = Outage::start("auto-lag", &[("a", "0"), ("b", "1"), ("c", "2")]).await;
+    outage.application.set(Behavior::Lags(Duration::from_millis(100)));
+    outage.produce(&[("other", "healthy"); 150]).await;
+    outage.enable(4).await;
+    let status = outage.until_idle(0).await;
+    assert_eq!(outage.application.processed()[150..], ["0", "1", "2"]);
+    assert_eq!(status.last_run.map(|run| run.number), Some(1));
+}
+
+#[tokio::test]
+async fn value_written_between_two_steps_is_not_overwritten() {
+    let outage = Outage::start("auto-step", &[("a", "first"), ("b", "stale"), ("c", "last")]).await;
+    outage.configure_source(json!({"cleanup.policy": "compact"})).await;
+    outage.application.set(Behavior::Hangs);
+    outage.enable(60).await;
+    until("the first step", || outage.scenario.source_records(), |records| records.len() == 3 + 1).await;
+    outage.produce(&[("b", "newer")]).await;
+    outage.application.set(Behavior::Works);
+    assert_eq!(outage.until_idle(1).await.holds[0].problem, "NewerRecordSameKey");
+    assert_eq!(outage.application.processed(), ["first", "newer", "last"]);
+}
+
+#[tokio::test]
+async fn oversized_message_is_parked_and_does_not_hold_its_key() {
+    let large: String =
+        (0..2000_u64).map(|number| format!("{:x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15))).collect();
+    let outage =
+        Outage::start("auto-large", &[large.as_str(), "1", "2", "3", "4", "5"].map(|value| ("a", value))).await;
+    outage.configure_source(json!({"max.message.bytes": "4000"})).await;
+    outage.application.set(Behavior::Works);
+    outage.enable(60).await;
+    assert!(!outage.until_idle(1).await.is_blocked());
+    assert_eq!(outage.application.processed(), ["1", "2", "3", "4", "5"]);
+
+    let user = User::in_namespace("auto-large").await;
+    let shown = user.run("show auto-large", 0).await;
+    assert_contains(&shown, &["1 message is parked (TooLarge)"]);
+    outage.configure_source(json!({"max.message.bytes": "100000"})).await;
+    user.run(&format!("{} --yes", suggested_command(&shown, "replay auto-large --message")), 0).await;
+    outage.until_idle(0).await;
+    assert_eq!(outage.application.processed()[5..], [large]);
+}
+
+#[tokio::test]
+async fn recreated_queue_sends_nothing_from_before_the_ledger_was_lost() {
+    let outage = Outage::start("auto-loss", &[("a", "dismissed"), ("b", "dismissed too")]).await;
+    let base = &outage.scenario.base;
+    outage.scenario.replay("close", json!({"action": "Dismiss"}), "Dismissed").await;
+    base.clients.request("deleteTopic", json!({"topic": base.ledger()})).await;
+    outage.scenario.until_reason(&base.name, "Degraded", "LedgerLost").await;
+    outage.recreate_queue().await;
+    assert_eq!(outage.until_idle(2).await.holds[0].problem, "LedgerWasLost");
+
+    outage.produce(&[("a", "new")]).await;
+    outage.scenario.until_committed().await;
+    outage.application.set(Behavior::Works);
+    until("the new message", async || outage.application.processed(), |values| !values.is_empty()).await;
+    outage.until_idle(2).await;
+
+    // The new ledger has a replay now, so only its own record shows the loss.
+    outage.recreate_queue().await;
+    outage.until_idle(2).await;
+    assert_eq!(outage.application.processed(), ["new"]);
+    let problems = outage.scenario.preview("by-hand", json!({})).await.problems;
+    let warning = problems.iter().find(|problem| problem.name() == "LedgerWasLost");
+    assert_eq!(warning.map(|problem| (problem.blocking, problem.messages)), Some((false, 2)));
+}
