@@ -11,7 +11,7 @@ mod deadline;
 mod expired;
 mod uncounted;
 
-pub use self::attempts::{AttemptGroup, Attempts};
+pub use self::attempts::{AttemptGroup, Attempts, Holds, Waiting};
 pub use self::changes::COMPACTION_CHECK_INTERVAL;
 use self::counter::Counter;
 pub use self::deadline::{Deadline, UNLIMITED_RETENTION};

@@ -1,7 +1,7 @@
 //! Keeps the chunks of one queue up to date, and adds them up.
 
 use super::OpenMessages;
-use super::attempts::AttemptTally;
+use super::attempts::{AttemptTally, Candidate};
 use super::changes::{self, LedgerChanges, Revisions};
 use super::chunk::Chunk;
 use super::deadline::{self, OriginalTimes};
@@ -11,7 +11,7 @@ use crate::kafka::record::Record;
 use crate::kafka::{Span, TopicId};
 use crate::ledger::{Ledger, PositionSet};
 use crate::queue::Queue;
-use crate::scan::classifier::{Classifier, Fetch};
+use crate::scan::classifier::Classifier;
 use crate::scan::identity::MessageSet;
 use crate::scan::past::Past;
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
@@ -130,6 +130,7 @@ impl Counter {
                     self.other_owners.entry(merged_key).or_default().merge(owners);
                 }
             }
+            AttemptTally::limit(self.chunks.values_mut().map(|chunk| &mut chunk.attempts));
         }
         let unsettled = past.history.unsettled(&queue.group).count();
         Ok(OpenMessages { unsettled, ..self.add_up(queue, &classifier.topics).await? })
@@ -329,17 +330,15 @@ async fn read(
         let needs_fingerprints = dead_letters.iter().any(|dead_letter| dead_letter.has_payload);
         let options = SummaryOptions { fingerprint: needs_fingerprints, hashes: false, max_bytes: usize::MAX };
         let summarize = |record: &Record| RecordSummary::new(record, None, options);
-        let originals = classifier.fetch_originals(&dead_letters, Fetch::Needed, summarize).await?;
+        let fetch = Candidate::fetch(auto_replay, &dead_letters);
+        let originals = classifier.fetch_originals(&dead_letters, fetch, summarize).await?;
         let embedded = |index: usize| Some(fingerprint(&open_records[index]));
-        let messages = classifier.classify(dead_letters, embedded, &originals, Fetch::Needed).await?;
+        let messages = classifier.classify(dead_letters, embedded, &originals, fetch).await?;
         for (message, record) in messages.iter().zip(&open_records) {
-            let is_selected = |selection: &Matcher| {
-                selection.miss(&message.dead_letter, false).is_none()
-                    && selection.error_miss(&message.dead_letter, scope.format.error_texts(record)).is_none()
-                    && message.dead_letter.source.is_known()
-            };
+            let candidate =
+                auto_replay.map(|selection| Candidate::new(selection, scope.format, message, record, &originals));
             if let Some(chunk) = chunk_at(&mut chunks, message.dead_letter.partition, message.dead_letter.offset) {
-                chunk.add(message, auto_replay.map(is_selected));
+                chunk.add(message, candidate);
             }
         }
     }

@@ -176,7 +176,7 @@ impl BuildBatchError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::FetchOriginals(error) => error.kind(),
-            Self::LoadSchemas(_) => ErrorKind::Transient,
+            Self::LoadSchemas(_) | Self::NewerRecords(_) => ErrorKind::Transient,
             Self::ReadDeadLetters(error) => error.kind(),
         }
     }

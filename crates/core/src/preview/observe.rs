@@ -8,7 +8,7 @@ pub mod samples;
 
 pub use self::application::Application;
 pub use self::required_headers::RequiredHeaders;
-use crate::backlog::{Backlogs, OpenMessages, held_back};
+use crate::backlog::{Attempts, Backlogs, OpenMessages, held_back};
 use crate::kafka::admin::{Admin, AdminError, BrokerError, Configs, GroupVisibility, Topic};
 use crate::kafka::config;
 use crate::kafka::share_groups::{GroupKind, GroupListing, Reader as GroupReader, ShareGroup};
@@ -71,6 +71,8 @@ pub struct PreviewObservation {
     pub received: Option<Received>,
     /// The messages whose key has a newer record. They are selected unless the selection has `skipSuperseded`.
     pub superseded: Superseded,
+    /// For an automatic replay, all messages that its policy selects, and its `maxAttempts`.
+    pub attempts: Option<(Attempts, u32)>,
     /// The topics that dead letters name, and the target.
     pub topics: BTreeMap<String, TopicInfo>,
     /// The source topics of embedded payloads whose records cannot be read without their headers.
@@ -183,9 +185,10 @@ pub async fn observe(
         backlogs.count_within(queue, COUNT_TIMEOUT).await.map(|open| other_messages(&open, &scan))
     };
     let targets = targets(&scope, &scan);
+    let search = if is_automatic { Search::Automatic(&targets) } else { Search::Quick(&targets) };
     let superseded = match skipped {
         Some(skipped) => skipped,
-        None => find_superseded(&scope, &scan, &topics, &past.lineage, &targets, is_automatic).await?,
+        None => scan.keys.messages.superseded(&scope, &topics, &past.lineage, search).await?,
     };
     let readers = if targets.is_empty() { Vec::new() } else { admin.readers(&targets).await? };
     let partitions = partitions(&topics, &targets);
@@ -199,6 +202,7 @@ pub async fn observe(
         has_original_timestamps: has_original_timestamps(&scope).await?,
         application: application::observe(queue, &committed, &readers, &targets).await?,
         cluster_id: cluster.id,
+        attempts: attempts(backlogs, queue, is_automatic).await?,
         required_headers: required_headers::find(scope.settings, &scan.payloads.embedded_by_topic, &topics).await?,
         dormant: dormant::find(admin, &readers, &partitions).await?,
         verification: verification(admin).await?,
@@ -245,26 +249,16 @@ async fn scan<'a>(
     Ok((scanner, skipped))
 }
 
-async fn find_superseded(
-    scope: &Scope<'_>,
-    scan: &ScanResult,
-    topics: &BTreeMap<String, TopicInfo>,
-    lineage: &Lineage,
-    targets: &BTreeSet<String>,
+async fn attempts(
+    backlogs: &Backlogs,
+    queue: &Queue,
     is_automatic: bool,
-) -> Result<Superseded, ScanError> {
-    let messages = &scan.keys.messages;
+) -> Result<Option<(Attempts, u32)>, ScanError> {
     if !is_automatic {
-        return messages.superseded(scope.settings, topics, lineage, Search::Compacted(targets)).await;
+        return Ok(None);
     }
-    let mut superseded = messages.superseded(scope.settings, topics, lineage, Search::AllCompacted(targets)).await?;
-    let since = scan.records.oldest_timestamp.unwrap_or(0).max(0);
-    for (name, topic) in topics.iter().filter(|(name, _)| targets.contains(*name)) {
-        if topic.is_compacted() && topic.is_readable() && topic.log_ranges.len() > 1 {
-            messages.add_moved_keys(scope, (name, topic), since, &mut superseded).await?;
-        }
-    }
-    Ok(superseded)
+    let open = Box::pin(backlogs.count(queue)).await?;
+    Ok(Some((open.attempts.clone(), queue.max_attempts)))
 }
 
 fn other_messages(open: &OpenMessages, scan: &ScanResult) -> OtherMessages {

@@ -48,13 +48,14 @@ pub struct RecordInfo {
 pub struct KeyDigest(u64);
 
 impl KeyDigest {
+    pub fn new(key: &[u8]) -> Self {
+        let mut hasher = DefaultHasher::new();
+        key.hash(&mut hasher);
+        Self(hasher.finish())
+    }
+
     pub fn from_record(record: &Record) -> Option<Self> {
-        let hash = |key| {
-            let mut hasher = DefaultHasher::new();
-            Hash::hash(key, &mut hasher);
-            Self(hasher.finish())
-        };
-        record.key.as_ref().map(hash)
+        record.key.as_deref().map(Self::new)
     }
 }
 

@@ -178,10 +178,12 @@ fn add_auto_replay(page: &mut Page, cluster: &Cluster, queue: &QueueId, summary:
             hints::add(page, cluster, &[("Details", format!("status {}", shell_quote(replay)))]);
         }
     }
-    if let Some(parked) = &summary.parked {
+    let retry = [("List them", "messages"), ("After a fix", "replay"), ("Or give up", "dismiss")];
+    let decide = [("List them", "messages"), ("Close them", "dismiss"), ("Or preview a replay", "replay")];
+    let held = summary.held.iter().map(|held| (held, decide));
+    for (parked, verbs) in summary.parked.iter().map(|parked| (parked, retry)).chain(held) {
         let flags: String =
             parked.filters.iter().map(|(name, value)| format!(" --{name}={}", shell_quote(value))).collect();
-        let verbs = [("List them", "messages"), ("After a fix", "replay"), ("Or give up", "dismiss")];
         page.colored(Tone::Warning, &parked.explanation);
         hints::add(page, cluster, &verbs.map(|(label, verb)| (label, format!("{verb} {queue}{flags}"))));
     }

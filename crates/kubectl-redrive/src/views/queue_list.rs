@@ -160,7 +160,7 @@ impl Health {
             (is_open && is_stuck && !is_automatic, Self::ReplayFailed),
             (open.is_some_and(|open| open.unconfirmed > 0), Self::Unconfirmed),
             (open.is_some_and(|open| open.lost > 0), Self::Lost),
-            (summary.auto_replay.parked.is_some(), Self::Parked),
+            (summary.auto_replay.parked.is_some() || !summary.auto_replay.held.is_empty(), Self::Parked),
             (is_open && quiet_time < FAILING_NOW, Self::FailingNow),
             (is_open && quiet_time < RECENT, Self::Failing),
             (is_open && queue.has_original_timestamps(), Self::Undated),

@@ -19,6 +19,7 @@ use self::ledger_cache::{LedgerCache, LedgerView};
 use self::open_counts::{OpenCounts, QueueName};
 use self::owners::AllQueues;
 use self::snapshot::{OpenCount, OpenSummary, QueueState};
+use super::auto_replay::ledger_loss::LedgerLosses;
 use crate::api::QueueResource;
 use crate::controllers::context::Context;
 use crate::kafka::settings::Settings;
@@ -35,6 +36,7 @@ pub struct CountService {
     pub open_counts: OpenCounts,
     pub access: AccessCache,
     arrivals: Arrivals,
+    ledger_losses: LedgerLosses,
     queues: AllQueues,
 }
 
@@ -44,6 +46,7 @@ impl CountService {
         let arrivals = Arrivals::new(outdated.clone());
         Self {
             ledgers: LedgerCache::default(),
+            ledger_losses: LedgerLosses::default(),
             open_counts: OpenCounts::new(outdated),
             access: AccessCache::default(),
             arrivals,
@@ -93,6 +96,9 @@ impl CountService {
             group: object.group_id().into(),
         };
         self.arrivals.record(name.clone(), &settings, &topic.name, &stats.spans);
+        if !self.ledger_losses.record(context, object, &settings, kafka).await {
+            return OpenCount::Unknown;
+        }
         let last_count = LastCount::of(object);
         if stats.messages == 0 && !last_count.has_open_messages() {
             self.forget(object);

@@ -41,6 +41,7 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> PreviewObservation {
         others: None,
         received: None,
         superseded: Default::default(),
+        attempts: None,
         topics,
         required_headers: BTreeMap::new(),
         readers: Vec::new(),
