@@ -5,6 +5,7 @@ mod applications;
 mod automatic;
 mod edits;
 mod groups;
+mod held_back;
 mod messages;
 mod partitioning;
 mod positions;
@@ -107,6 +108,7 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
     } else {
         replay_problems.extend(safety::newer_records_unknown(input));
     }
+    replay_problems.extend(held_back::held_back(input));
     let warnings = MESSAGE_WARNINGS.iter().flat_map(|rule| rule(input));
     if input.request.is_automatic {
         return automatic::evaluate(input, message_problems.into_iter().chain(warnings).collect(), replay_problems);

@@ -12,6 +12,7 @@ use crate::kafka::admin::{Admin, AdminError};
 use crate::kafka::settings::Settings;
 use crate::ledger::{Completeness, Ledger, LedgerEntry, LedgerError, Loss};
 use redrive_core::cache::IdleCache;
+use redrive_core::replayable::transactional_id;
 use redrive_core::time::now;
 use std::collections::BTreeMap;
 
@@ -102,7 +103,7 @@ async fn has_unrecorded_loss(
     let topic = &context.config.ledger_topic;
     let is_accepted = object.annotation(ACCEPT_LEDGER).is_some();
     // An owner's first transaction is its claim. Kafka is asked first, so an intact ledger has that claim when it is read.
-    if !is_accepted && !admin.has_committed_transaction(&format!("redrive.{topic}.{dlq}")).await? {
+    if !is_accepted && !admin.has_committed_transaction(&transactional_id(topic, dlq)).await? {
         return Ok(false);
     }
     let recorded = object.queue_status().and_then(|status| status.broker.as_ref()?.ledger_topic_id.as_ref());
