@@ -63,7 +63,7 @@ impl Invariants {
 
 impl World<AutoReplays> {
     pub(super) fn check_runs(&mut self) {
-        let AutoReplays { policy, invariants } = &mut self.workload;
+        let AutoReplays { policy, invariants, .. } = &mut self.workload;
         let is_undisturbed = !invariants.had_faults && !self.faults.any_injected();
         for queue in std::mem::take(&mut self.api.queues.written) {
             let Some(status) = queue.status.and_then(|status| status.auto_replay) else { continue };
@@ -101,7 +101,7 @@ impl World<AutoReplays> {
     }
 
     pub(super) fn check_end(&self) {
-        let AutoReplays { policy, invariants } = &self.workload;
+        let AutoReplays { policy, invariants, .. } = &self.workload;
         for (value, sends) in self.sends() {
             assert!(
                 sends.len() <= policy.max_attempts as usize,
@@ -173,7 +173,7 @@ impl World<AutoReplays> {
 
     /// Each attempt must follow a failure of the previous one, by the delay for that attempt.
     fn check_delays(&self, value: &Value, sends: &[WrittenRecord<'_>]) {
-        let AutoReplays { policy, invariants } = &self.workload;
+        let AutoReplays { policy, invariants, .. } = &self.workload;
         for (attempts, send) in sends.iter().enumerate() {
             let previous = attempts.checked_sub(1).map(|index| sends[index].position);
             let mut dead_letters = self.kafka.group.dead_letters.iter();
