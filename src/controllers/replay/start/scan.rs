@@ -113,7 +113,7 @@ impl PreviewScan<'_> {
             settling_group: spec.target.as_ref().and_then(|target| target.settling_group()),
             is_automatic: self.is_automatic,
         };
-        let mut observed = observe::observe(request, &context.backlogs, queue).await?;
+        let mut observed = observe::observe(request, &context.backlogs, queue).boxed().await?;
         edit::try_on_selection(context, queue, spec, send, &mut observed).boxed().await?;
         let input = PreviewRequest {
             spec,

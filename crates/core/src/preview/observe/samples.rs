@@ -42,6 +42,7 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> PreviewObservation {
         scan,
         others: None,
         superseded: Default::default(),
+        attempts: None,
         topics,
         required_headers: BTreeMap::new(),
         readers: Vec::new(),
