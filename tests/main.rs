@@ -1,5 +1,8 @@
 //! End-to-end tests. They are one binary so that the API server, broker and Java clients start only once per run.
 
+// The simulation nests the futures of whole controllers.
+#![recursion_limit = "256"]
+
 mod api;
 mod bench;
 mod compat;

@@ -27,6 +27,7 @@ const RUN_ELSEWHERE: &[(&str, &str)] = &[
     ("docs/how-to/read-and-export.md: ", "plugin::exporting"),
     ("docs/reference/filters.md: ", "plugin::filtering"),
     ("docs/how-to/backup.md: ", "queue::backup"),
+    ("docs/how-to/adopt.md: ", "plugin::manual"),
     ("docs/how-to/edit.md: ", "plugin::editing"),
     ("kubectl redrive dashboard$", "dashboard"),
     ("kubectl .*ACCEPT_CLUSTER", "queue::states"),
