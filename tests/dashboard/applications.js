@@ -95,7 +95,7 @@ async function messageWithoutSourceNeedsATarget() {
   await user.type("Target topic", SOURCE, "Enter");
   await user.sees("so a failure may not show");
   await user.press(`Replay 1 message to ${SOURCE}`);
-  await user.sees("Done. No failure seen.");
+  await user.sees("Done. No failure seen in");
   await user.close();
 }
 

@@ -52,9 +52,19 @@ pub async fn start_consumer(scenario: &GroupScenario, group: &str, topic: &str) 
 }
 
 pub async fn until_joined(scenario: &GroupScenario, group: &str) {
+    until_members(scenario, group, 1).await;
+}
+
+pub async fn until_left(scenario: &GroupScenario, group: &str) {
+    until_members(scenario, group, 0).await;
+}
+
+async fn until_members(scenario: &GroupScenario, group: &str, count: usize) {
     let admin = Admin::connect(&scenario.base.kafka.settings());
     let size = || admin.group_size(group, GroupKind::Classic);
-    until("the consumer to join", size, |size| matches!(size, Ok(Some(1)))).await.expect("the last request succeeded");
+    until(&format!("{count} members"), size, |size| matches!(size, Ok(Some(size)) if *size == count))
+        .await
+        .expect("the last request succeeded");
 }
 
 /// Returns the value and the headers' names, except for Redrive's, of each replayed record.

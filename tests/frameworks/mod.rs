@@ -9,10 +9,12 @@ mod history;
 mod incident;
 mod migration;
 mod readiness;
+mod returns;
 mod smallrye;
 mod spring;
 mod stalls;
 mod streams;
+mod unsettled;
 
 use crate::query::round_trip;
 use crate::support::GroupScenario;

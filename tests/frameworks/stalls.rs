@@ -5,7 +5,7 @@ use super::handmade::{RECOVERER, fail_records, replayed, until_joined};
 use crate::support::{GroupScenario, message};
 use serde_json::json;
 
-async fn start_with_stuck_consumer(name: &str) -> GroupScenario {
+pub async fn start_with_stuck_consumer(name: &str) -> GroupScenario {
     let scenario = GroupScenario::start(name).await;
     fail_records(&scenario, RECOVERER, 3).await;
     let consumer = json!({"name": name, "group": name, "topics": [name], "protocol": "classic", "stuck": true});

@@ -185,7 +185,7 @@ async fn connect_queue_without_headers_needs_a_target_and_claims_no_more_than_it
         .request("startConsumer", json!({"name": app.name, "group": app.name, "topics": ["kr-sink"]}))
         .await;
     let done = user.run(&format!("{retry} --yes"), 0).await;
-    assert_contains(&done, &["so a failure may not show", "Done: 1 message. No failure seen."]);
+    assert_contains(&done, &["so a failure may not show", "Done: 1 message. No failure seen in"]);
     assert_lacks(&done, &["stay open", "Confirmed"]);
     let rest = user.json(&format!("{} --yes", suggested_command(&stopped, "rest")), 0).await;
     assert_eq!((&rest["spec"]["canary"], &rest["status"]["progress"]["sent"]), (canary, &json!(1)));

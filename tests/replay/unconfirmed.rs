@@ -128,3 +128,28 @@ async fn messages_lost_with_their_target_are_unconfirmed() {
         until_unconfirmed(&scenario, expected_reason).await;
     }
 }
+
+#[tokio::test]
+async fn reset_after_the_replay_was_deleted_is_noticed() {
+    let scenario = waiting_replay("unconfirmed-orphan").await;
+    scenario.replays().delete("try", &Default::default()).await.expect("the delete is accepted");
+    until("the watch to resume", || scenario.events("WatchResumed"), |notes| !notes.is_empty()).await;
+    reset_past_replayed(&scenario).await;
+    until("the Event", || scenario.events("Unconfirmed"), |notes| !notes.is_empty()).await;
+    scenario.create_replay("again", json!({"selection": {"unconfirmed": true}})).await;
+    assert_eq!(scenario.until_previewed("again").await.messages, MESSAGES);
+}
+
+#[tokio::test]
+async fn copy_in_an_applications_own_topic_may_be_a_return() {
+    let scenario = waiting_replay("unconfirmed-copy").await;
+    // A share consumer that handles its failures itself copies the first message, and then accepts it.
+    let topic = "unconfirmed-copy-errors";
+    scenario.clients.create_topic(topic, 1, json!({})).await;
+    scenario.clients.produce(topic, 1, 1).await;
+    scenario.start_consumer(accept()).await;
+    let (reason, status) = scenario.until_finished("try").await;
+    assert_eq!(reason, "Unconfirmed", "{}", message(&status));
+    assert!(message(&status).contains(topic), "{}", message(&status));
+    assert_eq!(status.progress.and_then(|progress| progress.unconfirmed), Some(1));
+}

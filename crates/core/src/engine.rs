@@ -40,6 +40,7 @@ use self::state::{Ending, Phase};
 use self::steps::ActiveSteps;
 use crate::api::StepVerdict;
 use crate::api::outcome::Reason;
+use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{End, LedgerEntry, Release};
 use crate::time::now;
 use std::collections::{BTreeMap, BTreeSet};
@@ -250,14 +251,17 @@ impl Run {
         let reason = ending.reason;
         let message = ending.message.clone();
         if ending.needs_ledger_entry {
+            let unsettled = self.unsettled();
+            let group = self.phase.steps().map(|steps| &steps.last_sample.group);
             let end = End {
                 uid: self.job.start.uid.clone(),
                 reason: reason.to_string(),
                 message: message.clone(),
                 counts: self.final_counts(),
                 returned: self.account.returned_offsets().clone(),
+                active_epoch: group.filter(|group| !group.empty && !unsettled.is_empty()).map(|group| group.epoch),
+                unsettled,
                 at: now(),
-                ..End::default()
             };
             self.record_with_unconfirmed(vec![LedgerEntry::End(end)]).await?;
             self.job.ownerships.forget_replay(self.job.queue.dead_letter_topic_id, &self.job.start.uid);
@@ -295,7 +299,7 @@ impl Run {
             ("returned", account.returned()),
         ];
         // Only a run that has steps knows about settlement.
-        if let Some(steps) = self.phase.steps().map(ActiveSteps::counts) {
+        if let Some(steps) = self.phase.steps().map(|steps| steps.counts(&self.job)) {
             counts.extend([(settle::post_run::SETTLED, steps.settled), ("expired", steps.expired)]);
         }
         if let Some(outstanding) = self.outstanding()
@@ -405,11 +409,19 @@ impl Run {
             message,
             note: None,
             account: self.account.clone(),
-            step_counts: self.phase.steps().map(ActiveSteps::counts),
+            step_counts: self.phase.steps().map(|steps| steps.counts(&self.job)),
             is_checked: self.job.settling_group.is_some(),
             outstanding: if reason.is_final() { self.outstanding() } else { None },
             is_unconfirmed: false,
         }
+    }
+
+    /// The sent messages that still need a verdict.
+    fn unsettled(&self) -> PartitionSets {
+        if !self.job.start.tracks_settlement {
+            return PartitionSets::new();
+        }
+        self.outstanding().map_or_else(|| self.account.unresolved(), |outstanding| outstanding.unsettled)
     }
 
     fn outstanding(&self) -> Option<Outstanding> {

@@ -5,6 +5,7 @@
 
 pub mod need;
 pub mod readers;
+pub mod returns;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {

@@ -92,6 +92,9 @@ pub struct Start {
     /// Whether the ledger records which of the sent messages have a verdict. Older versions did not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tracks_settlement: bool,
+    /// The UID of the queue. While a queue is being recreated, nothing watches its messages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub queue_uid: Option<String>,
     /// Whether no dead letter of the queue shows where the target's failures go.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_failure_route_unknown: bool,

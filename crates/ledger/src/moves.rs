@@ -93,6 +93,16 @@ impl Move {
         self.dlq_offsets.nth((*self.dlq_order.get(rank as usize)?).into())
     }
 
+    /// Returns the target offset that the dead letter was sent to.
+    pub fn target_of(&self, dlq_offset: i64) -> Option<i64> {
+        let index = self.dlq_offsets.rank_of(dlq_offset)?;
+        if self.dlq_order.is_empty() {
+            return self.target_offsets.nth(index);
+        }
+        let rank = self.dlq_order.iter().position(|other| u64::from(*other) == index)?;
+        self.target_offsets.nth(rank as u64)
+    }
+
     /// Pairs each dead-letter offset with its target offset, in the order of sending.
     pub fn pairs(&self) -> impl Iterator<Item = (i64, i64)> + '_ {
         let mut ascending = self.dlq_offsets.iter();

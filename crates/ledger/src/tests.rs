@@ -1,4 +1,5 @@
 mod archive;
+mod verdicts;
 
 use super::*;
 use proptest::collection::{btree_map, vec};

@@ -7,6 +7,7 @@ mod cancel;
 mod cleanup;
 mod continued;
 mod limits;
+mod orphans;
 mod post_run;
 mod previewing;
 mod runs;
@@ -109,6 +110,7 @@ pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
         _ = work => {}
         _ = controller.follow_all_queues() => {}
         never = controller.forward_spec_changes() => match never {},
+        never = controller.watch_orphans() => match never {},
     }
     controller.runs.join_all().await;
 }

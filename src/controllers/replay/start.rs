@@ -6,6 +6,7 @@ mod job;
 mod scan;
 
 pub use self::error::StartError;
+pub use self::job::watch_job;
 use self::job::{destination, new_job, resumed_job};
 pub use self::scan::{PreviewScan, Purpose};
 use super::reference::{self, ReferencedPreview};

@@ -15,6 +15,7 @@ use crate::{QueueKind, schema};
 use kube::ResourceExt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 const STALLED: &str = "Check that the group's consumers are running. If one is running but receives nothing, restart it, and set share.isolation.level: read_committed in the queue's groupConfig so that it does not stall again. A group that already has this setting may be stuck on aborted records: see docs/reference/replay-states.md";
 const NOT_COMMITTING: &str = "Check the application's log. It may be stuck on a replayed message, which blocks the live traffic of that partition. It may also commit less often than the queue's commitIntervalSeconds says, or only once more records arrive";
@@ -94,7 +95,7 @@ impl Leftovers {
             return Self::default();
         }
         let returned = progress(replay).returned;
-        let returned_as_new = if status::lacks_coordinates(replay) { returned } else { 0 };
+        let returned_as_new = if status::has_returned_as_new(replay) { returned } else { 0 };
         Self {
             unsent: left_over(replay) - returned,
             returned: returned - returned_as_new,
@@ -152,6 +153,7 @@ impl Advice {
         } else if status::is_finished(replay) && replay.spec.action != Action::Preview {
             adviser.unsettled();
             adviser.unconfirmed();
+            adviser.returned_elsewhere();
             adviser.remainder();
         }
         adviser.advice
@@ -183,7 +185,11 @@ impl Adviser<'_> {
         } else if count > 0 {
             self.note(count, &format!("{sent} <has|have> not settled yet. Do not send <it|them> again: Redrive keeps watching <it|them> and updates this status"));
         }
-        if reason(self.replay) == Some(Reason::NoneSettled) && watch.active {
+        if let Some(seconds) = status::longer_step_timeout(self.replay) {
+            if self.left.unsent > 0 {
+                self.note(1, &format!("At that lag, the rest needs a step timeout of {seconds} s"));
+            }
+        } else if reason(self.replay) == Some(Reason::NoneSettled) && watch.active {
             self.note(1, if self.is_share_group() { STALLED } else { NOT_COMMITTING });
         }
         if progress(self.replay).expired > 0 {
@@ -237,6 +243,19 @@ impl Adviser<'_> {
             let command = format!("messages {} --message {offsets} --include-replayed", self.queue);
             self.step(NextStepType::ListSent, "List <it|them>", count, command);
         }
+    }
+
+    /// Says where the messages are open that failed into another topic, or under another group's name.
+    fn returned_elsewhere(&mut self) {
+        let mut notes = BTreeSet::new();
+        for returned in self.replay.status.iter().flat_map(|status| &status.returned) {
+            let Some(topic) = &returned.topic else { continue };
+            notes.insert(match &returned.queue {
+Some(queue) => format!("What failed into {topic} belongs to {} {} now", queue.kind, queue.name),
+None if returned.reopened => format!("What failed into {topic} is back in this queue, because no queue shows the group's dead letters there"),
+None => format!("New dead letters are in {topic}"), });
+        }
+        self.advice.notes.extend(notes);
     }
 
     /// Advises on the unsent and the returned messages.
@@ -307,6 +326,9 @@ impl Adviser<'_> {
             return;
         }
         let mut command = format!("rest {}", self.name);
+        if let Some(seconds) = status::longer_step_timeout(self.replay) {
+            command += &format!(" --step-timeout {seconds}s");
+        }
         if self.left.returned == 0 && tolerance.is_none() {
             return self.step(NextStepType::SendRest, self.when_to_continue(), self.left.unsent, command);
         }
@@ -328,6 +350,7 @@ impl Adviser<'_> {
     fn when_to_continue(&self) -> &'static str {
         match reason(self.replay) {
             _ if self.replay.spec.action == Action::Dismiss => "Dismiss the rest",
+            _ if status::longer_step_timeout(self.replay).is_some() => "Send the rest",
             Some(Reason::DLQGone) => "Once the queue is recreated",
             Some(Reason::Interrupted | Reason::Cancelled | Reason::SettledLate) => "Send the rest",
             Some(Reason::SelectionChanged) => "Preview again",
@@ -340,7 +363,16 @@ impl Adviser<'_> {
         let first = self.replay.status.as_ref().and_then(|status| status.returned.first());
         if let Some(first) = first.filter(|_| self.left.returned > 0) {
             let (partition, offset) = status::returned_dead_letter(self.replay, first);
-            let command = format!("message {} {partition}@{offset}", self.queue);
+            let command = match &first.queue {
+                Some(other) => format!(
+                    "message {}/{} {}@{}",
+                    other.kind.singular(),
+                    other.name,
+                    first.dead_letter_partition,
+                    first.dead_letter_offset
+                ),
+                None => format!("message {} {partition}@{offset}", self.queue),
+            };
             self.step(NextStepType::InspectReturned, "Inspect <it|one>", self.left.returned, command);
         }
     }
@@ -373,7 +405,7 @@ impl Adviser<'_> {
     /// A message that fails on another topic may become another group's dead letter, which this queue cannot select.
     fn returned_here(&self) -> i64 {
         let mut listed = self.replay.status.iter().flat_map(|status| &status.returned);
-        if listed.all(|returned| status::is_in_same_queue(self.replay, returned)) { self.left.returned } else { 0 }
+        if listed.all(|returned| status::is_open_here(self.replay, returned)) { self.left.returned } else { 0 }
     }
 
     /// Nothing links these messages to the replay, so neither `rest` nor `--returned` selects them.

@@ -1,5 +1,6 @@
 //! Reads the status of a DLQReplay, whichever version of the operator wrote it.
 
+use super::SettlementReport;
 use super::{DLQReplay, Preview, Progress, Returned};
 use crate::outcome::{self, Reason};
 use crate::{Condition, conditions};
@@ -38,6 +39,16 @@ pub fn preview(replay: &DLQReplay) -> Option<&Preview> {
     replay.status.as_ref()?.preview.as_ref()
 }
 
+pub fn settlement_report(replay: &DLQReplay) -> Option<&SettlementReport> {
+    replay.status.as_ref()?.settlement.as_ref()
+}
+
+/// Returns the step timeout for the rest, if a step timed out because the group lags.
+pub fn longer_step_timeout(replay: &DLQReplay) -> Option<i32> {
+    let has_timed_out = matches!(reason(replay), Some(Reason::NoneSettled | Reason::Unsettled | Reason::SettledLate));
+    Some(settlement_report(replay)?.lag.filter(|_| has_timed_out)?.step_timeout_seconds)
+}
+
 pub fn progress(replay: &DLQReplay) -> Progress {
     replay.status.as_ref().and_then(|status| status.progress.clone()).unwrap_or_default()
 }
@@ -50,20 +61,29 @@ pub fn lacks_coordinates(replay: &DLQReplay) -> bool {
 
 /// Whether messages have returned that may be new ones now. Without coordinates, nothing links them to the replay.
 pub fn has_returned_as_new(replay: &DLQReplay) -> bool {
-    lacks_coordinates(replay) && progress(replay).returned > 0
+    let is_elsewhere = replay
+        .status
+        .as_ref()
+        .is_some_and(|status| !status.returned.is_empty() && status.returned.iter().all(|entry| entry.topic.is_some()));
+    lacks_coordinates(replay) && progress(replay).returned > 0 && !is_elsewhere
 }
 
-/// Whether the replay closes its messages although it names a target, because they have no source and the group reads it.
+/// Whether the replay closes its messages although it names a target, because its own group settles them. Older operators
+/// closed only those without a source.
 pub fn target_closes_messages(replay: &DLQReplay) -> bool {
-    preview(replay)
-        .is_some_and(|preview| preview.without_coordinates == Some(preview.messages) && preview.settlement.is_some())
+    settlement_report(replay).is_some_and(|report| report.by_own_group)
+        || preview(replay).is_some_and(|preview| {
+            preview.without_coordinates == Some(preview.messages) && preview.settlement.is_some()
+        })
 }
 
-/// Formats the new dead letters in the replay's own queue for `--message`. The status lists only the first ones.
+/// Formats the returned messages in the replay's own queue for `--message`. The status lists only the first ones.
 pub fn returned_addresses(replay: &DLQReplay) -> Vec<String> {
     let entries = replay.status.iter().flat_map(|status| &status.returned);
-    let here = entries.filter(|entry| is_in_same_queue(replay, entry));
-    here.map(|entry| format!("{}@{}", entry.dead_letter_partition, entry.dead_letter_offset)).collect()
+    let here = entries.filter(|entry| is_open_here(replay, entry));
+    here.map(|entry| returned_dead_letter(replay, entry))
+        .map(|(partition, offset)| format!("{partition}@{offset}"))
+        .collect()
 }
 
 /// Returns the partition and offset of a returned message in the replay's own queue. If the message returned to another
@@ -74,6 +94,11 @@ pub fn returned_dead_letter(replay: &DLQReplay, returned: &Returned) -> (i32, i6
     } else {
         (returned.partition, returned.offset)
     }
+}
+
+/// Whether the replay's own queue lists the message as a returned one.
+pub fn is_open_here(replay: &DLQReplay, returned: &Returned) -> bool {
+    returned.reopened || is_in_same_queue(replay, returned)
 }
 
 pub fn is_in_same_queue(replay: &DLQReplay, returned: &Returned) -> bool {

@@ -1,6 +1,8 @@
 //! The status of a DLQReplay.
 
 use super::{super::Condition, super::Time, Cause, PartitionRanges, Preview, schema};
+use super::{DlqRef, SettlementStrength};
+use crate::text::counted;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -115,6 +117,10 @@ pub struct DLQReplayStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub watch: Option<Watch>,
 
+    /// Where the replay looked for failures, and what that proves. Omitted without a settling group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub settlement: Option<SettlementReport>,
+
     /// The later DLQReplay that took over the messages that this one left. The counts in progress do not change with it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
@@ -134,6 +140,85 @@ pub struct DLQReplayStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 16), extend("x-kubernetes-list-type" = "atomic"))]
     pub next_steps: Vec<super::NextStep>,
+}
+
+/// The evidence behind a replay's result.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct SettlementReport {
+    /// Confirmed: every failure would have been seen. NoFailureSeen: one could have gone unnoticed. For a share group, it is omitted
+    /// unless it is NoFailureSeen.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub strength: Option<SettlementStrength>,
+
+    /// The first 10 topics that were watched for failures.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 10), inner(length(max = 249)), extend("x-kubernetes-list-type" = "atomic"))]
+    pub topics: Vec<String>,
+
+    /// Why a failure could have gone unnoticed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1024))]
+    pub blind_spot: Option<String>,
+
+    /// A topic with a new record that may or may not be the failure of a sent message. That message is unconfirmed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 249))]
+    pub ambiguous_topic: Option<String>,
+
+    /// The queue's own group settles the messages, so sending closes them whatever the target.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub by_own_group: bool,
+
+    /// Set if the group was still working through earlier records during the last step.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lag: Option<Lag>,
+}
+
+impl SettlementReport {
+    /// Says what settlement shows, as a clause.
+    pub fn explanation(&self) -> Option<String> {
+        match &self.blind_spot {
+            Some(cause) => Some(format!("{}, but {cause}", self.no_failure_seen())),
+            None => self.strength.map(|strength| strength.explanation().into()),
+        }
+    }
+
+    /// Names the watched topics, as a clause.
+    pub fn no_failure_seen(&self) -> String {
+        if self.topics.is_empty() {
+            "no failure seen".into()
+        } else {
+            format!("no failure seen in {}", self.topics.join(", "))
+        }
+    }
+
+    /// Explains an ambiguous return, as a clause.
+    pub fn ambiguity(&self) -> Option<String> {
+        let topic = self.ambiguous_topic.as_ref()?;
+        Some(format!(
+            "a new record in {topic} may be the failure of a sent message, but does not identify it for certain"
+        ))
+    }
+}
+
+/// How far a working group is from the messages of a step.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct Lag {
+    /// Records that the group has to process first.
+    #[schemars(range(min = 0))]
+    pub records: i64,
+
+    /// A step timeout that covers this lag at the group's speed.
+    #[schemars(range(min = 1, max = 86400))]
+    pub step_timeout_seconds: i32,
+}
+
+impl Lag {
+    pub fn describe(self, group: &str) -> String {
+        format!("group {group} is working, but lags {} behind the sent messages", counted(self.records, "record"))
+    }
 }
 
 /// Tracking of sent messages after a replay has finished.
@@ -156,7 +241,7 @@ pub struct Watch {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub group_was_empty: bool,
 
-    /// The share group's epoch, while it has no members and has passed none of the unsettled messages. After a restart, an
+    /// The group's epoch, while it has no members and has passed none of the unsettled messages. After a restart, an
     /// unchanged epoch shows the operator that no consumer can have received them in the meantime.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
@@ -321,9 +406,22 @@ pub struct Returned {
     #[schemars(range(min = 0))]
     pub dead_letter_offset: i64,
 
-    /// Whether the new dead letter is in this ShareGroupDLQ. False if it belongs to another group or topic.
+    /// Whether the new dead letter is in this queue. False if it belongs to another group or topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub in_same_queue: Option<bool>,
+
+    /// Topic of the new dead letter. Omitted if it is in this queue.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 249))]
+    pub topic: Option<String>,
+
+    /// The other queue of this namespace in which the message is open now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub queue: Option<DlqRef>,
+
+    /// No queue shows the new dead letter, so the message is open here under the one that was replayed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reopened: bool,
 
     /// Why it was dead-lettered again.
     pub cause: Cause,

@@ -3,6 +3,7 @@
 
 use super::canary::PriorProgress;
 use super::settle::checkpoint::{checkpointed_messages, recorded_settlement};
+use super::settle::returns::OpenIn;
 use super::settle::returns::{Returned, SentIndex};
 use super::settle::unconfirmed::UnconfirmedMessages;
 use crate::kafka::TopicPartition;
@@ -64,6 +65,7 @@ impl Account {
         self.dismissed = history.dismissed();
         self.checkpointed = checkpointed_messages(history);
         self.unconfirmed = UnconfirmedMessages::recorded(history);
+        self.returned.add(&self.unconfirmed.reopened);
         if let Some(settled) = recorded_settlement(history) {
             self.returned.add(&settled.returned);
         }
@@ -81,14 +83,24 @@ impl Account {
         self.skipped.add(skipped);
     }
 
-    /// Counts each message once, even if it returns more than once.
-    pub fn add_returned(&mut self, returned: Vec<Returned>) {
+    /// Counts each message once, even if it returns more than once. Returns the new ones that no queue shows.
+    pub fn add_returned(&mut self, mut returned: Vec<Returned>) -> PartitionSets {
+        // Of several dead letters of one failure, one that a queue shows decides.
+        returned.sort_by_key(|message| message.open_in == OpenIn::ReplayedDeadLetter);
+        let mut without_queue = PartitionSets::new();
         for message in returned {
             let (partition, offset) = message.replayed;
-            if self.returned.insert(partition, offset) && self.listed_returns.len() < MAX_LISTED_RETURNS {
+            if !self.returned.insert(partition, offset) {
+                continue;
+            }
+            if message.open_in == OpenIn::ReplayedDeadLetter {
+                without_queue.insert(partition, offset);
+            }
+            if self.listed_returns.len() < MAX_LISTED_RETURNS {
                 self.listed_returns.push(message);
             }
         }
+        without_queue
     }
 
     pub fn returned(&self) -> u64 {
@@ -201,14 +213,20 @@ mod tests {
         let account = restored(PartitionSets::new());
         assert_eq!(account.revised_unconfirmed(&UnconfirmedMessages::default()), None);
         let revised = account.revised_unconfirmed(&UnconfirmedMessages::skipped(sets(4, 6)));
-        assert_eq!(revised, Some(UnconfirmedMessages { expired: sets(0, 4), skipped: sets(4, 6) }));
+        assert_eq!(
+            revised,
+            Some(UnconfirmedMessages { expired: sets(0, 4), skipped: sets(4, 6), ..Default::default() })
+        );
     }
 
     #[test]
     fn returned_message_is_not_unconfirmed() {
         let mut account = restored(sets(3, 5));
         let revised = account.revised_unconfirmed(&UnconfirmedMessages::skipped(sets(4, 6)));
-        assert_eq!(revised, Some(UnconfirmedMessages { expired: sets(0, 3), skipped: sets(5, 6) }));
+        assert_eq!(
+            revised,
+            Some(UnconfirmedMessages { expired: sets(0, 3), skipped: sets(5, 6), ..Default::default() })
+        );
         account.uncertain = sets(4, 7);
         assert_eq!((account.returned(), account.unconfirmed_count()), (2, 5));
     }

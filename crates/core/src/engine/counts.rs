@@ -1,6 +1,7 @@
 //! The message counts that a run reports.
 
 use super::canary::Step;
+use crate::api::SettlementReport;
 use crate::kafka::offset_set::PartitionSets;
 
 /// The settlement counts and steps shown in the status.
@@ -12,6 +13,7 @@ pub struct StepCounts {
     pub skipped: u64,
     pub step: Option<Step>,
     pub steps: Vec<Step>,
+    pub report: Option<SettlementReport>,
 }
 
 /// The sent messages that have neither settled nor returned, identified by their dead-letter offsets.

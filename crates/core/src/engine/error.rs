@@ -151,7 +151,7 @@ impl WatchError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Admin(error) => error.kind(),
-            Self::DeadLettersUnreadable(error) => error.kind(),
+            Self::DeadLettersUnreadable(error) | Self::SentRecordsUnreadable(error) => error.kind(),
             Self::OffsetsUnavailable { broker_error, .. } => offset_error_kind(broker_error),
             Self::DescribeDenied { .. } => ErrorKind::Denied,
             Self::TopicLost { .. } | Self::DeadLettersMissed { .. } => ErrorKind::Terminal,

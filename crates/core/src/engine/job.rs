@@ -68,16 +68,11 @@ pub struct Job {
 }
 
 impl Job {
-    /// The group and the dead-letter topic that the messages come from.
-    pub(super) fn group_and_topic_id(&self) -> (&str, TopicId) {
-        (&self.group, self.queue.dead_letter_topic_id)
-    }
-
     pub(super) fn settling_kind(&self) -> Option<SettlingKind> {
         self.settling_group.as_ref().map(|group| group.kind)
     }
 
-    /// The rule for an application's commits, if the queue's own group settles the messages and is not a share group.
+    /// The rule for an application's commits, if a consumer group settles the messages of its queue.
     pub(super) fn commit_rule(&self) -> Option<&CommitRule> {
         self.settling_group.as_ref()?.commit_rule.as_deref()
     }

@@ -10,9 +10,8 @@ use super::send::unsendable::format_offsets;
 use super::settle::offsets::Cause;
 use crate::api::outcome::Reason;
 use crate::api::text::{counted, pluralize};
-use crate::api::{SettlementStrength, Tolerance};
+use crate::api::{SettlementReport, Tolerance};
 use crate::ledger::{Claim, Start};
-use crate::queue::settlement::CommitRule;
 
 /// What a replay is judged by.
 #[derive(Clone, Copy)]
@@ -20,14 +19,12 @@ pub struct Criteria<'a> {
     /// The group that has to settle the messages.
     pub group: &'a str,
     pub max_returned: Tolerance,
-    /// Set if that group belongs to an application that writes its own dead letters.
-    pub strength: Option<SettlementStrength>,
+    pub report: Option<&'a SettlementReport>,
 }
 
 impl<'a> Criteria<'a> {
-    pub fn of(job: &'a Job) -> Self {
-        let strength = job.commit_rule().map(CommitRule::strength);
-        Self { group: &job.start.settling_group, max_returned: job.policy.max_returned, strength }
+    pub fn of(job: &'a Job, report: Option<&'a SettlementReport>) -> Self {
+        Self { group: &job.start.settling_group, max_returned: job.policy.max_returned, report }
     }
 }
 
@@ -82,18 +79,22 @@ impl<'a> Tally<'a> {
 }
 
 pub fn explain(verdict: &Verdict, criteria: Criteria<'_>, account: &Account, counts: &StepCounts) -> (Reason, String) {
-    let Criteria { group, max_returned, strength } = criteria;
+    let Criteria { group, max_returned, report } = criteria;
     let tally = Tally::new(account);
     let Tally { sent, selected, .. } = tally;
     let unsent = tally.unsent_clauses();
+    if let (Verdict::NoneSettled | Verdict::Unsettled(_), Some(lag)) = (verdict, report.and_then(|report| report.lag)) {
+        let reason = if *verdict == Verdict::NoneSettled { Reason::NoneSettled } else { Reason::Unsettled };
+        return (reason, format!("the step timed out: {} ({sent} sent in total{unsent})", lag.describe(group)));
+    }
     match verdict {
         // A new owner sees these messages behind the group's offsets, but an earlier one knew better.
         Verdict::AllSettled | Verdict::WithinTolerance if !account.unconfirmed.is_empty() => {
-            (Reason::Unconfirmed, unconfirmed(&tally, group, account.unconfirmed.all().count(), None))
+            (Reason::Unconfirmed, unconfirmed(&tally, criteria, account.unconfirmed.all().count(), None))
         }
-        Verdict::AllSettled => with_strength(all_settled(&tally), strength),
-        Verdict::WithinTolerance => with_strength(within_tolerance(&tally, max_returned), strength),
-        Verdict::Unconfirmed => (Reason::Unconfirmed, unconfirmed(&tally, group, counts.skipped, None)),
+        Verdict::AllSettled => with_strength(all_settled(&tally), report),
+        Verdict::WithinTolerance => with_strength(within_tolerance(&tally, max_returned), report),
+        Verdict::Unconfirmed => (Reason::Unconfirmed, unconfirmed(&tally, criteria, counts.skipped, None)),
         Verdict::SentWithoutCheck => sent_without_check(&tally),
         Verdict::Returned => (Reason::MessagesReturned, returned(&tally, max_returned)),
         Verdict::NoneSettled => (
@@ -140,7 +141,7 @@ pub fn revise(
         let doubt = outstanding.doubt.as_deref();
         // The message of `Unsettled` already explains the doubt.
         let is_explained = reason == Unsettled && doubt.is_some();
-        return (!is_explained).then(|| (Unconfirmed, unconfirmed(&tally, criteria.group, skipped, doubt)));
+        return (!is_explained).then(|| (Unconfirmed, unconfirmed(&tally, criteria, skipped, doubt)));
     } else if outstanding.unsettled.count() > 0 {
         // The messages that were thought to be lost have returned, so the reason no longer holds.
         if !matches!(reason, Expired | Unconfirmed) {
@@ -157,9 +158,9 @@ pub fn revise(
     Some(explain(&verdict, criteria, account, &counts))
 }
 
-fn with_strength((reason, message): (Reason, String), strength: Option<SettlementStrength>) -> (Reason, String) {
-    match strength {
-        Some(strength) if reason != Reason::Failed => (reason, format!("{message}; {}", strength.explanation())),
+fn with_strength((reason, message): (Reason, String), report: Option<&SettlementReport>) -> (Reason, String) {
+    match report.and_then(SettlementReport::explanation) {
+        Some(explanation) if reason != Reason::Failed => (reason, format!("{message}; {explanation}")),
         _ => (reason, message),
     }
 }
@@ -170,8 +171,10 @@ fn settled_late(tally: &Tally<'_>) -> String {
     format!("the replay stopped at a timeout, and {all_have} {result} since{}", tally.unsent_clauses())
 }
 
-fn unconfirmed(tally: &Tally<'_>, group: &str, messages: u64, doubt: Option<&str>) -> String {
-    let cause = match doubt {
+fn unconfirmed(tally: &Tally<'_>, criteria: Criteria<'_>, messages: u64, doubt: Option<&str>) -> String {
+    let group = criteria.group;
+    let ambiguity = criteria.report.and_then(SettlementReport::ambiguity);
+    let cause = match doubt.or(ambiguity.as_deref()) {
         Some(doubt) => doubt.to_owned(),
         None => {
             let them = pluralize(messages, "<it|them>");
@@ -227,8 +230,7 @@ fn sent_without_check(tally: &Tally<'_>) -> (Reason, String) {
 
 fn returned(tally: &Tally<'_>, max_returned: Tolerance) -> String {
     let account = tally.account;
-    let first =
-        account.listed_returns.first().map(|first| &first.dead_letter.message).filter(|error| !error.is_empty());
+    let first = account.listed_returns.first().map(|first| &first.message).filter(|error| !error.is_empty());
     let first = first.map(|error| format!(" ({error})")).unwrap_or_default();
     let returned = account.returned();
     let sent = counted(tally.sent, "sent message");
@@ -313,7 +315,7 @@ mod tests {
     use crate::kafka::offset_set::PartitionSets;
     use crate::ledger::{Intent, ReplayHistory, Settled};
 
-    const STRICT: Criteria<'_> = Criteria { group: "orders", max_returned: Tolerance::Count(0), strength: None };
+    const STRICT: Criteria<'_> = Criteria { group: "orders", max_returned: Tolerance::Count(0), report: None };
 
     fn sets(from: i64, until: i64) -> PartitionSets {
         PartitionSets::from([(0, (from..until).collect())])

@@ -4,6 +4,7 @@
 
 pub(super) mod checkpoint;
 pub mod hold;
+pub(super) mod lag;
 pub(super) mod loss_detection;
 pub mod marker_wait;
 pub mod offsets;

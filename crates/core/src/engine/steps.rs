@@ -14,6 +14,7 @@ use super::send::editing::BatchEditor;
 use super::send::rate::RateLimiter;
 use super::send::unsendable::Unsendable;
 use super::settle::hold::GracePeriod;
+use super::settle::lag::LagMeter;
 use super::settle::loss_detection::LossDetector;
 use super::settle::marker_wait::MarkerWait;
 use super::settle::offsets::{Cause, Sample, Settlement, WatchedMessages};
@@ -22,6 +23,7 @@ use super::settle::targets::sample;
 use super::settle::unconfirmed::{UnconfirmedMessages, idle_epoch};
 use super::{Job, RunError};
 use crate::api::StepVerdict;
+use crate::api::{Lag, SettlementReport};
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{Invalidation, Move, ReplayHistory, Settled};
@@ -62,6 +64,9 @@ pub(super) struct ActiveSteps {
     /// The offsets from the previous poll.
     pub last_sample: Sample,
     pub returns: ReturnWatcher,
+    /// The dead letters whose messages returned where no queue shows them.
+    pub reopened: PartitionSets,
+    pub lag_meter: LagMeter,
     pub builder: BatchBuilder,
     /// For each target partition, a lower bound on the offset of any message that is still to be sent.
     pub target_ends: BTreeMap<TopicPartition, i64>,
@@ -102,7 +107,9 @@ impl ActiveSteps {
                 if !baseline.group.dead_letter_topic.is_empty() {
                     topics.insert(baseline.group.dead_letter_topic.clone());
                 }
-                ReturnWatcher::start(&job.queue.admin, &settling_group.group, &topics).await?
+                let mut returns = ReturnWatcher::start(&job.queue.admin, &settling_group.group, &topics).await?;
+                returns.start_others(job).await?;
+                returns
             }
             None => ReturnWatcher::from_starts(&job.group, Vec::new()),
         };
@@ -124,6 +131,8 @@ impl ActiveSteps {
             earlier_settlement: Settlement::default(),
             last_sample,
             returns,
+            reopened: PartitionSets::new(),
+            lag_meter: LagMeter::default(),
             builder,
             target_ends: BTreeMap::new(),
             intended: 0,
@@ -183,11 +192,27 @@ impl ActiveSteps {
         self.settlement.settled + self.earlier_settlement.settled
     }
 
-    pub fn counts(&self) -> StepCounts {
+    /// Set if the group has yet to reach the step, but is on its way.
+    pub fn lag(&self, job: &Job) -> Option<Lag> {
+        let interval = job.commit_rule().map_or(0, |rule| i64::from(rule.interval_seconds) * 1000);
+        let recently = (job.policy.step_timeout / 2).max(interval + interval / 4);
+        let is_only_cause = !self.last_sample.group.empty && !self.settlement.cause.invalidates_offsets();
+        self.lag_meter.lag(recently).filter(|_| is_only_cause)
+    }
+
+    pub fn counts(&self, job: &Job) -> StepCounts {
         let settled = self.settled();
         let expired = self.settlement.expired + self.earlier_settlement.expired;
         let skipped = self.settlement.skipped + self.earlier_settlement.skipped;
-        StepCounts { settled, expired, skipped, step: self.canary.step().cloned(), steps: self.finished_steps.clone() }
+        let report = self.returns.report(job).map(|report| SettlementReport { lag: self.lag(job), ..report });
+        StepCounts {
+            settled,
+            expired,
+            skipped,
+            report,
+            step: self.canary.step().cloned(),
+            steps: self.finished_steps.clone(),
+        }
     }
 
     /// Returns `None` if the ledger lists sent messages that these steps never watched.
@@ -215,7 +240,11 @@ impl ActiveSteps {
     /// The messages that can no longer be confirmed. While the replay runs, a later poll may dispel a doubt that is not a
     /// permanent invalidation. Once it ends, every doubt is permanent.
     pub fn unconfirmed(&self, index: &SentIndex, is_ending: bool) -> UnconfirmedMessages {
-        let mut found = UnconfirmedMessages::default();
+        let mut found = UnconfirmedMessages {
+            ambiguous: self.returns.ambiguous().clone(),
+            reopened: self.reopened.clone(),
+            ..UnconfirmedMessages::default()
+        };
         for (watched, settlement) in [(&self.watched, &self.settlement), (&self.earlier, &self.earlier_settlement)] {
             let is_in_doubt = watched.invalidation().is_some() || (is_ending && settlement.cause.invalidates_offsets());
             found.add(&UnconfirmedMessages::find(watched, is_in_doubt, &self.last_sample, index));

@@ -4,6 +4,7 @@ mod describe;
 mod edit;
 mod input;
 pub mod problems;
+pub mod returns;
 mod summary;
 mod targets;
 #[cfg(test)]
@@ -85,7 +86,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Resu
         criteria: Some(criteria),
         selection_version: Some(api::SELECTION_VERSION),
         format: observed.format.name(),
-        settlement: application.map(|application| application.rule.strength()),
+        settlement: application.map(|application| returns::strength(request.spec, observed, application)),
         without_coordinates: Some(signed(observed.scan.without_source.count())).filter(|count| *count > 0),
         destination: describe::destination(&targets),
         messages: signed(observed.scan.messages),

@@ -9,6 +9,7 @@ mod mapped;
 pub use self::exception::Exception;
 use self::mapped::MappedFormat;
 use crate::api::{ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, DeadLetterTime};
+use crate::evidence::Answer;
 use crate::kafka::Coordinates;
 use crate::kafka::Isolation;
 use crate::kafka::record::{Headers, Record};
@@ -73,6 +74,29 @@ impl Format {
         offset.is_some_and(|offset| {
             record.headers.iter().filter(|header| header.key == offset.header.as_bytes()).count() > 1
         })
+    }
+
+    /// Whether the record names `group` as the one that failed.
+    pub fn names_owner(&self, record: &Record, group: &str) -> Answer {
+        match &self.0 {
+            Some(mapped) => mapped.names_owner(record, group),
+            None => match record.header(broker::GROUP) {
+                Some(name) if name == group.as_bytes() => Answer::Yes,
+                Some(_) => Answer::No,
+                None => Answer::Unknown,
+            },
+        }
+    }
+
+    /// Returns the fidelity of the copy, if that may be all that links a dead letter to the record that failed.
+    pub fn identifying_copy(&self) -> Option<CopyFidelity> {
+        let mapping = &self.0.as_ref()?.mapping;
+        mapping.offset.is_none().then_some(mapping.copy)
+    }
+
+    /// Whether the failure of a replayed record can always be told from any other.
+    pub fn are_returns_recognizable(&self) -> bool {
+        self.identifying_copy() != Some(CopyFidelity::Reserialized)
     }
 
     /// Whether the writer of the dead letter added this header.

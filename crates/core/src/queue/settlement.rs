@@ -1,6 +1,6 @@
 //! What shows that a queue's group is done with a record.
 
-use crate::api::{CommitOrder, ConsumerGroupDLQSpec, RetryTopic, SettlementStrength};
+use crate::api::{CommitOrder, ConsumerGroupDLQSpec, RetryTopic};
 use crate::api::{DeadLetterFormat, SourceStatus};
 use crate::kafka::admin::{Admin, AdminError, TopicLookup};
 use crate::kafka::share_groups::{ShareOffset, ShareOffsets};
@@ -74,13 +74,6 @@ impl SettlementRule {
 }
 
 impl CommitRule {
-    pub fn strength(&self) -> SettlementStrength {
-        match self.order {
-            CommitOrder::AfterDeadLetter | CommitOrder::Chained => SettlementStrength::Confirmed,
-            CommitOrder::Unordered => SettlementStrength::NoFailureSeen,
-        }
-    }
-
     /// Returns the topics that a message of the `targets` passes through before it is dead-lettered. Unless they are declared,
     /// they are found by their names.
     pub async fn retry_topics(

@@ -37,8 +37,11 @@ impl Cluster {
         // A new value belongs to the old dead letter. If its message has returned, the new dead letter holds that value.
         let has_returned = status::progress(earlier).returned > 0;
         let edit = earlier.spec.edit.clone().filter(|edit| edit.sealed_value.is_none() || !has_returned);
+        let mut canary = earlier.spec.canary.clone();
+        canary.step_timeout_seconds = status::longer_step_timeout(earlier).unwrap_or(canary.step_timeout_seconds);
         Ok(is_bounded.then(|| DLQReplaySpec {
             edit,
+            canary,
             selection: Some(selection),
             target: previewed.target,
             action: Action::Preview,

@@ -89,9 +89,12 @@ pub fn is_blocked(preview: &Preview) -> bool {
     preview.problems.iter().any(|problem| problem.blocking)
 }
 
-/// Returns what it means that a message has settled, if the group of a ConsumerGroupDLQ settles it.
+/// Returns what it means that a message has settled, unless a share group's acknowledgments prove it.
 pub fn settlement(replay: &DLQReplay) -> Option<SettlementStrength> {
-    preview(replay)?.settlement
+    match settlement_report(replay) {
+        Some(report) => report.strength,
+        None => preview(replay)?.settlement,
+    }
 }
 
 /// Returns the finished steps that the status still lists, followed by the current step.

@@ -50,7 +50,7 @@ pub struct OtherOpen {
     /// Whether the fragment sends this panel.
     is_in_fragment: bool,
     headline: String,
-    note: &'static str,
+    note: String,
     /// The label and URL of each part of the count that needs a decision.
     parts: Vec<(String, String)>,
     link_label: String,
@@ -170,7 +170,7 @@ impl OtherOpen {
         Self {
             is_in_fragment: false,
             headline,
-            note,
+            note: note.into(),
             parts: Vec::new(),
             link_label: format!("Show {}", queue.label()),
             link,
@@ -186,7 +186,7 @@ impl OtherOpen {
             open::others(others)
         };
         let note = if others > 0 { "Nothing on this page sends or dismisses them." } else { "" };
-        panel.note = open::freshness_note(open.freshness).unwrap_or(note);
+        panel.note = open::caveat(open).unwrap_or_else(|| note.into());
         if open.unconfirmed > left.unconfirmed {
             let link = Params::default().with("unconfirmed", "on").url(&panel.link);
             panel.parts.push((format!("{} unconfirmed", text::number(open.unconfirmed - left.unconfirmed)), link));

@@ -2,6 +2,7 @@
 
 use super::view::{self, Tone};
 use crate::api::status;
+use crate::views::settlement;
 use crate::views::summary;
 use crate::views::text::{duration, number};
 use jiff::Timestamp;
@@ -58,7 +59,7 @@ impl Headline {
             _ if !status::is_observed(replay) => plain("Waiting for the operator.", ""),
             (Some(Reason::Previewing), _) => plain("Nothing is sent yet.", ""),
             (Some(Reason::Suspended), _) => plain("Paused.", "Nothing more is sent until the replay is resumed."),
-            (Some(Reason::AllSettled), _) if is_unproven => plain("Done.", "No failure seen."),
+            (Some(Reason::AllSettled), _) if is_unproven => plain("Done.", &settlement::no_failure_seen(replay)),
             (Some(Reason::AllSettled), _) => plain("Done.", "No messages returned."),
             (Some(Reason::WithinTolerance), _) => {
                 let returned = view::messages(progress.returned);
@@ -116,7 +117,8 @@ impl Headline {
 }
 
 fn unconfirmed_cause(replay: &DLQReplay) -> String {
-    match replay.status.as_ref().and_then(|status| status.watch.as_ref()?.doubt.as_ref()) {
+    let ambiguity = status::settlement_report(replay).and_then(|report| report.ambiguity());
+    match replay.status.as_ref().and_then(|status| status.watch.as_ref()?.doubt.as_ref()).or(ambiguity.as_ref()) {
         Some(doubt) => format!("{}.", view::sentence(doubt.trim_end_matches('.'))),
         None => "Nothing shows that a consumer received them, as after an offset reset or a recreated topic.".into(),
     }

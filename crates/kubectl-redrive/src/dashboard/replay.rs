@@ -32,7 +32,7 @@ struct ReplayPage<'a> {
     /// Whether the message explains a problem, and so comes first.
     is_message_urgent: bool,
     /// What it means that messages have settled in a consumer group.
-    strength: Option<&'static str>,
+    strength: Option<String>,
     returned: Option<Returned>,
     ending: Option<Ending>,
     counts: Vec<(Tone, &'static str, String)>,
@@ -94,9 +94,7 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
             && !spec.suspend
             && Tone::for_reason(status::reason(replay)) == Tone::Attention,
         headline,
-        strength: status::settlement(replay)
-            .filter(|_| status::progress(replay).settled > 0)
-            .map(settlement::in_result),
+        strength: settlement::in_result(replay),
         returned: returned(replay, &context.queue_path_of(replay), read_denial.is_none()),
         ending,
         counts: progress::counts(replay),

@@ -69,9 +69,8 @@ pub fn add(page: &mut Page, cluster: &Cluster, aftermath: &Aftermath) {
         preview::add_problem(page, cluster, &ProblemView::new(problem));
     }
     add_returned(page, replay);
-    if let Some(strength) = status::settlement(replay).filter(|_| status::progress(replay).settled > 0 && !has_strength)
-    {
-        page.text(settlement::in_result(strength));
+    if let Some(strength) = settlement::in_result(replay).filter(|_| !has_strength) {
+        page.text(strength);
     }
     let later = successor(replay, &aftermath.replays);
     if let Some(later) = later {
@@ -92,7 +91,10 @@ pub fn add(page: &mut Page, cluster: &Cluster, aftermath: &Aftermath) {
 
 fn add_still_open(page: &mut Page, replay: &DLQReplay) {
     let Some(topic) = status::target_topic(replay) else { return };
-    if status::progress(replay).sent == 0 || status::target_closes_messages(replay) {
+    if status::progress(replay).sent == 0
+        || status::progress(replay).returned > 0
+        || status::target_closes_messages(replay)
+    {
         return;
     }
     page.text(if status::lacks_coordinates(replay) {
@@ -114,7 +116,8 @@ fn headline(replay: &DLQReplay) -> Option<(Tone, String)> {
     Some(match status::reason(replay) {
         Some(Reason::AllSettled) if is_certain && progress.settled == progress.selected => {
             let is_unproven = status::settlement(replay) == Some(SettlementStrength::NoFailureSeen);
-            (Tone::Good, format!("Done: {sent}. {}", if is_unproven { "No failure seen." } else { "None returned." }))
+            let result = if is_unproven { settlement::no_failure_seen(replay) } else { "None returned.".into() };
+            (Tone::Good, format!("Done: {sent}. {result}"))
         }
         Some(Reason::WithinTolerance) if replay.auto_replay_run().is_some() => {
             (Tone::Good, format!("Done: {} of {sent} returned.{}", number(progress.returned), details(&progress)))
@@ -169,7 +172,12 @@ fn add_returned(page: &mut Page, replay: &DLQReplay) {
     for returned in &listed {
         let (partition, offset) = status::returned_dead_letter(replay, returned);
         // A status does not have the exception.
-        let cause = if replay.spec.dlq_ref.kind.is_default() { text::cause(returned.cause) } else { "" };
+        let cause =
+            if replay.spec.dlq_ref.kind.is_default() && (returned.topic.is_none() || !returned.message.is_empty()) {
+                text::cause(returned.cause)
+            } else {
+                ""
+            };
         page.text(format!("  {partition}@{offset}   {cause}").trim_end());
     }
     if let more @ 1.. = status::progress(replay).returned - listed.len() as i64 {

@@ -40,7 +40,7 @@ pub fn cause(message: &Message, kind: QueueKind) -> &'static str {
             "The group's offsets passed the replayed record, but nothing shows that a consumer received it."
         }
         Some(UnconfirmedCause::Ambiguous) => {
-            "This may be the same message as another dead letter. A recreated source topic or retention has removed the evidence."
+            "This may be the same message as another dead letter. That one does not identify its message, or a recreated source topic or retention has removed the evidence."
         }
     }
 }

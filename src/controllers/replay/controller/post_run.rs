@@ -1,6 +1,7 @@
 //! Polls a finished replay while some of its messages can still settle or return.
 
 use super::cleanup::ttl_remaining;
+use super::orphans::was_recreated;
 use super::{Controller, ReconcileError};
 use crate::api::outcome::Reason;
 use crate::api::replay_status;
@@ -15,8 +16,9 @@ use kube::ResourceExt;
 use kube::runtime::controller::Action;
 use parking_lot::Mutex;
 use redrive_core::engine::requests;
+use redrive_core::engine::settle::post_run::{Checkpoint, Gap};
 use redrive_core::engine::settle::post_run::{PostRunError, PostRunWatch};
-use redrive_core::engine::settle::sampler::WatchError;
+
 use std::collections::HashMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -92,7 +94,7 @@ impl Controller {
         let mut watcher = self.post_run_watches.0.lock().remove(&uid).and_then(|state| state.watcher);
         let mut status = object.status.clone().unwrap_or_default();
         let result = self.poll_watch(object, dlq, &mut watcher, &mut status).boxed().await;
-        let interval = poll_interval(&status, started.elapsed());
+        let interval = poll_interval(watch::completion_millis(&status), started.elapsed());
         let state = WatchState { name: start::qualified_name(object), next_poll: Instant::now() + interval, watcher };
         self.post_run_watches.0.lock().insert(uid, state);
         let (reason, message) = match result {
@@ -111,19 +113,18 @@ impl Controller {
         watcher: &mut Option<PostRunWatch>,
         status: &mut DLQReplayStatus,
     ) -> Result<(Reason, String), PollError> {
-        let dlq = dlq.ok_or(PollError::NoConnection)?;
+        let Some(dlq) = dlq else {
+            // Its last sample says nothing about the time without a queue.
+            *watcher = None;
+            return Err(PollError::NoConnection);
+        };
         let watcher = match watcher {
             Some(watcher) => watcher,
             None => watcher.insert(self.begin_watch(object, dlq, status).boxed().await?),
         };
         watcher.reconnect(requests::verified_connection(dlq));
         let (stop_reason, stop_message) = watch::stop_outcome(status);
-        let poll_result = match watcher.poll(stop_reason, requests::dlq_state(Some(dlq))).await {
-            Err(PostRunError::Watch(error @ (WatchError::TopicLost { .. } | WatchError::DeadLettersMissed { .. }))) => {
-                watcher.give_up(stop_reason, error.to_string()).await?
-            }
-            polled => polled?,
-        };
+        let poll_result = watcher.poll(stop_reason, requests::dlq_state(Some(dlq))).await?;
         watch::apply_poll(status, &poll_result);
         Ok(poll_result.revised.unwrap_or((stop_reason, stop_message)))
     }
@@ -146,7 +147,8 @@ impl Controller {
         }
         let history = job.queue.history().await.map_err(StartError::from)?;
         let replay = history.replay(&job.start.uid).ok_or(PollError::LedgerEntryMissing)?;
-        Ok(PostRunWatch::new(job, &replay, watch::checkpoint(status)))
+        let gap = if was_recreated(dlq, &job.start) { Gap::QueueRecreated } else { Gap::None };
+        Ok(PostRunWatch::new(job, &replay, Checkpoint { gap, ..watch::checkpoint(status) }))
     }
 
     async fn write_watch_status(
@@ -176,8 +178,8 @@ fn unconfirmed(status: &DLQReplayStatus) -> i64 {
     status.progress.as_ref().and_then(|progress| progress.unconfirmed).unwrap_or(0)
 }
 
-fn poll_interval(status: &DLQReplayStatus, poll_duration: Duration) -> Duration {
-    let is_recent = redrive_core::time::now() - watch::completion_millis(status) < EARLY_PERIOD_MILLIS;
+pub(super) fn poll_interval(ended_at: i64, poll_duration: Duration) -> Duration {
+    let is_recent = redrive_core::time::now() - ended_at < EARLY_PERIOD_MILLIS;
     let min_interval = if is_recent { EARLY_POLL_INTERVAL } else { LATE_POLL_INTERVAL };
     (poll_duration * POLL_INTERVAL_FACTOR).clamp(min_interval, MAX_POLL_INTERVAL)
 }

@@ -140,6 +140,11 @@ impl Runs {
         object.uid().is_some_and(|uid| self.entries.lock().get(&uid).is_some_and(|entry| entry.running.is_some()))
     }
 
+    /// Whether a replay holds its slot, which it does for a moment after its object is deleted.
+    pub fn holds_slot(&self, uid: &str) -> bool {
+        self.entries.lock().contains_key(uid)
+    }
+
     /// Returns the name of the replay that is sending or dismissing the topic's dead letters.
     pub fn running_on(&self, cluster: &str, topic: &str) -> Option<String> {
         let claim = Claim::DeadLetterTopic { cluster: cluster.into(), topic: topic.into() };

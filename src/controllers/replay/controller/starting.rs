@@ -80,13 +80,16 @@ impl Controller {
         dlq: &dyn QueueResource,
         queue: &Queue,
         slot: Slot,
-        job: engine::Job,
+        mut job: engine::Job,
         referenced: ReferencedPreview,
     ) -> Result<Action, ReconcileError> {
         let mut status = object.status.clone().unwrap_or_default();
         if referenced.name.is_some() {
             // The status shows the quoted preview, because that is what runs.
             status.preview = Some(Preview { quotes: referenced.name, ..referenced.preview });
+        }
+        if !job.is_started {
+            job.start.queue_uid = dlq.object_meta().uid.clone();
         }
         let since = crate::api::Time(report::whole_second(Timestamp::now()));
         status.owner = Some(crate::api::Owner { identity: self.context.leadership.identity().into(), since });

@@ -2,6 +2,7 @@
 
 use super::edit;
 use super::error::StartError;
+use crate::api::DlqRef;
 use crate::api::outcome::Reason;
 use crate::api::{Action, DLQReplay, DLQReplaySpec, OnInterruption, OnUnsendable, Partitioning};
 use crate::controllers::context::Context;
@@ -66,6 +67,8 @@ pub async fn new_job(
             is_elsewhere: target.is_some_and(|target| !observed.is_source(&target)),
             ..start.destination
         },
+        tracks_settlement: settling_group.is_some(),
+        is_failure_route_unknown: !plan::returns::is_route_known(spec, observed),
         settling_group: settling_group.unwrap_or_default(),
         ..start
     };
@@ -106,6 +109,20 @@ pub async fn resumed_job(
     tracing::info!(replay = %object.name_any(), "found the replay in the ledger; an earlier owner started it");
     let inputs = resumed_inputs(queue, object, &start, queue_handle.lineage().await?).await?;
     Ok(Some(job(context, queue, spec, queue_handle, start, &history, inputs)))
+}
+
+/// Builds a job from the ledger alone. It serves only to watch what was sent, because the spec is gone.
+pub async fn watch_job(
+    context: &Context,
+    queue: &Queue,
+    handle: QueueHandle,
+    dlq_ref: DlqRef,
+    start: Start,
+    history: &History,
+) -> Result<Job, StartError> {
+    let object = DLQReplay::new(&start.name, DLQReplaySpec::preview_of(dlq_ref));
+    let inputs = resumed_inputs(queue, &object, &start, Arc::default()).await?;
+    Ok(job(context, queue, &object.spec, handle, start, history, inputs))
 }
 
 /// Finds the dead-letter topic on which the replay started. The current one is tried first, as its history is needed anyway.
@@ -211,7 +228,8 @@ fn job(
         group: queue.group.clone(),
         settling_group: inputs.settling_group,
         route,
-        policy: inputs.policy,
+        // Nobody watches an automatic run, so it sends nothing while any of its messages is unsettled.
+        policy: Policy { needs_whole_step: inputs.policy.needs_whole_step || start.automatic, ..inputs.policy },
         consumer_wait: ConsumerWait::from_spec(&spec.canary),
         lineage: inputs.lineage,
         start,

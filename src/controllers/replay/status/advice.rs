@@ -96,7 +96,10 @@ fn without_plugin(replay: &DLQReplay, step: &NextStep) -> Option<String> {
             ", or kubectl patch dlqreplay {name} -n {namespace} {FIELD_MANAGER_FLAG} --type merge -p \"spec: {{suspend: false}}\""
         ),
         NextStepType::SendRest if is_in_ledger => {
-            format!(", or create a DLQReplay with the same {same} and selection.remainderOf set to {name}")
+            let timeout = replay_status::longer_step_timeout(replay)
+                .map(|seconds| format!(", and canary.stepTimeoutSeconds set to {seconds}"))
+                .unwrap_or_default();
+            format!(", or create a DLQReplay with the same {same} and selection.remainderOf set to {name}{timeout}")
         }
         NextStepType::SendRest => {
             ", or create a new DLQReplay, because the spec of this one can no longer change".into()

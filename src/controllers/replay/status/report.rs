@@ -6,6 +6,7 @@ use crate::kafka::offset_set::PartitionSets;
 use jiff::Timestamp;
 use redrive_core::engine::accounting::Account;
 use redrive_core::engine::canary::Step;
+use redrive_core::engine::settle::returns::OpenIn;
 use redrive_core::engine::settle::returns::Returned;
 use redrive_core::engine::{Outstanding, Snapshot, StepCounts};
 use redrive_core::scan::select;
@@ -81,6 +82,7 @@ pub fn with_snapshot(
     status.progress = Some(progress(account, step_counts.as_ref(), &previous));
     if let Some(step_counts) = step_counts {
         status.step = step_counts.step.as_ref().map(step);
+        status.settlement = step_counts.report.clone();
         status.steps = steps(std::mem::take(&mut status.steps), step_counts);
     }
     fill_lists(&mut status, account, &Outstanding::default());
@@ -95,9 +97,10 @@ pub fn with_snapshot(
 pub fn fill_lists(status: &mut DLQReplayStatus, account: &Account, outstanding: &Outstanding) {
     // The ledger's checkpoint has only the offsets of earlier returns, so their details come from the previous status.
     let mut returns = std::mem::take(&mut status.returned);
-    for entry in account.listed_returns.iter().map(returned) {
-        if !returns.iter().any(|listed| (listed.partition, listed.offset) == (entry.partition, entry.offset)) {
-            returns.push(entry);
+    for entry in account.listed_returns.iter().map(|message| returned(message, account)) {
+        match returns.iter_mut().find(|listed| (listed.partition, listed.offset) == (entry.partition, entry.offset)) {
+            Some(listed) => listed.reopened |= entry.reopened,
+            None => returns.push(entry),
         }
     }
     status.sent.clear();
@@ -181,16 +184,19 @@ fn step(step: &Step) -> api::Step {
     }
 }
 
-fn returned(returned: &Returned) -> api::Returned {
+fn returned(returned: &Returned, account: &Account) -> api::Returned {
     api::Returned {
         partition: returned.replayed.0,
         offset: returned.replayed.1,
-        dead_letter_partition: returned.dead_letter.partition,
-        dead_letter_offset: returned.dead_letter.offset,
-        in_same_queue: Some(returned.is_in_same_queue),
-        cause: select::cause(returned.dead_letter.cause),
-        message: api::clip(&returned.dead_letter.message, api::MAX_QUOTED_CHARS),
-        deliveries: returned.dead_letter.deliveries,
+        dead_letter_partition: returned.at.partition,
+        dead_letter_offset: returned.at.offset,
+        in_same_queue: Some(returned.open_in == OpenIn::SameQueue),
+        topic: (returned.open_in != OpenIn::SameQueue).then(|| returned.at.topic.clone()),
+        queue: if let OpenIn::OtherQueue(queue) = &returned.open_in { queue.clone() } else { None },
+        reopened: account.unconfirmed.reopened.contains(returned.replayed.0, returned.replayed.1),
+        cause: select::cause(returned.cause),
+        message: api::clip(&returned.message, api::MAX_QUOTED_CHARS),
+        deliveries: returned.deliveries,
     }
 }
 
@@ -216,8 +222,6 @@ mod tests {
     use super::*;
     use crate::kafka::Coordinates;
     use crate::ledger::dead_letter;
-    use crate::ledger::dead_letter::DeadLetter;
-    use crate::ledger::dead_letter::Source;
 
     fn snapshot(account: Account) -> Snapshot {
         Snapshot {
@@ -275,33 +279,23 @@ mod tests {
         assert!(size < 48 * 1024, "{size} bytes");
     }
 
-    fn dead_letter_at(offset: i64, message: &str) -> DeadLetter {
-        DeadLetter {
-            partition: 0,
-            offset,
-            timestamp: 0,
-            group: "orders".into(),
-            source: Source::Known(Coordinates::new("t".repeat(249), 0, offset)),
-            original_timestamp: None,
-            text_key: None,
-            key_hash: None,
+    fn returned_at(offset: i64, message: &str) -> Returned {
+        let at = Coordinates::new("t".repeat(249), 0, offset);
+        Returned {
+            replayed: (0, offset),
+            target: at.clone(),
+            at,
             cause: dead_letter::Cause::Other,
-            message: message.to_owned().into(),
+            message: message.into(),
             deliveries: Some(5),
-            has_payload: false,
-            is_exact: true,
+            open_in: OpenIn::SameQueue,
         }
     }
 
     #[test]
     fn returns_of_previous_owner_stay_listed() {
         let account = |offsets: [i64; 2]| {
-            let returned = |i| Returned {
-                replayed: (0, i),
-                target: dead_letter_at(i, "").source.record().clone(),
-                dead_letter: dead_letter_at(i, ""),
-                is_in_same_queue: true,
-            };
+            let returned = |i| returned_at(i, "");
             let mut account = Account::default();
             account.add_returned(offsets.map(returned).into());
             account
@@ -316,12 +310,7 @@ mod tests {
         let scattered = || PartitionSets::from_iter((0..9).map(|p| (p, (0..200_000).step_by(2).collect())));
         let mut account = Account::new(scattered(), PartitionSets::new());
         (account.sent, account.uncertain, account.in_doubt) = (scattered(), scattered(), scattered());
-        let returned = |i| Returned {
-            replayed: (0, i),
-            target: dead_letter_at(i, "").source.record().clone(),
-            dead_letter: dead_letter_at(i, &message),
-            is_in_same_queue: true,
-        };
+        let returned = |i| returned_at(i, &message);
         account.add_returned((0..9_000).map(returned).collect());
         let last_step = Step {
             number: 10_000,

@@ -5,6 +5,7 @@ use super::report;
 use crate::api::outcome::{self, Reason};
 use crate::api::{DLQReplay, DLQReplayStatus, PartitionRanges, Watch, clip, conditions};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
+use redrive_core::engine::settle::post_run::Gap;
 use redrive_core::engine::settle::post_run::{Checkpoint, PollResult};
 use redrive_core::engine::{Outstanding, Snapshot};
 use redrive_core::signed;
@@ -55,6 +56,7 @@ pub fn apply_poll(status: &mut DLQReplayStatus, poll_result: &PollResult<'_>) {
     let mut progress = report::progress(poll_result.account, None, &status.progress.take().unwrap_or_default());
     progress.settled = signed(poll_result.settled);
     status.progress = Some(progress);
+    status.settlement = poll_result.report.clone();
     status.watch.get_or_insert_default().active = poll_result.can_change;
     set_outstanding(status, &poll_result.outstanding);
     report::fill_lists(status, poll_result.account, &poll_result.outstanding);
@@ -117,6 +119,8 @@ pub fn checkpoint(status: &DLQReplayStatus) -> Checkpoint {
             .filter(|step| step.settled == 0)
             .map_or(0, |step| step.sent.unsigned_abs()),
         ended_at: completion_millis(status),
+        gap: Gap::None,
+        report: status.settlement.clone(),
     }
 }
 

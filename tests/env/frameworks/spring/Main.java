@@ -5,8 +5,8 @@ import java.util.Map;
 import org.springframework.boot.SpringApplication;
 
 /**
- * Runs a Spring Boot application for each deployment. The setting {@code style} is "recoverer" (the default), "retryTopics" or
- * "cloudStream", and {@code protocol} is the consumers' group.protocol.
+ * Runs a Spring Boot application for each deployment. The setting {@code style} selects its error handling, which is
+ * "recoverer" by default, and {@code protocol} is the consumers' group.protocol.
  */
 final class Main {
     private Main() {}
@@ -27,6 +27,8 @@ final class Main {
             case "recoverer" -> Recoverer.configure(properties);
             case "retryTopics" -> RetryTopics.configure(properties, deployment);
             case "cloudStream" -> CloudStream.configure(properties, deployment);
+            case "routing" -> Routing.configure(properties);
+            case "handwritten" -> Handwritten.configure(properties);
             default -> throw new IllegalArgumentException("unknown style " + deployment.get("style"));
         };
         SpringApplication application = new SpringApplication(configuration);

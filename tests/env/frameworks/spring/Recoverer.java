@@ -39,7 +39,7 @@ class Recoverer {
         return new DefaultErrorHandler(new DeadLetterPublishingRecoverer(template), new FixedBackOff(0, 0));
     }
 
-    @KafkaListener(topics = "${topic}", groupId = "${group}")
+    @KafkaListener(topics = "#{'${topic}'.split(',')}", groupId = "${group}")
     void listen(Order order) {
         deployment.charge(order);
     }

@@ -10,6 +10,7 @@ use crate::kafka::sender::{Acknowledgment, OutgoingRecord, Rejection, SendError,
 use crate::leadership::Leadership;
 use crate::ledger::{Claim, History, Ledger, LedgerEntry, LedgerError};
 use crate::queue::handle::QueueHandle;
+use crate::replayable::transactional_id;
 use crate::time::now;
 use std::sync::Arc;
 
@@ -55,7 +56,7 @@ impl Owner {
         max_record_batch_bytes: usize,
     ) -> Result<(Owner, Arc<History>, Option<Claim>), OwnershipError> {
         require_lease(leadership)?;
-        let transactional_id = format!("redrive.{}.{}", queue.ledger.topic, queue.dead_letter_topic_id);
+        let transactional_id = transactional_id(&queue.ledger.topic, queue.dead_letter_topic_id);
         let sender = Sender::take_over_with_limit(&queue.settings, &transactional_id, max_record_batch_bytes).await?;
         let (previous_claim, unresolved) = {
             let history = queue.history().await?;

@@ -119,6 +119,7 @@ impl Run {
         let dlq_start = starts.iter().find(|start| start.topic == self.job.dead_letter_topic);
         self.job.start.dead_letter_ends = dlq_start.map(|start| start.ends.clone()).unwrap_or_default();
         self.job.start.watch_starts = starts;
+        self.job.start.other_watch_starts = steps.returns.other_starts();
         // This must precede the entry. If the commit's response is lost, this run still knows that it started the replay.
         self.start_sending(steps);
         self.record(vec![LedgerEntry::Start(self.job.start.clone())]).await
@@ -142,7 +143,10 @@ impl Run {
 
     async fn rebuild_steps(&self, replay: &ReplayHistory) -> Result<ActiveSteps, RunError> {
         sampler::check_topics(&self.job.queue.admin, &self.job.topic_ids()).await?;
-        ActiveSteps::resume(&self.job, &self.account, replay).await
+        let mut steps = ActiveSteps::resume(&self.job, &self.account, replay).await?;
+        // The account already counts these as returned, so reading them again would not reopen them.
+        steps.reopened = self.phase.steps().map(|previous| previous.reopened.clone()).unwrap_or_default();
+        Ok(steps)
     }
 
     /// Ends the replay without sending more. Two polls find out how much of what was sent has settled.

@@ -30,6 +30,7 @@ pub fn restore_return_watcher(job: &Job, history: &ReplayHistory) -> ReturnWatch
     let starts = history.start.as_ref().map(|start| watch_starts(job, start)).unwrap_or_default();
     let group = job.settling_group.as_ref().map_or(&job.group, |settling_group| &settling_group.group);
     let mut returns = ReturnWatcher::from_starts(group, starts);
+    returns.restore_others(job.start.other_watch_starts.clone());
     returns.seek(recorded_settlement(history).map(|settled| settled.watch_starts.as_slice()).unwrap_or_default());
     returns
 }

@@ -155,6 +155,25 @@ impl WatchedMessages {
         }
     }
 
+    /// Stops waiting for those of the messages that are unsettled, because nothing can confirm them any more. Returns them.
+    pub fn skip(&mut self, messages: &Offsets) -> Offsets {
+        let mut skipped = Offsets::new();
+        for (partition, offsets) in messages {
+            let Some(unsettled) = self.unsettled.get_mut(partition) else { continue };
+            let mut removed = unsettled.clone();
+            unsettled.subtract(offsets);
+            removed.subtract(unsettled);
+            self.skipped.entry(partition.clone()).or_default().union_with(&removed);
+            skipped.insert(partition.clone(), removed);
+        }
+        skipped
+    }
+
+    /// Whether [`Self::judge_with`] would settle another message.
+    pub fn would_settle(&self, before: &Sample, current: &Sample, hold: &Hold) -> bool {
+        !self.is_empty() && self.clone().judge_with(before, current, hold).settled > self.settled
+    }
+
     pub fn merge(&mut self, other: WatchedMessages) {
         self.set_baseline(other.baseline);
         for (partition, offsets) in &other.unsettled {

@@ -1,6 +1,7 @@
 //! Polls Kafka while a replay is sending, and updates which messages have settled, returned or expired.
 
 use super::offsets::{Cause, SettlingKind};
+use super::returns::ReturnPoll;
 use super::returns::SentIndex;
 use super::sampler;
 use super::targets::{check_sample, sample};
@@ -54,15 +55,18 @@ impl ActiveSteps {
         if job.settling_group.is_some() && !partitions.is_empty() {
             let sample = sample(job, &partitions).await?;
             check_sample(job, &sample)?;
-            self.returns.follow(&job.queue.admin, &sample.group.dead_letter_topic).await?;
+
             self.grace_period.update(&sample, &[&self.watched, &self.earlier], self.clock.now());
-            let returned = self.returns.read(job, index).await?;
-            // The group's offsets pass returned messages too, but those must not count as settled.
-            for target in returned.iter().map(|message| &message.target) {
-                self.watched.forget(target);
-                self.earlier.forget(target);
-            }
-            account.add_returned(returned);
+            let poll = ReturnPoll {
+                job,
+                index,
+                account,
+                watched: vec![&mut self.watched, &mut self.earlier],
+                grace_period: &self.grace_period,
+                before: &self.last_sample,
+                current: &sample,
+            };
+            self.reopened.add(&self.returns.poll(poll).await?);
             let hold = self.grace_period.hold(self.returns.retrying());
             self.settlement = self.watched.judge_with(&self.last_sample, &sample, &hold);
             self.earlier_settlement = self.earlier.judge_with(&self.last_sample, &sample, &hold);
@@ -71,6 +75,7 @@ impl ActiveSteps {
             if has_lost_members && !self.settlement.cause.invalidates_offsets() {
                 self.settlement.cause = Cause::MembersLeft;
             }
+            self.lag_meter.update(self.watched.unsettled(), &sample, self.clock.now());
             self.last_sample = sample;
             self.note_settled(job, account);
         }
@@ -90,6 +95,7 @@ impl ActiveSteps {
                 || is_first_slow_poll
                 || self.consumer_wait.is_waiting()
                 || self.marker_wait.is_waiting()
+                || self.waits_for_progress(job)
                 || (self.grace_period.is_running() && !self.settlement.cause.invalidates_offsets()),
         };
         self.last_observation = Some((observation.clone(), Instant::now()));
@@ -108,6 +114,11 @@ impl ActiveSteps {
     fn lacks_consumer(&self) -> bool {
         let is_sent = matches!(self.canary.phase(), Phase::Settling { .. });
         is_sent && self.last_sample.group.empty && !self.settlement.cause.invalidates_offsets()
+    }
+
+    /// Nobody can give an automatic run a longer timeout, so it waits for as long as the group comes closer to its messages.
+    fn waits_for_progress(&self, job: &Job) -> bool {
+        job.start.automatic && self.lag_meter.has_progressed_since(self.clock.now() - job.policy.step_timeout)
     }
 
     fn is_dlq_ready(&self, requests: Requests) -> bool {

@@ -1,17 +1,21 @@
 //! Keeps watching the sent messages after a replay has ended, until they can no longer settle or return.
 //!
 //! The watch has no transactional producer, so the next replay of the same dead-letter topic can run alongside it. All that it
-//! writes is the replay's list of unconfirmed messages.
+//! writes is the replay's `unconfirmed` entry, which holds its verdicts.
 
 use super::checkpoint::{find_unobserved_loss, restore_return_watcher};
 use super::hold::GracePeriod;
 use super::loss_detection::LossDetector;
+use super::offsets::SettlingKind;
 use super::offsets::{Cause, Offsets, Sample, WatchedMessages};
+use super::returns::ReturnPoll;
 use super::returns::{ReturnWatcher, SentIndex};
 use super::sampler::WatchError;
 use super::targets::{self, check_sample};
+use super::unconfirmed::finished;
 use super::unconfirmed::{UnconfirmedMessages, deleted, idle_epoch, may_have_skipped, skipped_since};
 use crate::api::Kafka;
+use crate::api::SettlementReport;
 use crate::api::outcome::Reason;
 use crate::engine::accounting::Account;
 use crate::engine::clock::Clock;
@@ -28,6 +32,10 @@ use crate::time::{Millis, now};
 pub const DOUBTED: &str = "doubted";
 /// The key, in the same counts, for the messages that had settled by the end.
 pub const SETTLED: &str = "settled";
+/// A consumer group has no epoch to show that its members stayed. Stopping them, resetting the offsets and starting them again
+/// takes longer than this.
+const MAX_TRUSTED_GAP: Millis = 10_000;
+const UNOBSERVED: &str = "the group's offsets passed them while nothing was watching";
 const SETTLEMENT_UNKNOWN: &str = "retention has deleted sent messages, and it is unknown which of them had settled";
 
 #[derive(Debug, thiserror::Error)]
@@ -36,7 +44,7 @@ pub enum PostRunError {
     Watch(#[from] WatchError),
     #[error(transparent)]
     Ledger(#[from] LedgerError),
-    #[error("cannot record the unconfirmed messages in the ledger: {0}")]
+    #[error("cannot record the verdicts in the ledger: {0}")]
     AppendFailed(AdminError),
     #[error("the lease was lost")]
     LeaseLost,
@@ -51,6 +59,38 @@ pub struct Checkpoint {
     /// The size of the last step if none of its messages had settled when the replay ended, and otherwise 0.
     pub unsettled_step: u64,
     pub ended_at: Millis,
+    pub gap: Gap,
+    pub report: Option<SettlementReport>,
+}
+
+/// What interrupted the watch since its checkpoint.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Gap {
+    /// At most a change of operator.
+    None,
+    ReplayDeleted,
+    /// Without its queue, a share group may also have dropped dead letters.
+    QueueRecreated,
+}
+
+impl Checkpoint {
+    /// For a replay whose status is gone.
+    pub fn from_ledger(history: &ReplayHistory, gap: Gap) -> Self {
+        let started_at = history.start.as_ref().map_or(0, |start| start.at);
+        Self {
+            outstanding: Outstanding {
+                unsettled: history.unsettled(),
+                doubt: recorded_doubt(history),
+                ..Outstanding::default()
+            },
+            is_complete: true,
+            settled: 0,
+            unsettled_step: 0,
+            ended_at: history.end.as_ref().map_or(started_at, |end| end.at),
+            gap,
+            report: None,
+        }
+    }
 }
 
 /// The result of one poll.
@@ -62,6 +102,7 @@ pub struct PollResult<'a> {
     pub revised: Option<(Reason, String)>,
     /// Whether a later poll could give a different result.
     pub can_change: bool,
+    pub report: Option<SettlementReport>,
 }
 
 pub struct PostRunWatch {
@@ -82,6 +123,11 @@ pub struct PostRunWatch {
     unconfirmed: UnconfirmedMessages,
     /// How many messages had settled when the replay ended.
     settled_at_end: u64,
+    /// The group's epoch then, if it had members.
+    active_epoch: Option<i32>,
+    /// The messages that have no final verdict in the ledger, and those that had one before this watch began.
+    awaited: PartitionSets,
+    resolved_earlier: PartitionSets,
     checkpoint: Checkpoint,
 }
 
@@ -90,6 +136,7 @@ impl PostRunWatch {
         let (account, index) = std::mem::take(&mut job.prior_progress);
         // Only sending needs the lineage, and a watch may last for days.
         job.lineage = Default::default();
+        job.earlier = Default::default();
         let outstanding = &mut checkpoint.outstanding;
         if !checkpoint.is_complete {
             outstanding.unsettled = account.unresolved();
@@ -100,6 +147,12 @@ impl PostRunWatch {
         }
         // The ledger is written before the status, so it may be ahead.
         outstanding.unsettled.subtract(&account.unconfirmed.all());
+        outstanding.unsettled.subtract(&account.unconfirmed.resolved);
+        outstanding.unsettled.subtract(&account.unconfirmed.reopened);
+        let mut awaited = history.unsettled();
+        if job.start.tracks_settlement {
+            awaited.add(&account.unconfirmed.all());
+        }
         Self {
             watched: WatchedMessages::new(index.offsets_of(&outstanding.unsettled), Sample::default()),
             uncertain: index.offsets_of(&account.uncertain),
@@ -111,6 +164,9 @@ impl PostRunWatch {
             last_sample: None,
             unconfirmed: UnconfirmedMessages { expired: outstanding.expired.clone(), ..UnconfirmedMessages::default() },
             settled_at_end: history.end.as_ref().and_then(|end| end.counts.get(SETTLED)).copied().unwrap_or(0),
+            active_epoch: history.end.as_ref().and_then(|end| end.active_epoch),
+            awaited,
+            resolved_earlier: account.unconfirmed.resolved.clone(),
             job,
             account,
             index,
@@ -135,8 +191,29 @@ impl PostRunWatch {
             Some(skipped) => self.unconfirmed.add(&UnconfirmedMessages::skipped(self.index.dead_letters_at(&skipped))),
             None => outstanding.group_was_empty |= may_have_skipped(outstanding.idle_epoch, &self.watched, &baseline),
         }
+        if !self.can_trust_gap(&baseline) {
+            let skipped = self.watched.skip(&finished(&self.watched, &baseline));
+            if skipped.values().any(|offsets| !offsets.is_empty()) {
+                self.checkpoint.outstanding.doubt.get_or_insert_with(|| UNOBSERVED.into());
+            }
+        }
         self.last_sample = Some(baseline.clone());
         Ok(baseline)
+    }
+
+    /// Whether consumers, rather than an offset reset, moved the group since the checkpoint.
+    fn can_trust_gap(&self, sample: &Sample) -> bool {
+        let group = &sample.group;
+        match self.checkpoint.gap {
+            Gap::None => true,
+            Gap::QueueRecreated => false,
+            Gap::ReplayDeleted => {
+                let is_brief = now() - self.checkpoint.ended_at < MAX_TRUSTED_GAP;
+                !group.empty
+                    && self.active_epoch == Some(group.epoch)
+                    && (group.kind == SettlingKind::Share || is_brief)
+            }
+        }
     }
 
     /// Switches to the queue's current connection settings and credentials, provided they reach the same cluster.
@@ -147,9 +224,23 @@ impl PostRunWatch {
         self.job.queue.refresh_connection();
     }
 
-    /// Reads the group's offsets first and the dead-letter topics second, because a failed record leaves the lag only after its
-    /// dead letter is written.
+    /// Judges the messages again. If a topic or its dead letters are lost, they become unconfirmed and the watch ends.
     pub async fn poll(&mut self, reason: Reason, dlq: DlqState) -> Result<PollResult<'_>, PostRunError> {
+        match self.observe(dlq).await {
+            Ok(can_return) => {
+                self.record_unconfirmed().await?;
+                Ok(self.result(reason, can_return))
+            }
+            Err(error @ (WatchError::TopicLost { .. } | WatchError::DeadLettersMissed { .. })) => {
+                self.give_up(reason, error.to_string()).await
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Reads the group's offsets first and the dead-letter topics second, because a failed record leaves the lag only after its
+    /// dead letter is written. Returns whether an uncertain message can still return.
+    async fn observe(&mut self, dlq: DlqState) -> Result<bool, WatchError> {
         let before = match &self.last_sample {
             Some(sample) => sample.clone(),
             None => self.take_baseline().await?,
@@ -162,16 +253,15 @@ impl PostRunWatch {
         }
         let current = sample(&self.job, [self.watched.unsettled(), &self.uncertain]).await?;
         self.grace_period.update(&current, &[&self.watched], self.clock.now());
-        self.read_returns(&current).await?;
+        self.read_returns(&before, &current).await?;
         self.judge(&before, &current);
         let can_return = has_pending(&self.uncertain, &before, &current);
         self.last_sample = Some(current);
-        self.record_unconfirmed().await?;
-        Ok(self.result(reason, can_return))
+        Ok(can_return)
     }
 
     /// Ends the watch for a permanent `cause`. Nothing can confirm the unsettled messages any more.
-    pub async fn give_up(&mut self, reason: Reason, cause: String) -> Result<PollResult<'_>, PostRunError> {
+    async fn give_up(&mut self, reason: Reason, cause: String) -> Result<PollResult<'_>, PostRunError> {
         self.checkpoint.outstanding.doubt = Some(cause);
         self.mark_unsettled_as_unconfirmed();
         self.record_unconfirmed().await?;
@@ -181,11 +271,21 @@ impl PostRunWatch {
         Ok(PollResult { settled: result.settled.min(max_settled), ..result })
     }
 
-    async fn read_returns(&mut self, current: &Sample) -> Result<(), WatchError> {
-        self.returns.follow(&self.job.queue.admin, &current.group.dead_letter_topic).await?;
-        let returned = self.returns.read(&self.job, &self.index).await?;
-        returned.iter().for_each(|message| self.watched.forget(&message.target));
-        self.account.add_returned(returned);
+    async fn read_returns(&mut self, before: &Sample, current: &Sample) -> Result<(), WatchError> {
+        let poll = ReturnPoll {
+            job: &self.job,
+            index: &self.index,
+            account: &mut self.account,
+            watched: vec![&mut self.watched],
+            grace_period: &self.grace_period,
+            before,
+            current,
+        };
+        let mut reopened = self.returns.poll(poll).await?;
+        // An earlier watch left these to another queue, which may have replayed them and been deleted since.
+        reopened.subtract(&self.resolved_earlier);
+        self.unconfirmed.reopened.add(&reopened);
+        self.unconfirmed.ambiguous.add(self.returns.ambiguous());
         self.has_read_returns = true;
         Ok(())
     }
@@ -211,12 +311,36 @@ impl PostRunWatch {
     }
 
     fn mark_unsettled_as_unconfirmed(&mut self) {
-        self.unconfirmed.add(&UnconfirmedMessages::skipped(self.index.dead_letters_at(self.watched.unsettled())));
+        for offsets in [self.watched.unsettled(), self.watched.skipped()] {
+            self.unconfirmed.add(&UnconfirmedMessages::skipped(self.index.dead_letters_at(offsets)));
+        }
+    }
+
+    /// The awaited messages that have settled or returned.
+    fn resolved(&self) -> PartitionSets {
+        let mut without_result = self.index.dead_letters_at(self.watched.unsettled());
+        without_result.add(&self.unconfirmed.all());
+        without_result.add(&self.account.unconfirmed.all());
+        without_result.subtract(self.account.returned_offsets());
+        let mut resolved = self.awaited.clone();
+        resolved.subtract(&without_result);
+        resolved
+    }
+
+    /// Keeps what only the run or an earlier watch could observe.
+    fn report(&self) -> Option<SettlementReport> {
+        let current = self.returns.report(&self.job)?;
+        let Some(earlier) = self.checkpoint.report.clone() else { return Some(current) };
+        let ambiguous_topic = earlier.ambiguous_topic.clone().or(current.ambiguous_topic.clone());
+        let lag = earlier.lag;
+        let weaker = if current.blind_spot.is_none() && earlier.blind_spot.is_some() { earlier } else { current };
+        Some(SettlementReport { ambiguous_topic, lag, ..weaker })
     }
 
     /// Appends the entry outside any transaction, because taking the transactional ID would fence a running replay. After an
     /// error, the next poll tries again.
     async fn record_unconfirmed(&mut self) -> Result<(), PostRunError> {
+        self.unconfirmed.resolved = self.resolved();
         if self.account.revised_unconfirmed(&self.unconfirmed).is_none() {
             return Ok(());
         }
@@ -257,11 +381,19 @@ impl PostRunWatch {
             group_was_empty: *group_was_empty,
             idle_epoch: *idle_epoch,
         };
+        let report = self.report();
         PollResult {
             account,
             settled,
-            revised: outcome::revise(reason, Criteria::of(&self.job), account, &outstanding, failed_step),
+            revised: outcome::revise(
+                reason,
+                Criteria::of(&self.job, report.as_ref()),
+                account,
+                &outstanding,
+                failed_step,
+            ),
             can_change: has_unsettled || can_return,
+            report,
             outstanding,
         }
     }

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 pub type RetryCommits = BTreeMap<TopicPartition, i64>;
 
 /// The target coordinates of each message that is waiting, by its position in a retry topic.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Retries(BTreeMap<Coordinates, Coordinates>);
 
 impl Retries {

@@ -1,102 +1,37 @@
-//! Detects replayed messages that return as dead letters. Each dead-letter topic of the settling group is read from its end
-//! offset before the first send, and searched for the coordinates of the sent messages. An application's retry topics are read
-//! along with them.
+//! Detects replayed messages that fail again. Every topic in which a failure can land is read from its end offset before the first
+//! send. An application's retry topics are read along with them.
+//!
+//! The topics that failures are expected in must stay readable. The `other_topics` are watched as far as ACLs and retention allow.
 
-use super::offsets::{Offsets, SettlingKind};
+mod contents;
+mod cursor;
+mod other_topics;
+mod search;
+mod sent_index;
+
+pub use self::cursor::TopicCursor;
+pub use self::sent_index::SentIndex;
+
+use self::contents::SentContents;
+use self::other_topics::OtherTopics;
+use self::search::{Findings, Search};
+use super::hold::GracePeriod;
+use super::offsets::{Offsets, Sample, SettlingKind, WatchedMessages};
 use super::retries::{self, Retries};
 use super::sampler::WatchError;
+use crate::api::{CommitOrder, DlqRef, SettlementReport};
 use crate::engine::Job;
-use crate::kafka::admin::{Admin, OffsetSpec, Topic, TopicLookup};
-use crate::kafka::offset_set::{OffsetSet, PartitionSets};
-use crate::kafka::reader::{Order, Reader};
-use crate::kafka::record::Record;
-use crate::kafka::settings::Settings;
-use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
-use crate::ledger::dead_letter::DeadLetter;
-use crate::ledger::{Move, WatchStart};
-use crate::queue::format::Format;
-use crate::scan::prepare::{DEAD_LETTER, Provenance, REPLAY};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::engine::accounting::Account;
+use crate::evidence::returns::{self, BlindSpot, Visibility};
+use crate::kafka::admin::{Admin, OffsetSpec};
+use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::{Coordinates, Isolation, TopicPartition};
+use crate::ledger::WatchStart;
+use crate::ledger::dead_letter::Cause;
+use futures::FutureExt;
+use std::collections::BTreeSet;
 
-/// Maps between target offsets and dead letters for everything that one replay has sent.
-#[derive(Debug, Default)]
-pub struct SentIndex {
-    moves: BTreeMap<TopicPartition, PartitionMoves>,
-}
-
-#[derive(Debug, Default)]
-struct PartitionMoves {
-    /// The union of all target offsets. Most dead letters are unrelated to the replay, and one lookup here rules them out.
-    all: OffsetSet,
-    moves: Vec<Move>,
-}
-
-impl SentIndex {
-    /// Merges a move that continues an earlier one, so that memory does not grow with the number of batches.
-    pub fn add(&mut self, sent_move: &Move) {
-        let target_moves = self.moves.entry(sent_move.target.clone()).or_default();
-        target_moves.all.union_with(&sent_move.target_offsets);
-        if !Move::merge_into(target_moves.moves.iter_mut(), sent_move) {
-            target_moves.moves.push(sent_move.clone());
-        }
-    }
-
-    /// The dead letters that were sent to these offsets.
-    pub fn dead_letters_at(&self, offsets: &Offsets) -> PartitionSets {
-        let requested = self.all_moves().filter_map(|sent_move| Some((sent_move, offsets.get(&sent_move.target)?)));
-        let overlapping = requested.filter(|(sent_move, offsets)| !offsets.is_disjoint(&sent_move.target_offsets));
-        PartitionSets::from_pairs(overlapping.flat_map(|(sent_move, offsets)| {
-            sent_move
-                .pairs()
-                .filter(|(_, offset)| offsets.contains(*offset))
-                .map(|(dlq_offset, _)| (sent_move.dlq_partition, dlq_offset))
-        }))
-    }
-
-    /// The offsets that these dead letters were sent to.
-    pub fn offsets_of(&self, dlq_offsets: &PartitionSets) -> Offsets {
-        let mut offsets = Offsets::new();
-        for sent_move in self.all_moves() {
-            let requested =
-                sent_move.pairs().filter(|(dlq_offset, _)| dlq_offsets.contains(sent_move.dlq_partition, *dlq_offset));
-            offsets
-                .entry(sent_move.target.clone())
-                .or_default()
-                .union_with(&requested.map(|(_, offset)| offset).collect());
-        }
-        offsets.retain(|_, offsets| !offsets.is_empty());
-        offsets
-    }
-
-    /// Each of these dead letters with the coordinates that it was sent to.
-    fn targets_of<'s>(&'s self, wanted: &'s PartitionSets) -> impl Iterator<Item = ((i32, i64), Coordinates)> {
-        let moves = self.all_moves().filter(|sent_move| wanted.contains_key(&sent_move.dlq_partition));
-        moves.flat_map(move |sent_move| {
-            let Move { dlq_partition, target, .. } = sent_move;
-            let pairs = sent_move.pairs().filter(|(offset, _)| wanted.contains(*dlq_partition, *offset));
-            pairs.map(|(offset, sent_to)| {
-                ((*dlq_partition, offset), Coordinates::new(&target.topic, target.partition, sent_to))
-            })
-        })
-    }
-
-    fn all_moves(&self) -> impl Iterator<Item = &Move> {
-        self.moves.values().flat_map(|target_moves| &target_moves.moves)
-    }
-
-    /// The partition and offset of the dead letter that was sent to exactly these coordinates. Ranges cannot be used, because
-    /// transaction markers lie between the records, and the phantom dead letters that they cause must not match.
-    pub fn dead_letter_sent_to(&self, target: &Coordinates) -> Option<(i32, i64)> {
-        let target_moves = self
-            .moves
-            .get(&target.topic_partition())
-            .filter(|target_moves| target_moves.all.contains(target.offset))?;
-        target_moves
-            .moves
-            .iter()
-            .find_map(|sent_move| Some((sent_move.dlq_partition, sent_move.dead_letter_sent_to(target.offset)?)))
-    }
-}
+const MAX_REPORTED_TOPICS: usize = 10;
 
 /// A replayed message that became a dead letter again.
 #[derive(Clone, Debug)]
@@ -105,18 +40,49 @@ pub struct Returned {
     pub replayed: (i32, i64),
     /// Where it was sent to.
     pub target: Coordinates,
-    /// The new dead letter.
-    pub dead_letter: DeadLetter,
-    /// Whether both dead letters belong to the same group and topic.
-    pub is_in_same_queue: bool,
+    /// The position of the new dead letter.
+    pub at: Coordinates,
+    /// These three say nothing if the replay's users may not read that record.
+    pub cause: Cause,
+    pub message: String,
+    pub deliveries: Option<i32>,
+    pub open_in: OpenIn,
 }
 
-/// Reads every dead-letter topic that one group has used since the first send.
+/// Where a returned message is open.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum OpenIn {
+    /// The new dead letter is in the replay's own queue.
+    SameQueue,
+    /// It is in another queue, which is named only within its namespace.
+    OtherQueue(Option<DlqRef>),
+    /// No queue shows it, so the dead letter that was replayed stands for the message.
+    ReplayedDeadLetter,
+}
+
+/// The state of a replay that a poll reads and updates.
+pub struct ReturnPoll<'a> {
+    pub job: &'a Job,
+    pub index: &'a SentIndex,
+    pub account: &'a mut Account,
+    pub watched: Vec<&'a mut WatchedMessages>,
+    pub grace_period: &'a GracePeriod,
+    /// The samples that the messages are about to be judged by.
+    pub before: &'a Sample,
+    pub current: &'a Sample,
+}
+
+/// Watches for the failures of one group.
 #[derive(Debug)]
 pub struct ReturnWatcher {
     group: String,
     cursors: Vec<TopicCursor>,
+    others: OtherTopics,
     retries: Retries,
+    contents: SentContents,
+    /// The dead letters whose messages may or may not have returned, and a topic with such a record.
+    ambiguous: PartitionSets,
+    ambiguous_topic: Option<String>,
 }
 
 impl ReturnWatcher {
@@ -134,8 +100,26 @@ impl ReturnWatcher {
         Self {
             group: group.into(),
             cursors: starts.into_iter().map(TopicCursor::new).collect(),
+            others: OtherTopics::default(),
             retries: Retries::default(),
+            contents: SentContents::default(),
+            ambiguous: PartitionSets::new(),
+            ambiguous_topic: None,
         }
+    }
+
+    /// Starts watching the other topics at their current end offsets.
+    pub async fn start_others(&mut self, job: &Job) -> Result<(), WatchError> {
+        self.others.discover(job, &self.cursors, None).boxed().await
+    }
+
+    pub fn restore_others(&mut self, starts: Vec<WatchStart>) {
+        self.others.cursors = starts.into_iter().map(TopicCursor::new).collect();
+    }
+
+    /// The initial read positions in the other topics, for the ledger.
+    pub fn other_starts(&self) -> Vec<WatchStart> {
+        self.others.cursors.iter().map(|cursor| cursor.start.clone()).collect()
     }
 
     /// Starts watching `topic` unless it is already watched, and returns whether it was added. The topic is read from its
@@ -148,6 +132,7 @@ impl ReturnWatcher {
         cursor.start.ends = cursor.log_starts(admin).await?;
         cursor.positions = cursor.start.ends.clone();
         self.cursors.push(cursor);
+        self.others.cursors.retain(|other| other.start.topic != topic);
         Ok(true)
     }
 
@@ -195,219 +180,85 @@ impl ReturnWatcher {
         self.retries.waiting()
     }
 
-    /// Reads up to the current end offsets and returns the sent messages that became dead letters again.
-    pub async fn read(&mut self, job: &Job, sent: &SentIndex) -> Result<Vec<Returned>, WatchError> {
-        let admin = &job.queue.admin;
-        let retry_commits = retries::read_commits(admin, job.retry_topics()).await?;
-        let mut returned = Vec::new();
+    pub fn ambiguous(&self) -> &PartitionSets {
+        &self.ambiguous
+    }
+
+    /// Reads what is new, and stops watching the messages that have or may have returned. The group's offsets pass those too, so
+    /// this must come between taking a sample and judging by it. Returns the dead letters to reopen.
+    pub async fn poll(&mut self, mut poll: ReturnPoll<'_>) -> Result<PartitionSets, WatchError> {
+        let job = poll.job;
+        self.follow(&job.queue.admin, &poll.current.group.dead_letter_topic).await?;
+        let retry_commits = retries::read_commits(&job.queue.admin, job.retry_topics()).await?;
+        let mut retries = self.retries.clone();
+        retries.remove_committed(&retry_commits);
+        // Listing all topics is expensive, and a new one matters only if a message would settle without it.
+        let hold = poll.grace_period.hold(retries.waiting());
+        if poll.watched.iter().any(|watched| watched.would_settle(poll.before, poll.current, &hold)) {
+            self.others.discover(job, &self.cursors, Some(job.start.at)).boxed().await?;
+        }
+
+        let Findings { mut returned, ambiguous, ambiguous_topic } = self.read(&poll).boxed().await?;
+        let retrying: Vec<_> = returned.extract_if(.., |found| self.is_retry_topic(job, &found.at.topic)).collect();
+        retrying.into_iter().for_each(|found| self.retries.add(found.at, found.target));
+        self.retries.remove_committed(&retry_commits);
+
+        for watched in &mut poll.watched {
+            returned.iter().for_each(|message| watched.forget(&message.target));
+            self.ambiguous.add(&poll.index.dead_letters_at(&watched.skip(&ambiguous)));
+        }
+        self.ambiguous_topic = self.ambiguous_topic.take().or(ambiguous_topic);
+        let reopened = poll.account.add_returned(returned);
+        Ok(if job.start.closes_messages() { reopened } else { PartitionSets::new() })
+    }
+
+    async fn read(&mut self, poll: &ReturnPoll<'_>) -> Result<Findings, WatchError> {
+        let queue = &poll.job.queue;
         // Positions advance on a copy. If one topic fails, the returns found in the others must be found again.
         let mut cursors = self.cursors.clone();
+        let mut others = self.others.clone();
+        let mut search = Search::new(poll, &self.group, &mut self.contents);
         for cursor in &mut cursors {
-            let found = self.find_returns(job, sent, cursor).await?;
-            // An application has one dead-letter topic, so any other is a retry topic, even if it is no longer known as one.
-            let topic = &cursor.start.topic;
-            if job.settling_kind() != Some(SettlingKind::Application) || *topic == job.dead_letter_topic {
-                returned.extend(found);
-                continue;
-            }
-            for Returned { dead_letter, target, .. } in found {
-                self.retries.add(Coordinates::new(topic, dead_letter.partition, dead_letter.offset), target);
-            }
+            let visitor = search.in_topic(&cursor.start, true);
+            cursor.read(&queue.admin, &queue.settings, visitor).await?;
         }
-        self.retries.remove_committed(&retry_commits);
+        others.read(queue, &mut search).await?;
         self.cursors = cursors;
-        Ok(returned)
+        self.others = others;
+        Ok(search.findings)
     }
 
-    /// A dead letter is a return if it names the coordinates of a sent record, or if it has kept that record's headers.
-    async fn find_returns(
-        &self,
-        job: &Job,
-        sent: &SentIndex,
-        cursor: &mut TopicCursor,
-    ) -> Result<Vec<Returned>, WatchError> {
-        let provenance = &job.route.provenance;
-        let is_application = job.settling_kind() == Some(SettlingKind::Application);
-        let format = if is_application { provenance.format.clone() } else { Format::default() };
-        let is_in_same_queue = (self.group.as_str(), cursor.start.id) == job.group_and_topic_id();
-        let mut returned = Vec::new();
-        let mut by_headers = BTreeMap::new();
-        let visit = |record: Record| {
-            // A record that is not a dead letter cannot be a return.
-            let Some(dead_letter) = format.parse(&record).ok().filter(|parsed| parsed.group == self.group) else {
-                return;
-            };
-            if let Some(replayed) = sent.dead_letter_sent_to(dead_letter.source.record()) {
-                returned.push(Returned {
-                    replayed,
-                    target: dead_letter.source.record().clone(),
-                    dead_letter,
-                    is_in_same_queue,
-                });
-            } else if is_application && let Some(replayed) = replayed_by_headers(&record, provenance) {
-                by_headers.insert(replayed, dead_letter);
-            }
+    /// An application has one expected dead-letter topic, so any other is a retry topic, even if it is no longer known as one.
+    fn is_retry_topic(&self, job: &Job, topic: &str) -> bool {
+        job.settling_kind() != Some(SettlingKind::Share)
+            && topic != job.dead_letter_topic
+            && self.cursors.iter().any(|cursor| cursor.start.topic == topic)
+    }
+
+    /// Says where the watch has looked, and what that proves. Returns `None` without a settling group.
+    pub fn report(&self, job: &Job) -> Option<SettlementReport> {
+        let kind = job.settling_kind()?;
+        let visibility = Visibility {
+            order: job.commit_rule().map_or(CommitOrder::AfterDeadLetter, |rule| rule.order),
+            are_returns_recognizable: kind == SettlingKind::Share
+                || job.route.provenance.format.are_returns_recognizable(),
+            is_route_known: match kind {
+                SettlingKind::Share => job.relies_on_dead_letters() || !self.cursors.is_empty(),
+                SettlingKind::Application => !job.start.is_failure_route_unknown,
+                SettlingKind::Consumer => false,
+            },
         };
-        cursor.read(&job.queue.admin, &job.queue.settings, visit).await?;
-        for (replayed, target) in sent.targets_of(&PartitionSets::from_pairs(by_headers.keys().copied())) {
-            let dead_letter = by_headers.remove(&replayed);
-            returned.extend(dead_letter.map(|dead_letter| Returned {
-                replayed,
-                target,
-                dead_letter,
-                is_in_same_queue,
-            }));
-        }
-        Ok(returned)
-    }
-}
-
-/// The partition and offset of the dead letter that this replay sent, according to the record's `redrive.*` headers.
-fn replayed_by_headers(record: &Record, provenance: &Provenance) -> Option<(i32, i64)> {
-    if record.header(REPLAY)? != provenance.replay.as_bytes() {
-        return None;
-    }
-    let at = Coordinates::parse(str::from_utf8(record.header(DEAD_LETTER)?).ok()?)?;
-    (at.partition >= 0 && at.offset >= 0).then_some((at.partition, at.offset))
-}
-
-/// The read positions in one topic.
-#[derive(Clone, Debug)]
-pub struct TopicCursor {
-    start: WatchStart,
-    positions: BTreeMap<i32, i64>,
-}
-
-impl TopicCursor {
-    pub fn new(start: WatchStart) -> Self {
-        Self { positions: start.ends.clone(), start }
-    }
-
-    async fn at_end(admin: &Admin, topic: &str) -> Result<Option<Self>, WatchError> {
-        let start = WatchStart { topic: topic.into(), ..WatchStart::default() };
-        let mut cursor = Self { start, positions: BTreeMap::new() };
-        let Some(described) = describe_topic(admin, topic).await? else { return Ok(None) };
-        cursor.start.id = described.id;
-        let partitions =
-            described.partitions.iter().map(|partition| TopicPartition::new(topic, partition.id)).collect();
-        cursor.start.ends = offsets(admin, &partitions, OffsetSpec::Latest).await?;
-        cursor.positions = cursor.start.ends.clone();
-        Ok(Some(cursor))
-    }
-
-    async fn log_starts(&self, admin: &Admin) -> Result<BTreeMap<i32, i64>, WatchError> {
-        let partitions = self.positions.keys().map(|partition| TopicPartition::new(&self.start.topic, *partition));
-        offsets(admin, &partitions.collect(), OffsetSpec::Earliest).await
-    }
-
-    /// A partition that was added since the last read is read from its beginning.
-    pub async fn read(
-        &mut self,
-        admin: &Admin,
-        settings: &Settings,
-        mut visit: impl FnMut(Record),
-    ) -> Result<(), WatchError> {
-        let topic = &self.start.topic;
-        let described = self.check_topic_id(admin).await?;
-        let partitions =
-            described.partitions.iter().map(|partition| TopicPartition::new(topic, partition.id)).collect();
-        let spans = self.unread(admin, &partitions).await?;
-        if !spans.is_empty() {
-            // A dead letter in an open transaction counts too, because the commit that goes with it may already be visible.
-            let mut reader =
-                Reader::open(settings, topic, spans.clone(), Isolation::ReadUncommitted, Order::ByPartition);
-            while let Some(batch) = reader.next_batch().await {
-                batch?.into_iter().for_each(&mut visit);
-            }
-        }
-        // Requests address topics by name, so a topic recreated during the read would look as if nothing had returned.
-        self.check_topic_id(admin).await?;
-        self.positions.extend(spans.iter().map(|span| (span.partition, span.until)));
-        Ok(())
-    }
-
-    async fn check_topic_id(&self, admin: &Admin) -> Result<Topic, WatchError> {
-        let described =
-            describe_topic(admin, &self.start.topic).await?.filter(|described| described.id == self.start.id);
-        described.ok_or_else(|| WatchError::TopicLost { topic: self.start.topic.clone() })
-    }
-
-    async fn unread(&self, admin: &Admin, partitions: &BTreeSet<TopicPartition>) -> Result<Vec<Span>, WatchError> {
-        let ends = offsets(admin, partitions, OffsetSpec::Latest).await?;
-        let is_read = |(partition, end): (&i32, &i64)| self.positions.get(partition) == Some(end);
-        if ends.iter().all(is_read) {
-            return Ok(Vec::new());
-        }
-        let starts = offsets(admin, partitions, OffsetSpec::Earliest).await?;
-        let mut spans = Vec::new();
-        for (partition, log_start) in starts {
-            let until = ends.get(&partition).copied().unwrap_or(log_start);
-            let from = self.positions.get(&partition).copied().unwrap_or(log_start);
-            if log_start > from {
-                let partition = TopicPartition::new(&self.start.topic, partition);
-                return Err(WatchError::DeadLettersMissed { partition, from, log_start });
-            }
-            if until > from {
-                spans.push(Span { partition, from, until });
-            }
-        }
-        Ok(spans)
-    }
-}
-
-async fn describe_topic(admin: &Admin, topic: &str) -> Result<Option<Topic>, WatchError> {
-    match admin.topics(&BTreeSet::from([topic.to_owned()])).await?.remove(topic) {
-        Some(TopicLookup::Found(described)) => Ok(Some(described)),
-        Some(TopicLookup::NotAuthorized) => Err(WatchError::DescribeDenied { topic: topic.into() }),
-        _ => Ok(None),
-    }
-}
-
-async fn offsets(
-    admin: &Admin,
-    partitions: &BTreeSet<TopicPartition>,
-    spec: OffsetSpec,
-) -> Result<BTreeMap<i32, i64>, WatchError> {
-    let response = admin.offsets(partitions, spec, Isolation::ReadUncommitted).await?;
-    let read = |(partition, offset): (TopicPartition, Result<i64, _>)| match offset {
-        Ok(offset) => Ok((partition.partition, offset)),
-        Err(broker_error) => Err(WatchError::OffsetsUnavailable { partition, broker_error }),
-    };
-    response.into_iter().map(read).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::kafka::TopicId;
-
-    #[test]
-    fn only_exact_coordinates_match_a_dead_letter() {
-        let set = |text: &str| OffsetSet::parse(text).expect("ranges");
-        let sent_move = |dlq_offsets: &str, targets: &str| Move {
-            dlq_order: Vec::new(),
-            origins: None,
-            dlq_partition: 2,
-            dlq_offsets: set(dlq_offsets),
-            source: TopicPartition::new("orders", 0),
-            source_id: TopicId::default(),
-            source_offsets: set(dlq_offsets),
-            target: TopicPartition::new("orders", 0),
-            target_id: TopicId::default(),
-            target_offsets: set(targets),
-            attempt: 1,
-        };
-        let mut index = SentIndex::default();
-        index.add(&sent_move("7,9", "100,101"));
-        index.add(&sent_move("8", "103"));
-        index.add(&sent_move("11-12", "105,107"));
-        let find = |offset| index.dead_letter_sent_to(&Coordinates::new("orders", 0, offset));
-        assert_eq!([100, 101, 102, 103].map(find), [Some((2, 7)), Some((2, 9)), None, Some((2, 8))]);
-        assert_eq!([105, 106, 107].map(find), [Some((2, 11)), None, Some((2, 12))]);
-        let dlq_offsets = PartitionSets::from([(2, set("8-9,12"))]);
-        let offsets = Offsets::from([(TopicPartition::new("orders", 0), set("101,103,107"))]);
-        assert_eq!((index.offsets_of(&dlq_offsets), index.dead_letters_at(&offsets)), (offsets, dlq_offsets));
-        assert_eq!(index.moves[&TopicPartition::new("orders", 0)].moves.len(), 2, "consecutive moves are merged");
-        assert_eq!(index.dead_letter_sent_to(&Coordinates::new("orders", 1, 100)), None);
+        let blind_spot = self.others.unread.first().cloned().map(BlindSpot::Unread).or(visibility.blind_spot());
+        let topics = self.cursors.iter().chain(&self.others.cursors).map(|cursor| &cursor.start.topic);
+        let topics = topics.filter(|topic| !self.is_retry_topic(job, topic) && !self.others.unread.contains(*topic));
+        Some(SettlementReport {
+            strength: (kind != SettlingKind::Share || blind_spot.is_some())
+                .then(|| returns::strength(blind_spot.as_ref())),
+            topics: topics.take(MAX_REPORTED_TOPICS).cloned().collect(),
+            blind_spot: blind_spot.map(|cause| cause.to_string()),
+            ambiguous_topic: self.ambiguous_topic.clone().filter(|_| !self.ambiguous.is_empty()),
+            by_own_group: job.start.is_settled_by_own_group(),
+            lag: None,
+        })
     }
 }

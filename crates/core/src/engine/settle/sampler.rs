@@ -29,6 +29,8 @@ pub enum WatchError {
     TopicLost { topic: String },
     #[error("cannot read the dead-letter topic: {0}")]
     DeadLettersUnreadable(#[from] ReadError),
+    #[error("cannot read the sent records, to compare them with a new dead letter: {0}")]
+    SentRecordsUnreadable(ReadError),
     #[error(
         "dead letters of {partition} from offset {from} were deleted before they were read (the log now starts at {log_start}), so a returned message may have been missed"
     )]
@@ -42,7 +44,7 @@ pub struct SettlingGroup {
     pub kind: SettlingKind,
     /// The group's type in Kafka, which decides how its members are counted.
     protocol: GroupKind,
-    /// Only an application has a commit rule and retry topics.
+    /// Only an application's queue has a commit rule and retry topics.
     pub commit_rule: Option<Arc<CommitRule>>,
     pub retry_topics: Vec<RetryTopic>,
 }
@@ -64,7 +66,9 @@ impl SettlingGroup {
             Some(rule) if group == queue.group => {
                 (SettlingKind::Application, Some(rule.clone()), rule.retry_topics(admin, group, targets).await?)
             }
-            _ => (SettlingKind::Consumer, None, Vec::new()),
+            // Another group may be the same application under a new name.
+            Some(rule) => (SettlingKind::Consumer, Some(rule.clone()), rule.retry_topics(admin, group, targets).await?),
+            None => (SettlingKind::Consumer, None, Vec::new()),
         };
         Ok(Self { group: group.into(), kind, protocol, commit_rule, retry_topics })
     }

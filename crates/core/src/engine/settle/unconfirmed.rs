@@ -6,19 +6,26 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{LedgerEntry, ReplayHistory, Unconfirmed};
 use crate::time::now;
 
-/// The unconfirmed messages of one replay, as offsets in the dead-letter topic.
+/// The contents of one replay's `unconfirmed` entry, as offsets in the dead-letter topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UnconfirmedMessages {
     /// Deleted from the target before they settled.
     pub expired: PartitionSets,
     /// Out of the group's reach, with nothing to show that a consumer processed them.
     pub skipped: PartitionSets,
+    /// Those of `skipped` that may have returned.
+    pub ambiguous: PartitionSets,
+    /// Returned where no queue shows them. These are open again, but not unconfirmed.
+    pub reopened: PartitionSets,
+    /// Settled or returned after the replay had stopped, and so not unconfirmed either.
+    pub resolved: PartitionSets,
 }
 
 impl UnconfirmedMessages {
     pub fn recorded(history: &ReplayHistory) -> Self {
         let Some(entry) = &history.unconfirmed else { return Self::default() };
-        Self { expired: entry.expired.clone(), skipped: entry.skipped.clone() }
+        let Unconfirmed { expired, skipped, ambiguous, reopened, resolved, .. } = entry.clone();
+        Self { expired, skipped, ambiguous, reopened, resolved }
     }
 
     pub fn skipped(skipped: PartitionSets) -> Self {
@@ -33,6 +40,7 @@ impl UnconfirmedMessages {
         let mut found = Self {
             expired: index.dead_letters_at(watched.expired()),
             skipped: index.dead_letters_at(watched.skipped()),
+            ..Self::default()
         };
         if is_in_doubt {
             for offsets in [watched.passed(sample), deleted(watched.unsettled(), sample)] {
@@ -48,11 +56,15 @@ impl UnconfirmedMessages {
         self.expired.subtract(&self.skipped);
         self.skipped.add(&other.skipped);
         self.skipped.subtract(&self.expired);
+        self.ambiguous.add(&other.ambiguous);
+        self.reopened.add(&other.reopened);
+        self.resolved.add(&other.resolved);
     }
 
     pub fn remove(&mut self, messages: &PartitionSets) {
         self.expired.subtract(messages);
         self.skipped.subtract(messages);
+        self.ambiguous.subtract(messages);
     }
 
     pub fn all(&self) -> PartitionSets {
@@ -66,8 +78,16 @@ impl UnconfirmedMessages {
     }
 
     pub fn to_entry(&self, uid: &str) -> LedgerEntry {
-        let Self { expired, skipped } = self.clone();
-        LedgerEntry::Unconfirmed(Unconfirmed { uid: uid.into(), expired, skipped, at: now(), ..Unconfirmed::default() })
+        let Self { expired, skipped, ambiguous, reopened, resolved } = self.clone();
+        LedgerEntry::Unconfirmed(Unconfirmed {
+            uid: uid.into(),
+            expired,
+            skipped,
+            ambiguous,
+            reopened,
+            resolved,
+            at: now(),
+        })
     }
 }
 
@@ -83,16 +103,17 @@ pub fn deleted(offsets: &Offsets, sample: &Sample) -> Offsets {
     deleted
 }
 
-/// The epoch of a share group that has no members and has passed none of the `watched` messages. For as long as the epoch
-/// stays the same, no consumer has joined, so a later watch can tell that any message passed in between was skipped.
+/// The epoch of a group that has no members and has passed none of the `watched` messages. For as long as the epoch
+/// stays the same, no consumer has joined, so a later watch can tell that any message passed in between was skipped. A consumer
+/// group's epoch is always 0, so a consumer that comes and goes in between leaves its messages unconfirmed.
 pub fn idle_epoch(watched: &WatchedMessages, sample: &Sample) -> Option<i32> {
-    let is_idle = is_empty_share_group(sample) && !watched.is_empty() && watched.passed(sample).is_empty();
+    let is_idle = has_no_consumer(sample) && !watched.is_empty() && watched.passed(sample).is_empty();
     is_idle.then_some(sample.group.epoch)
 }
 
 /// The `watched` messages that the group has skipped since it was idle at `epoch`. Deleted ones are expired instead.
 pub fn skipped_since(epoch: i32, watched: &WatchedMessages, sample: &Sample) -> Offsets {
-    if !is_empty_share_group(sample) || sample.group.epoch != epoch {
+    if !has_no_consumer(sample) || sample.group.epoch != epoch {
         return Offsets::new();
     }
     let mut passed = watched.passed(sample);
@@ -105,6 +126,24 @@ pub fn skipped_since(epoch: i32, watched: &WatchedMessages, sample: &Sample) -> 
 /// Whether the group passed `watched` messages between two watches, and had no members at the start or the end of that gap.
 pub fn may_have_skipped(idle_epoch: Option<i32>, watched: &WatchedMessages, sample: &Sample) -> bool {
     (idle_epoch.is_some() || is_empty_share_group(sample)) && !watched.passed(sample).is_empty()
+}
+
+/// The `watched` messages that the group is done with, in order or not. Deleted ones are expired instead.
+pub fn finished(watched: &WatchedMessages, sample: &Sample) -> Offsets {
+    let mut finished = Offsets::new();
+    for (partition, offsets) in watched.unsettled() {
+        let Some(sampled) = sample.partitions.get(partition) else { continue };
+        let until = if sampled.lag == Some(0) { sampled.high_watermark } else { sampled.start.unwrap_or(0) };
+        if until > sampled.log_start {
+            finished.insert(partition.clone(), offsets.within(sampled.log_start, until));
+        }
+    }
+    finished
+}
+
+/// A consumer that assigns its own partitions is never a member.
+fn has_no_consumer(sample: &Sample) -> bool {
+    sample.group.empty && sample.group.kind != SettlingKind::Consumer
 }
 
 fn is_empty_share_group(sample: &Sample) -> bool {
@@ -142,10 +181,10 @@ mod tests {
 
     #[test]
     fn listed_message_keeps_its_cause() {
-        let mut messages = UnconfirmedMessages { expired: sets(0, 2), skipped: sets(2, 4) };
+        let mut messages = UnconfirmedMessages { expired: sets(0, 2), skipped: sets(2, 4), ..Default::default() };
         messages.add(&UnconfirmedMessages::default());
-        messages.add(&UnconfirmedMessages { expired: sets(1, 3), skipped: sets(0, 6) });
-        assert_eq!(messages, UnconfirmedMessages { expired: sets(0, 2), skipped: sets(2, 6) });
+        messages.add(&UnconfirmedMessages { expired: sets(1, 3), skipped: sets(0, 6), ..Default::default() });
+        assert_eq!(messages, UnconfirmedMessages { expired: sets(0, 2), skipped: sets(2, 6), ..Default::default() });
     }
 
     #[test]

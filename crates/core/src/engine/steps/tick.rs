@@ -1,10 +1,10 @@
 //! One iteration of a sending replay: poll Kafka, let the canary decide, report the status, and act.
 
-use super::ActiveSteps;
 use crate::api::outcome::Reason;
 use crate::engine::canary::{Action, Request, Verdict};
 use crate::engine::outcome::Criteria;
 use crate::engine::progress::SUSPENDED_MESSAGE;
+use crate::engine::settle::lag::LagMeter;
 use crate::engine::settle::offsets::Cause;
 use crate::engine::settle::poll::PollContext;
 use crate::engine::{DlqState, Run, RunError, StepCounts, outcome};
@@ -80,13 +80,15 @@ impl Run {
         let uid = self.job.start.uid.clone();
         let (settled, invalidation) = steps.checkpoint();
         let intent = Intent { uid, step, size, settled, invalidation, at: now(), ..Intent::default() };
-        self.record(vec![LedgerEntry::Intent(intent)]).await
+        // The next owner does not read the returns before the checkpoint, so it could not reopen their messages.
+        self.record_with_unconfirmed(vec![LedgerEntry::Intent(intent)]).await
     }
 
     fn begin_step(&mut self, number: u32, size: u64) {
         if let Some(steps) = self.phase.steps_mut() {
             steps.canary.record_step_started(number, size, steps.clock.now());
             steps.intended = 0;
+            steps.lag_meter = LagMeter::default();
             steps.before_step = self.account.sent.clone();
             steps.before_step.add(&self.account.uncertain);
         }
@@ -130,6 +132,9 @@ impl Run {
         if let Some(note) = steps.marker_wait.note() {
             return Some(note);
         }
+        if let Some(lag) = steps.lag(&self.job) {
+            return Some(lag.describe(&self.job.start.settling_group));
+        }
         match steps.watched.invalidation() {
             Some(cause) => Some(format!("waiting for messages to return as dead letters ({cause})")),
             None if matches!(steps.settlement.cause, Cause::GracePeriod | Cause::Retrying) => {
@@ -147,11 +152,13 @@ impl Run {
     }
 
     pub fn finish(&mut self, verdict: &Verdict) {
-        let (reason, message) = outcome::explain(verdict, Criteria::of(&self.job), &self.account, &self.step_counts());
+        let counts = self.step_counts();
+        let (reason, message) =
+            outcome::explain(verdict, Criteria::of(&self.job, counts.report.as_ref()), &self.account, &counts);
         self.end_with(reason, message);
     }
 
     pub fn step_counts(&self) -> StepCounts {
-        self.phase.steps().map(ActiveSteps::counts).unwrap_or_default()
+        self.phase.steps().map(|steps| steps.counts(&self.job)).unwrap_or_default()
     }
 }

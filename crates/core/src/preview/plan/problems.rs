@@ -82,6 +82,7 @@ const REPLAY_RULES: &[fn(&RuleInput<'_>) -> Vec<Problem>] = &[
     applications::retry_topics,
     applications::below_commit_interval,
     applications::repeats_effects,
+    super::returns::returns_unrecognized,
     applications::copies_sent,
     safety::cluster_not_ready,
     safety::not_fenceable,

@@ -10,6 +10,7 @@ use crate::api::{
     ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, HeaderMapping, NumberEncoding, NumberHeader, Pick,
     TopicHeader,
 };
+use crate::evidence::Answer;
 use crate::kafka::Coordinates;
 use crate::kafka::record::{Header, Record};
 use crate::ledger::dead_letter::{Cause, DeadLetter, Source};
@@ -182,6 +183,25 @@ impl MappedFormat {
                 if name == self.group { format!("{name} ") } else { name }
             }
             _ => self.group.clone(),
+        }
+    }
+
+    pub fn names_owner(&self, record: &Record, group: &str) -> Answer {
+        let Some(owner) = &self.mapping.owner else { return Answer::Unknown };
+        let Some(name) = self.headers(record).get(&owner.header) else { return Answer::Unknown };
+        let alias = owner.value.as_ref().map(String::as_bytes);
+        if group == self.group {
+            return if name == alias.unwrap_or(group.as_bytes()) { Answer::Yes } else { Answer::No };
+        }
+        let is_connect = self.name == DeadLetterFormat::Connect;
+        let expected = group.strip_prefix("connect-").filter(|_| is_connect).unwrap_or(group);
+        if name == expected.as_bytes() {
+            Answer::Yes
+        } else if alias == Some(name) && !is_connect {
+            // An application keeps its name when its group is renamed.
+            Answer::Unknown
+        } else {
+            Answer::No
         }
     }
 

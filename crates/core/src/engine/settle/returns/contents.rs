@@ -1,0 +1,150 @@
+//! Compares a record with the keys and values that a replay sent. They are read back from the target, and only when a record has
+//! nothing else to identify it, so they survive a restart without being stored anywhere.
+
+use crate::api::CopyFidelity;
+use crate::engine::settle::offsets::Offsets;
+use crate::evidence::Answer;
+use crate::kafka::Coordinates;
+use crate::kafka::reader::{Fetcher, ReadError};
+use crate::kafka::record::Record;
+use crate::kafka::settings::Settings;
+use std::collections::{BTreeMap, HashMap};
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+/// Beyond this many messages in flight, a record that matches none of the first may be a copy of any other.
+const MAX_RECORDS: usize = 50_000;
+
+#[derive(Clone, Copy, Debug)]
+struct Digest {
+    key: u64,
+    value: u64,
+}
+
+impl Digest {
+    fn new(record: &Record) -> Self {
+        Self { key: hash(&record.key), value: hash(&record.value) }
+    }
+}
+
+fn hash(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+#[derive(Debug, Default)]
+pub struct SentContents {
+    /// The positions that were asked for. Some may be beyond the limit, or deleted.
+    loaded: Offsets,
+    /// Each record's position and the hash of its key, by the hash of its value.
+    by_value: HashMap<u64, Vec<(Coordinates, u64)>>,
+    is_complete: bool,
+}
+
+/// The sent records that a record may be a copy of.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Copies {
+    Of(Vec<Coordinates>),
+    OfAny,
+}
+
+impl Copies {
+    /// Whether the record copies exactly one sent record.
+    pub fn answer(&self) -> Answer {
+        match self {
+            Self::Of(records) if records.is_empty() => Answer::No,
+            Self::Of(records) if records.len() == 1 => Answer::Yes,
+            _ => Answer::Unknown,
+        }
+    }
+}
+
+impl SentContents {
+    /// Keeps the digests of exactly these records, and reads those that it lacks.
+    pub async fn load(&mut self, settings: &Settings, wanted: Offsets) -> Result<(), ReadError> {
+        if self.loaded == wanted {
+            return Ok(());
+        }
+        let mut positions = Vec::new();
+        for (at, offsets) in &wanted {
+            let first = offsets.iter().take(MAX_RECORDS - positions.len());
+            positions.extend(first.map(|offset| Coordinates::new(&at.topic, at.partition, offset)));
+        }
+        let mut known = BTreeMap::new();
+        for (value, records) in &self.by_value {
+            known.extend(records.iter().map(|(at, key)| (at, Digest { key: *key, value: *value })));
+        }
+        let missing: Vec<_> = positions.iter().filter(|at| !known.contains_key(at)).collect();
+        let fetched = Fetcher::new(settings).fetch_as(missing, |record, _| Digest::new(&record)).await?;
+        let digests =
+            positions.iter().filter_map(|at| Some((at.clone(), *known.get(at).or(fetched.get(at))?))).collect();
+        *self = Self::new(wanted, digests);
+        Ok(())
+    }
+
+    fn new(loaded: Offsets, digests: Vec<(Coordinates, Digest)>) -> Self {
+        let is_complete = loaded.values().map(|offsets| offsets.len()).sum::<u64>() == digests.len() as u64;
+        let mut by_value: HashMap<_, Vec<_>> = HashMap::new();
+        for (at, digest) in digests {
+            by_value.entry(digest.value).or_default().push((at, digest.key));
+        }
+        Self { loaded, by_value, is_complete }
+    }
+
+    /// `copy` is what the record's queue declares. Without one, only equal bytes are a sign of anything.
+    pub fn find(&self, record: &Record, copy: Option<CopyFidelity>) -> Copies {
+        let digest = Digest::new(record);
+        let same_value = self.by_value.get(&digest.value).map(Vec::as_slice).unwrap_or_default();
+        let may_lack_key = record.key.is_none() && copy != Some(CopyFidelity::Exact);
+        let equal: Vec<_> =
+            same_value.iter().filter(|(_, key)| may_lack_key || *key == digest.key).map(|(at, _)| at.clone()).collect();
+        let may_differ = copy.is_some_and(|copy| copy == CopyFidelity::Reserialized || !self.is_complete);
+        if equal.is_empty() && may_differ { Copies::OfAny } else { Copies::Of(equal) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kafka::TopicPartition;
+    use CopyFidelity::{Exact, PayloadOnly, Reserialized};
+
+    fn record(key: Option<&'static str>, value: &'static str) -> Record {
+        Record {
+            partition: 0,
+            offset: 0,
+            timestamp: 0,
+            key: key.map(Into::into),
+            value: Some(value.into()),
+            headers: Default::default(),
+            codec: None,
+        }
+    }
+
+    fn contents(sent: i64) -> SentContents {
+        let records = (0..).zip([("a", "x"), ("b", "x"), ("c", "y")]);
+        let digests = records.map(|(offset, (key, value))| {
+            (Coordinates::new("orders", 0, offset), Digest::new(&record(Some(key), value)))
+        });
+        SentContents::new([(TopicPartition::new("orders", 0), (0..sent).collect())].into(), digests.collect())
+    }
+
+    #[test]
+    fn only_one_equal_record_is_a_match() {
+        for (key, value, copy, expected) in [
+            (Some("a"), "x", Some(Reserialized), Answer::Yes),
+            (None, "y", Some(PayloadOnly), Answer::Yes),
+            (None, "x", Some(PayloadOnly), Answer::Unknown),
+            (Some("a"), "z", Some(Reserialized), Answer::Unknown),
+            (Some("d"), "x", Some(Exact), Answer::No),
+            (Some("a"), "z", None, Answer::No),
+        ] {
+            assert_eq!(contents(3).find(&record(key, value), copy).answer(), expected, "{key:?} {value} {copy:?}");
+        }
+    }
+
+    #[test]
+    fn record_that_could_not_be_read_matches_anything() {
+        assert_eq!(contents(4).find(&record(None, "z"), Some(Exact)), Copies::OfAny);
+    }
+}

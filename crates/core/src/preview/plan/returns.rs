@@ -1,0 +1,42 @@
+//! What a preview says about the chance of seeing its messages fail again.
+
+use super::input::target_topic;
+use super::problems::RuleInput;
+use crate::api::{DLQReplaySpec, Problem, ProblemSubtype, ProblemType, SettlementStrength};
+use crate::evidence::returns::{self, BlindSpot, Visibility};
+use crate::preview::observe::{Application, PreviewObservation};
+
+/// Whether the selected dead letters show that the group's failures on the target go to the queue's topic.
+pub fn is_route_known(spec: &DLQReplaySpec, observed: &PreviewObservation) -> bool {
+    let (Some(target), Some(application)) = (target_topic(spec), &observed.application) else { return true };
+    let is_named = observed.scan.selected_by_source.keys().any(|source| source.topic == *target);
+    is_named || (observed.is_source(target) && application.sources.len() == 1)
+}
+
+pub(super) fn strength(
+    spec: &DLQReplaySpec,
+    observed: &PreviewObservation,
+    application: &Application,
+) -> SettlementStrength {
+    let visibility = Visibility {
+        order: application.rule.order,
+        are_returns_recognizable: observed.format.are_returns_recognizable(),
+        is_route_known: is_route_known(spec, observed),
+    };
+    returns::strength(visibility.blind_spot().as_ref())
+}
+
+pub(super) fn returns_unrecognized(input: &RuleInput<'_>) -> Vec<Problem> {
+    let messages = input.observed.scan.messages;
+    if messages == 0 || input.settling_group.is_none() || input.observed.format.are_returns_recognizable() {
+        return Vec::new();
+    }
+    let cause = format!(
+        "{}, so any new one that cannot be identified stops the replay and leaves its step unconfirmed. If the application copies the value unchanged, set custom.copy of the ConsumerGroupDLQ to PayloadOnly",
+        BlindSpot::Unrecognizable
+    );
+    vec![
+        Problem::new(ProblemType::HeadersLost, messages.cast_signed(), cause)
+            .with_subtype(ProblemSubtype::ReturnsUnrecognized),
+    ]
+}

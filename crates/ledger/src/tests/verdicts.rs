@@ -1,0 +1,57 @@
+use super::*;
+
+fn sending(start: Start) -> History {
+    history(vec![
+        LedgerEntry::Start(start),
+        LedgerEntry::Outcome(outcome("u", 1, 0, vec![sent("0", "10", "100", 1)])),
+        LedgerEntry::Intent(Intent {
+            settled: Some(Settled { batches: 1, ..Settled::default() }),
+            ..intent("u", 2, "1-4")
+        }),
+        LedgerEntry::Outcome(outcome("u", 2, 1, vec![sent("1-4", "11-14", "102-105", 2)])),
+    ])
+}
+
+fn tracked() -> Start {
+    Start { tracks_settlement: true, ..start("u", "g") }
+}
+
+#[test]
+fn message_is_unsettled_until_it_has_a_verdict() {
+    let mut history = sending(tracked());
+    assert_eq!(history.unsettled("g"), sets(0, "1-4"));
+    assert!(history.unsettled("other").is_empty());
+    history.add(LedgerEntry::End(End { uid: "u".into(), unsettled: sets(0, "2-4"), ..End::default() }));
+    let late = LedgerEntry::Unconfirmed(Unconfirmed {
+        uid: "u".into(),
+        resolved: sets(0, "2"),
+        skipped: sets(0, "3"),
+        ..Unconfirmed::default()
+    });
+    assert!(codec::encode(&late).starts_with(br#"{"v":2,"#));
+    history.add(late);
+    assert_eq!(history.unsettled("g"), sets(0, "4"));
+    history.add(LedgerEntry::Start(start("d", "g")));
+    history.add(dismissed("d", 0, "4", "14"));
+    assert!(history.unsettled("g").is_empty());
+}
+
+#[test]
+fn sends_of_older_versions_and_copies_for_other_groups_are_never_unsettled() {
+    let destination = Destination { topic: Some("scratch".into()), is_elsewhere: true, ..Destination::default() };
+    for start in [start("u", "g"), Start { destination, settling_group: "other".into(), ..tracked() }] {
+        assert!(sending(start).unsettled("g").is_empty());
+    }
+}
+
+#[test]
+fn reopened_message_keeps_its_attempts() {
+    let mut history = sending(tracked());
+    let entry =
+        LedgerEntry::Unconfirmed(Unconfirmed { uid: "u".into(), reopened: sets(0, "0-1"), ..Unconfirmed::default() });
+    assert!(codec::encode(&entry).starts_with(br#"{"v":3,"#));
+    history.add(entry);
+    let index = ReplayIndex::new(&history, DLQ, "g", None);
+    assert_eq!([0, 1, 2].map(|offset| index.returns_of_reopened(0, offset)), [1, 2, 0]);
+    assert_eq!(history.replay("u").unwrap().sent_or_uncertain_to(None), sets(0, "2-4"));
+}
