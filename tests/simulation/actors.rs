@@ -11,7 +11,7 @@ use self::cast::{Actor, Moment};
 use self::consumer::Consumer;
 use self::oracle::{Facts, Oracle};
 use super::faults::{Fault, FaultPlan};
-use super::kafka::{Kafka, SOURCE};
+use super::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
 use super::operators::Operators;
 use super::rng::Rng;
 use super::system::{self, Millis, now, trace};
@@ -113,10 +113,7 @@ impl<K: Kind> Workload for Actors<K> {
 
     fn run(rng: Rng) -> World<Self> {
         let mut world = Self::world(rng);
-        world.fail_messages();
-        world.act(Moment::BeforeQueue);
-        system::advance(world.rng.pick(&[15_000, 3_600_000]));
-        world.declare_queue();
+        world.begin_incident();
         if !world.rng.one_in(4) {
             world.fix_consumer();
         }
@@ -154,8 +151,27 @@ impl<K: Kind> World<Actors<K>> {
         self.workload.serial
     }
 
-    /// Fails up to three messages among healthy ones. Neighbors share their key or their timestamp, but never both.
-    fn fail_messages(&mut self) {
+    /// The queue is declared either before the failures, or soon enough after them that they are not history.
+    fn begin_incident(&mut self) {
+        let is_adopted =
+            self.workload.cast.iter().any(|(_, moment)| *moment == Moment::BeforeQueue) || self.rng.one_in(2);
+        if is_adopted {
+            self.produce_failures();
+            self.consume_without_operator();
+            self.act(Moment::BeforeQueue);
+            system::advance(self.rng.pick(&[15_000, 600_000]));
+            self.workload.facts.declared_at = now();
+            self.create_queue(GROUP, DEAD_LETTERS);
+        } else {
+            self.create_queue(GROUP, DEAD_LETTERS);
+            self.run_for(2000);
+            self.produce_failures();
+        }
+        self.wait_until("the first count", |world| world.is_quiet() && world.is_counted());
+    }
+
+    /// Produces up to three failing messages among healthy ones. Neighbors share their key or their timestamp, but never both.
+    fn produce_failures(&mut self) {
         let key = (!self.workload.facts.is_compacted && self.rng.one_in(3)).then_some("key");
         let interval = if key.is_some() { 5 } else { self.rng.pick(&[0, 5]) };
         let mut failures = vec![false; 4];
@@ -166,7 +182,6 @@ impl<K: Kind> World<Actors<K>> {
             system::advance(interval);
             self.produce_message(key, fails);
         }
-        self.consume_without_operator();
     }
 
     /// Whatever happened before, a queue must still deliver a message that fails afterward.

@@ -57,8 +57,10 @@ async fn commit_is_idempotent_until_epoch_bump() -> BrokerResult<()> {
     let old = begin(&mut pair).await?;
     pair.commit(old).await?;
     assert_eq!(pair.commit(old).await, Ok(()));
+    assert_eq!(pair.transaction_state().await.as_deref(), Some("CompleteCommit"));
     let new = pair.init(Some(old)).await?;
     assert_eq!(pair.init(Some(old)).await, Ok(new));
+    assert_eq!(pair.transaction_state().await.as_deref(), Some("Empty"));
     pair.add(new).await?;
     assert_eq!(pair.write(new, 1).await, Err(OutOfOrderSequenceNumber));
     assert_eq!(pair.write(new, 0).await, Ok(2));

@@ -42,6 +42,7 @@ fn client_messages_match_kafka_schemas() {
         jar.check::<ListConfigResourcesRequest>(),
         jar.check::<ListGroupsRequest>(),
         jar.check::<ListOffsetsRequest>(),
+        jar.check::<ListTransactionsRequest>(),
         jar.check::<MetadataRequest>(),
         jar.check::<OffsetFetchRequest>(),
         jar.check::<ProduceRequest>(),

@@ -45,10 +45,7 @@ impl<K: Kind> World<Actors<K>> {
     /// Counts the messages that the queues show as open or unsettled.
     fn shown(&self) -> usize {
         let backlogs = self.statuses().filter_map(|status| status?.backlog.as_ref());
-        backlogs
-            .flat_map(|backlog| [backlog.not_replayed, serde_json::json!(backlog)["unsettled"].as_i64()])
-            .flatten()
-            .sum::<i64>() as usize
+        backlogs.flat_map(|backlog| [backlog.not_replayed, backlog.unsettled]).flatten().sum::<i64>() as usize
     }
 }
 

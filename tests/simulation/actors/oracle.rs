@@ -4,7 +4,7 @@ use super::consumer::Consumer;
 use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
 use crate::simulation::kafka::{Kafka, SOURCE};
 use crate::simulation::replays::oracle::WrittenRecord;
-use crate::simulation::system::{Millis, now};
+use crate::simulation::system::{EPOCH, Millis, now};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Redrive compares a dead letter's timestamp with its own clock, so it cannot order events that are closer than this.
@@ -33,7 +33,8 @@ pub struct Facts {
     pub update: Option<(RecordPosition, Millis)>,
     /// Whether Redrive had a reason to give up on messages in flight, and to leave them unconfirmed.
     pub was_watch_disturbed: bool,
-    pub restored_at: Option<Millis>,
+    /// When the queue was declared or last restored.
+    pub declared_at: Millis,
     pub ledger_lost_at: Option<Millis>,
     pub ledger_accepted_at: Option<Millis>,
 }
@@ -113,8 +114,7 @@ impl<'w> Oracle<'w> {
 
     /// Returns the messages that have failed into a queue's topic, and whose value the consumer has never processed.
     pub fn unprocessed(&self) -> BTreeSet<Message> {
-        let topics: Vec<_> = self.facts.queues.values().map(|topic| self.kafka.topics[*topic].id).collect();
-        let declared = self.dead_letters.iter().filter(|dead_letter| topics.contains(&dead_letter.topic));
+        let declared = self.dead_letters.iter().filter(|dead_letter| self.is_declared(dead_letter));
         let mut messages: BTreeSet<_> = declared.map(|dead_letter| self.message_at(dead_letter.source)).collect();
         messages.retain(|message| !self.kafka.processed.iter().any(|(at, _)| self.has_same_value(*at, *message)));
         messages
@@ -129,16 +129,32 @@ impl<'w> Oracle<'w> {
     fn may_be_held(&self, message: Message) -> bool {
         let facts = self.facts;
         let may_be_unconfirmed = self.sends_of(message).last().is_some_and(|send| {
-            !send.is_committed || facts.skipped.contains(&send.position) || facts.was_watch_disturbed
+            !send.is_committed
+                || facts.skipped.contains(&send.position)
+                || facts.was_watch_disturbed
+                || self.is_ambiguous(send)
         });
         let is_shifted = message.0 != self.kafka.topics[SOURCE].id;
         let loss_noticed_at =
-            facts.ledger_lost_at.and(facts.ledger_lost_at.max(facts.ledger_accepted_at).max(facts.restored_at));
+            facts.ledger_lost_at.and(facts.ledger_lost_at.max(facts.ledger_accepted_at).max(Some(facts.declared_at)));
         let predates_ledger = loss_noticed_at.is_some_and(|at| self.has_failed(message, at + CLOCK_MARGIN));
+        let has_seen_script = facts.copies.keys().any(|copy| self.has_failed(*copy, now()));
+        let may_have_been_handled =
+            has_seen_script && self.kafka.record_at(message).timestamp <= EPOCH + facts.declared_at;
         may_be_unconfirmed
             || self.was_corrected(message, now())
             || (facts.is_compacted && (is_shifted || self.has_newer_record(message)))
-            || (facts.is_automatic && (predates_ledger || (is_shifted && !self.consumer.copies_exactly())))
+            || (facts.is_automatic && (predates_ledger || is_shifted || may_have_been_handled))
+    }
+
+    /// In a topic that no queue declares, a bare copy may be a failure or anything else.
+    fn is_ambiguous(&self, send: &WrittenRecord<'_>) -> bool {
+        let mut failures = self.dead_letters.iter().filter(|dead_letter| dead_letter.value == send.record.value);
+        !self.consumer.has_coordinates() && failures.any(|dead_letter| !self.is_declared(dead_letter))
+    }
+
+    fn is_declared(&self, dead_letter: &DeadLetter) -> bool {
+        self.facts.queues.values().any(|topic| self.kafka.topics[*topic].id == dead_letter.topic)
     }
 
     /// Whether anything but the message's own replays has followed it under its key.

@@ -5,7 +5,7 @@ use super::oracle::Run;
 use super::{Actors, Kind, NOTICE_TIME};
 use crate::simulation::api_server::kafka_spec;
 use crate::simulation::applications::framework::Framework;
-use crate::simulation::kafka::{DEAD_LETTERS, GROUP, SOURCE};
+use crate::simulation::kafka::{GROUP, SOURCE};
 use crate::simulation::system::{now, trace};
 use crate::simulation::world::World;
 use crate::support::apply::merge_patch;
@@ -21,11 +21,6 @@ use std::mem::take;
 const MAX_REPLAYS: usize = 5;
 
 impl<K: Kind> World<Actors<K>> {
-    pub(super) fn declare_queue(&mut self) {
-        self.create_queue(GROUP, DEAD_LETTERS);
-        self.wait_until("the first count", Self::is_counted);
-    }
-
     pub(super) fn create_queue(&mut self, name: &'static str, topic: &'static str) {
         trace(format!("the user declares the queue {name}"));
         self.workload.facts.queues.insert(name, topic);
@@ -92,7 +87,7 @@ impl<K: Kind> World<Actors<K>> {
     pub(super) fn restore_objects(&mut self) {
         trace("all objects are deleted");
         self.workload.facts.was_watch_disturbed = true;
-        self.workload.facts.restored_at = Some(now());
+        self.workload.facts.declared_at = now();
         let replays = self.api.replays.purge();
         self.api.queues.purge();
         self.api.consumer_queues.purge();
@@ -208,10 +203,11 @@ impl<K: Kind> World<Actors<K>> {
         let degraded = conditions::find(&status.conditions, conditions::DEGRADED);
         let backlog = status.backlog.clone().unwrap_or_default();
         trace(format!(
-            "{name} reports {:?}: {:?} open, {:?} unconfirmed; automatic replay: {:?}",
+            "{name} reports {:?}: {:?} open, {:?} unconfirmed, {:?} unsettled; automatic replay: {:?}",
             degraded.map(|condition| &condition.reason),
             backlog.not_replayed,
             backlog.unconfirmed,
+            backlog.unsettled,
             status.auto_replay.as_ref().map(|policy| (policy.state, policy.waiting)),
         ));
         if let Some(degraded) = degraded {

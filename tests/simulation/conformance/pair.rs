@@ -186,6 +186,14 @@ impl Pair {
         self.agree(4, request, |response| to_result(response.error_code, ())).await
     }
 
+    pub async fn transaction_state(&mut self) -> Option<String> {
+        let read = |side: &Side, response: ListTransactionsResponse| {
+            let listed = response.transaction_states.iter().find(|state| state.transactional_id.as_str() == side.name);
+            listed.map(|state| state.transaction_state.to_string())
+        };
+        self.converge(0, |_| ListTransactionsRequest::default(), read).await
+    }
+
     pub async fn fetch(&mut self, from: i64, read_committed: bool) -> BrokerResult<Fetched> {
         self.converge(13, |side| side.fetch(from, read_committed), |_, response| fetched(response)).await
     }

@@ -1,8 +1,11 @@
 //! The transaction coordinator: states, epochs and fencing (KIP-98, KIP-360), and the verification of KIP-890.
 
 use super::Kafka;
+use super::wire::text;
 use crate::simulation::system::Millis;
 use kafka_protocol::ResponseError::{self, ConcurrentTransactions, InvalidTxnState, ProducerFenced};
+use kafka_protocol::messages::list_transactions_response::TransactionState;
+use kafka_protocol::messages::{ListTransactionsRequest, ListTransactionsResponse};
 use kafka_protocol::records::Record;
 use redrive::kafka::TopicPartition;
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,6 +51,19 @@ enum State {
     Ongoing { number: usize, since: Millis },
     Prepare { is_commit: bool },
     Complete { is_commit: bool },
+}
+
+impl State {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Empty => "Empty",
+            Self::Ongoing { .. } => "Ongoing",
+            Self::Prepare { is_commit: true } => "PrepareCommit",
+            Self::Prepare { is_commit: false } => "PrepareAbort",
+            Self::Complete { is_commit: true } => "CompleteCommit",
+            Self::Complete { is_commit: false } => "CompleteAbort",
+        }
+    }
 }
 
 impl Session {
@@ -139,6 +155,18 @@ impl Coordinator {
 }
 
 impl Kafka {
+    pub(super) fn list_transactions(&self, broker: i32, request: &ListTransactionsRequest) -> ListTransactionsResponse {
+        let mut response = ListTransactionsResponse::default();
+        for (id, session) in self.transactions.sessions.iter().filter(|_| broker == self.coordinator) {
+            let state = text(session.state.name());
+            if request.state_filters.is_empty() || request.state_filters.contains(&state) {
+                let listed = TransactionState::default().with_transactional_id(text(id).into());
+                response.transaction_states.push(listed.with_transaction_state(state));
+            }
+        }
+        response
+    }
+
     /// Aborts timed-out transactions and writes markers, which reach each partition at a random time.
     pub(super) fn advance_transactions(&mut self) {
         for session in self.transactions.sessions.values_mut() {

@@ -9,7 +9,7 @@ use kafka_protocol::messages::{AddPartitionsToTxnRequest, ApiVersionsResponse, D
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
 /// The supported APIs, each with its maximum version.
-const SUPPORTED_APIS: [(ApiKey, i16); 19] = [
+const SUPPORTED_APIS: [(ApiKey, i16); 20] = [
     (ApiVersions, 4),
     (Metadata, 13),
     (FindCoordinator, 6),
@@ -29,6 +29,7 @@ const SUPPORTED_APIS: [(ApiKey, i16); 19] = [
     (AddPartitionsToTxn, 3),
     (Produce, 11),
     (EndTxn, 4),
+    (ListTransactions, 0),
 ];
 const SHARE_GROUP_APIS: [(ApiKey, i16); 3] =
     [(ListConfigResources, 1), (ShareGroupDescribe, 1), (DescribeShareGroupOffsets, 1)];
@@ -74,6 +75,7 @@ impl Kafka {
             AddPartitionsToTxn => call.serve(|request| self.add_partitions(broker, &request)),
             Produce => call.serve(|request| self.write(broker, term, &request).with_throttle_time_ms(throttle)),
             EndTxn => call.serve(|request| self.end_transaction(broker, &request)),
+            ListTransactions => call.serve(|request| self.list_transactions(broker, &request)),
             other => panic!("the model broker does not support {other:?}"),
         }
     }
