@@ -55,8 +55,12 @@ const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 12] = [
     }),
 ];
 
-const AUTO_REPLAY_GAUGES: [(&str, &str, AutoReplayValue); 6] = [
-    ("parked_messages", "Open messages that have used up their automatic attempts.", |status| Some(status.parked)),
+const AUTO_REPLAY_GAUGES: [(&str, &str, AutoReplayValue); 8] = [
+    ("parked_messages", "Open messages that automatic replay has left for a user.", |status| Some(status.parked)),
+    ("auto_replay_held_messages", "Parked messages that a preview problem holds.", |status| Some(status.held)),
+    ("auto_replay_overdue_timestamp_seconds", "When the longest automatic wait exceeds maxDelay.", |status| {
+        status.overdue_time.as_ref().map(seconds)
+    }),
     ("auto_replay_waiting_messages", "Open messages that are waiting for an automatic attempt.", |status| {
         Some(status.waiting)
     }),

@@ -202,6 +202,9 @@ fn warnings(answer: &WhyAnswer, queue: &QueueView) -> Vec<String> {
     if answer.states_unknown {
         warnings.push(STATES_UNKNOWN.into());
     }
+    if answer.messages == 0 {
+        warnings.extend(queue.open(None, false).and_then(|open| open.uncounted.sentence()));
+    }
     if answer.unreadable > 0 {
         let unreadable = counted(answer.unreadable, "message");
         warnings.push(format!("{unreadable} could not be compared: the original records are no longer readable."));
