@@ -27,7 +27,7 @@ final class Main {
             case "recoverer" -> Recoverer.configure(properties);
             case "retryTopics" -> RetryTopics.configure(properties, deployment);
             case "cloudStream" -> CloudStream.configure(properties, deployment);
-            case "routing" -> Routing.configure(properties);
+            case "routing" -> Routing.configure(properties, deployment);
             case "handwritten" -> Handwritten.configure(properties);
             default -> throw new IllegalArgumentException("unknown style " + deployment.get("style"));
         };

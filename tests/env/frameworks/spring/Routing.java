@@ -18,8 +18,8 @@ class Routing {
         this.deployment = deployment;
     }
 
-    static Class<?> configure(Map<String, String> properties) {
-        RetryTopics.configure(properties);
+    static Class<?> configure(Map<String, String> properties, Deployment deployment) {
+        RetryTopics.configure(properties, deployment);
         return Routing.class;
     }
 
