@@ -112,6 +112,12 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: set
+              allowUncommitted:
+                description: >-
+                  Send messages that the group has not committed past, as when its offsets
+                  expired or it commits only successes. If it restarts below them, it receives them
+                  twice. Can change while action is Preview.
+                type: boolean
               canary:
                 default:
                   initialStepSize: 10
@@ -590,10 +596,15 @@ spec:
                       If true, select only messages that returned from a replay. If false, leave
                       those out.
                     type: boolean
+                  skipRepublished:
+                    description: >-
+                      Leave out messages of which the source topic has a later copy, as after a
+                      script resent them. This reads the source to its end.
+                    type: boolean
                   skipSuperseded:
                     description: >-
-                      Leave out messages whose key has a newer record in the source partition. This
-                      reads the source to its end.
+                      Leave out messages whose key has a newer record in the source topic. This reads
+                      the source to its end.
                     type: boolean
                   sourceOffsets:
                     description: "Offsets in the source topics, as a consumer's log shows them. Example: [{topic: orders, partition: 1, ranges: \"81\"}]. A message matches by the record that a producer first wrote, or by the replayed record that failed."
@@ -653,7 +664,10 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   unconfirmed:
-                    description: "Select only unconfirmed messages: they were sent, but may never have been processed. They count as open, and a default selection leaves them out, because consumers may receive them a second time."
+                    description: >-
+                      Select only unconfirmed messages, which may or may not have been processed.
+                      They count as open, and a default selection leaves them out, because consumers may
+                      receive them a second time.
                     type: boolean
                   where:
                     description: "Conditions on the decoded message, in a subset of jq. All must be true. Example: ['.total.currency == \"CHF\"']."
@@ -854,6 +868,14 @@ spec:
               rule: >-
                 oldSelf.action == 'Preview' || (has(self.allowInexactCopies) &&
                 self.allowInexactCopies) == (has(oldSelf.allowInexactCopies) && oldSelf.allowInexactCopies)
+            - fieldPath: .allowUncommitted
+              message: >-
+                allowUncommitted cannot change once action is Replay or Dismiss; create a new
+                DLQReplay
+              reason: FieldValueForbidden
+              rule: >-
+                oldSelf.action == 'Preview' || (has(self.allowUncommitted) &&
+                self.allowUncommitted) == (has(oldSelf.allowUncommitted) && oldSelf.allowUncommitted)
           status:
             default:
               observedGeneration: -1
@@ -1377,6 +1399,56 @@ spec:
                     - SmallRye
                     - Custom
                     type: string
+                  holds:
+                    description: Selected messages that an automatic replay leaves to a user, by problem.
+                    items:
+                      properties:
+                        messages:
+                          description: The number of messages.
+                          format: int64
+                          maximum: 9007199254740991
+                          minimum: 0
+                          type: integer
+                        offsets:
+                          description: Their offsets in the dead-letter topic. A long list is truncated.
+                          items:
+                            properties:
+                              partition:
+                                description: Partition of the dead-letter topic.
+                                format: int32
+                                maximum: 1000000
+                                minimum: 0
+                                type: integer
+                              ranges:
+                                description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                                maxLength: 65536
+                                minLength: 1
+                                minimum: 0
+                                pattern: >-
+                                  ^(write offsets like
+                                  0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                                x-kubernetes-int-or-string: true
+                            required:
+                            - partition
+                            - ranges
+                            type: object
+                          maxItems: 1000
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        problem:
+                          description: The subtype or type of the problem, such as TooLarge or NewerRecordSameKey.
+                          maxLength: 64
+                          minLength: 1
+                          type: string
+                      required:
+                      - messages
+                      - problem
+                      type: object
+                    maxItems: 100
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
                   lastFailureTime:
                     description: When the group's newest dead letter was written.
                     format: date-time
@@ -1782,7 +1854,7 @@ spec:
                     minimum: 0
                     type: integer
                   settlement:
-                    description: "What it means that a message has settled, if the group of a ConsumerGroupDLQ settles it. Confirmed: the application commits a failed record only after writing its dead letter. NoFailureSeen: it can commit earlier, or without one."
+                    description: "What it means that a message has settled, if the group of a ConsumerGroupDLQ settles it. Confirmed: every failure would show. NoFailureSeen: one could go unnoticed."
                     enum:
                     - Confirmed
                     - NoFailureSeen
@@ -2170,8 +2242,8 @@ spec:
                       type: integer
                     inSameQueue:
                       description: >-
-                        Whether the new dead letter is in this ShareGroupDLQ. False if it belongs to
-                        another group or topic.
+                        Whether the new dead letter is in this queue. False if it belongs to another
+                        group or topic.
                       type: boolean
                     message:
                       description: The broker's error message.
@@ -2189,6 +2261,33 @@ spec:
                       maximum: 2147483647
                       minimum: 0
                       type: integer
+                    queue:
+                      description: The other queue of this namespace in which the message is open now.
+                      properties:
+                        kind:
+                          description: Kind of the queue. Defaults to ShareGroupDLQ.
+                          enum:
+                          - ShareGroupDLQ
+                          - ConsumerGroupDLQ
+                          type: string
+                        name:
+                          description: Name of the queue.
+                          maxLength: 253
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    reopened:
+                      description: >-
+                        No queue shows the new dead letter, so the message is open here under the one
+                        that was replayed.
+                      type: boolean
+                    topic:
+                      description: Topic of the new dead letter. Omitted if it is in this queue.
+                      maxLength: 249
+                      type: string
                   required:
                   - cause
                   - deadLetterOffset
@@ -2239,6 +2338,62 @@ spec:
                   Whether the sent list is truncated. The ledger always has the full list.
                   Omitted while this is unknown.
                 type: boolean
+              settlement:
+                description: >-
+                  Where the replay looked for failures, and what that proves. Omitted without a
+                  settling group.
+                properties:
+                  ambiguousTopic:
+                    description: >-
+                      A topic with a new record that may or may not be the failure of a sent message.
+                      That message is unconfirmed.
+                    maxLength: 249
+                    type: string
+                  blindSpot:
+                    description: Why a failure could have gone unnoticed.
+                    maxLength: 1024
+                    type: string
+                  byOwnGroup:
+                    description: >-
+                      The queue's own group settles the messages, so sending closes them whatever the
+                      target.
+                    type: boolean
+                  lag:
+                    description: Set if the group was still working through earlier records during the last step.
+                    properties:
+                      records:
+                        description: Records that the group has to process first.
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 0
+                        type: integer
+                      stepTimeoutSeconds:
+                        description: A step timeout that covers this lag at the group's speed.
+                        format: int32
+                        maximum: 86400
+                        minimum: 1
+                        type: integer
+                    required:
+                    - records
+                    - stepTimeoutSeconds
+                    type: object
+                  strength:
+                    description: "Confirmed: every failure would have been seen. NoFailureSeen: one could have gone unnoticed. For a share group, it is omitted unless it is NoFailureSeen."
+                    enum:
+                    - Confirmed
+                    - NoFailureSeen
+                    type: string
+                  topics:
+                    description: The first 10 topics that were watched for failures.
+                    items:
+                      maxLength: 249
+                      type: string
+                    maxItems: 10
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
+                x-kubernetes-map-type: atomic
               startTime:
                 description: When the replay started.
                 format: date-time
@@ -2460,8 +2615,8 @@ spec:
                     type: boolean
                   idleGroupEpoch:
                     description: >-
-                      The share group's epoch, while it has no members and has passed none of the
-                      unsettled messages. After a restart, an unchanged epoch shows the operator that no
+                      The group's epoch, while it has no members and has passed none of the unsettled
+                      messages. After a restart, an unchanged epoch shows the operator that no
                       consumer can have received them in the meantime.
                     format: int32
                     maximum: 2147483647
@@ -2489,14 +2644,7 @@ spec:
         - message: >-
             the preview comes from an operator that ignores a filter in spec.selection, so
             nothing is sent or dismissed; upgrade the operator, then create a new DLQReplay
-          rule: >-
-            self.spec.action == 'Preview' || !has(self.spec.selection) || !has(self.status)
-            || !has(self.status.preview) || has(self.status.preview.selectionVersion) ||
-            !(has(self.spec.selection.sourceOffsets) ||
-            has(self.spec.selection.excludeSourceOffsets) || has(self.spec.selection.remainderOf) ||
-            has(self.spec.selection.returned) || has(self.spec.selection.unconfirmed) ||
-            has(self.spec.selection.skipSuperseded) || has(self.spec.selection.where) || has(self.spec.selection.contains) ||
-            has(self.spec.selection.minAttempts))
+          rule: "self.spec.action == 'Preview' || !has(self.spec.selection) || !has(self.status) || !has(self.status.preview) || (has(self.status.preview.selectionVersion) ? self.status.preview.selectionVersion : 1) >= (has(self.spec.selection.skipRepublished) ? 3 : ((has(self.spec.selection.sourceOffsets) || has(self.spec.selection.excludeSourceOffsets) || has(self.spec.selection.remainderOf) || has(self.spec.selection.returned) || has(self.spec.selection.unconfirmed) || has(self.spec.selection.skipSuperseded) || has(self.spec.selection.where) || has(self.spec.selection.contains) || has(self.spec.selection.minAttempts)) ? 2 : 1))"
         - message: >-
             the preview comes from an operator that ignores dlqRef.kind, so nothing is sent
             or dismissed; upgrade the operator

@@ -4,6 +4,7 @@
 //! Evidence of harm holds a message or blocks a replay until a user overrides it. An unknown answer is never reported as a good one.
 
 pub mod need;
+pub mod original;
 pub mod readers;
 pub mod returns;
 

@@ -415,10 +415,15 @@ spec:
                           If true, select only messages that returned from a replay. If false, leave
                           those out.
                         type: boolean
+                      skipRepublished:
+                        description: >-
+                          Leave out messages of which the source topic has a later copy, as after a
+                          script resent them. This reads the source to its end.
+                        type: boolean
                       skipSuperseded:
                         description: >-
-                          Leave out messages whose key has a newer record in the source partition. This
-                          reads the source to its end.
+                          Leave out messages whose key has a newer record in the source topic. This reads
+                          the source to its end.
                         type: boolean
                       sourceOffsets:
                         description: "Offsets in the source topics, as a consumer's log shows them. Example: [{topic: orders, partition: 1, ranges: \"81\"}]. A message matches by the record that a producer first wrote, or by the replayed record that failed."
@@ -478,7 +483,10 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                       unconfirmed:
-                        description: "Select only unconfirmed messages: they were sent, but may never have been processed. They count as open, and a default selection leaves them out, because consumers may receive them a second time."
+                        description: >-
+                          Select only unconfirmed messages, which may or may not have been processed.
+                          They count as open, and a default selection leaves them out, because consumers may
+                          receive them a second time.
                         type: boolean
                       where:
                         description: "Conditions on the decoded message, in a subset of jq. All must be true. Example: ['.total.currency == \"CHF\"']."
@@ -782,10 +790,15 @@ spec:
                           If true, select only messages that returned from a replay. If false, leave
                           those out.
                         type: boolean
+                      skipRepublished:
+                        description: >-
+                          Leave out messages of which the source topic has a later copy, as after a
+                          script resent them. This reads the source to its end.
+                        type: boolean
                       skipSuperseded:
                         description: >-
-                          Leave out messages whose key has a newer record in the source partition. This
-                          reads the source to its end.
+                          Leave out messages whose key has a newer record in the source topic. This reads
+                          the source to its end.
                         type: boolean
                       sourceOffsets:
                         description: "Offsets in the source topics, as a consumer's log shows them. Example: [{topic: orders, partition: 1, ranges: \"81\"}]. A message matches by the record that a producer first wrote, or by the replayed record that failed."
@@ -845,7 +858,10 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                       unconfirmed:
-                        description: "Select only unconfirmed messages: they were sent, but may never have been processed. They count as open, and a default selection leaves them out, because consumers may receive them a second time."
+                        description: >-
+                          Select only unconfirmed messages, which may or may not have been processed.
+                          They count as open, and a default selection leaves them out, because consumers may
+                          receive them a second time.
                         type: boolean
                       where:
                         description: "Conditions on the decoded message, in a subset of jq. All must be true. Example: ['.total.currency == \"CHF\"']."
@@ -1288,10 +1304,15 @@ spec:
                           If true, select only messages that returned from a replay. If false, leave
                           those out.
                         type: boolean
+                      skipRepublished:
+                        description: >-
+                          Leave out messages of which the source topic has a later copy, as after a
+                          script resent them. This reads the source to its end.
+                        type: boolean
                       skipSuperseded:
                         description: >-
-                          Leave out messages whose key has a newer record in the source partition. This
-                          reads the source to its end.
+                          Leave out messages whose key has a newer record in the source topic. This reads
+                          the source to its end.
                         type: boolean
                       sourceOffsets:
                         description: "Offsets in the source topics, as a consumer's log shows them. Example: [{topic: orders, partition: 1, ranges: \"81\"}]. A message matches by the record that a producer first wrote, or by the replayed record that failed."
@@ -1351,7 +1372,10 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                       unconfirmed:
-                        description: "Select only unconfirmed messages: they were sent, but may never have been processed. They count as open, and a default selection leaves them out, because consumers may receive them a second time."
+                        description: >-
+                          Select only unconfirmed messages, which may or may not have been processed.
+                          They count as open, and a default selection leaves them out, because consumers may
+                          receive them a second time.
                         type: boolean
                       where:
                         description: "Conditions on the decoded message, in a subset of jq. All must be true. Example: ['.total.currency == \"CHF\"']."
@@ -1663,10 +1687,15 @@ spec:
                           If true, select only messages that returned from a replay. If false, leave
                           those out.
                         type: boolean
+                      skipRepublished:
+                        description: >-
+                          Leave out messages of which the source topic has a later copy, as after a
+                          script resent them. This reads the source to its end.
+                        type: boolean
                       skipSuperseded:
                         description: >-
-                          Leave out messages whose key has a newer record in the source partition. This
-                          reads the source to its end.
+                          Leave out messages whose key has a newer record in the source topic. This reads
+                          the source to its end.
                         type: boolean
                       sourceOffsets:
                         description: "Offsets in the source topics, as a consumer's log shows them. Example: [{topic: orders, partition: 1, ranges: \"81\"}]. A message matches by the record that a producer first wrote, or by the replayed record that failed."
@@ -1726,7 +1755,10 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                       unconfirmed:
-                        description: "Select only unconfirmed messages: they were sent, but may never have been processed. They count as open, and a default selection leaves them out, because consumers may receive them a second time."
+                        description: >-
+                          Select only unconfirmed messages, which may or may not have been processed.
+                          They count as open, and a default selection leaves them out, because consumers may
+                          receive them a second time.
                         type: boolean
                       where:
                         description: "Conditions on the decoded message, in a subset of jq. All must be true. Example: ['.total.currency == \"CHF\"']."

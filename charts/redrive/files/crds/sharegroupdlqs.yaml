@@ -493,6 +493,14 @@ spec:
                             automatic replay filters only by causes, sourceTopics, sourcePartitions,
                             errorContains, minDeliveries
                           rule: "false"
+                      skipRepublished:
+                        description: Not allowed in automatic replay.
+                        type: boolean
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
                       skipSuperseded:
                         description: Not allowed in automatic replay.
                         type: boolean
@@ -1150,6 +1158,62 @@ spec:
                       until a replay gets past it.
                     maxLength: 64
                     type: string
+                  held:
+                    description: The parked messages that a preview problem holds. Omitted if there are none.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
+                  holds:
+                    description: The held messages, by problem.
+                    items:
+                      properties:
+                        messages:
+                          description: The number of messages.
+                          format: int64
+                          maximum: 9007199254740991
+                          minimum: 0
+                          type: integer
+                        offsets:
+                          description: Their offsets in the dead-letter topic. A long list is truncated.
+                          items:
+                            properties:
+                              partition:
+                                description: Partition of the dead-letter topic.
+                                format: int32
+                                maximum: 1000000
+                                minimum: 0
+                                type: integer
+                              ranges:
+                                description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                                maxLength: 65536
+                                minLength: 1
+                                minimum: 0
+                                pattern: >-
+                                  ^(write offsets like
+                                  0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                                x-kubernetes-int-or-string: true
+                            required:
+                            - partition
+                            - ranges
+                            type: object
+                          maxItems: 1000
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        problem:
+                          description: The subtype or type of the problem, such as TooLarge or NewerRecordSameKey.
+                          maxLength: 64
+                          minLength: 1
+                          type: string
+                      required:
+                      - messages
+                      - problem
+                      type: object
+                    maxItems: 100
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
                   lastRun:
                     description: The latest automatic DLQReplay.
                     properties:
@@ -1200,8 +1264,12 @@ spec:
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
+                  overdueTime:
+                    description: When the longest wait for an attempt, or for the consumer, exceeds maxDelay.
+                    format: date-time
+                    type: string
                   parked:
-                    description: Open messages that have reached maxAttempts, and wait for a user.
+                    description: Open messages that have reached maxAttempts or are held, and wait for a user.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
@@ -1213,7 +1281,8 @@ spec:
                   state:
                     description: >-
                       One of Idle, Scheduled, StillFailing, BackingOff, Running, WaitingForReplay,
-                      Counting, Blocked, NoConsumer, ReplayPaused, QueueNotReady and Suspended.
+                      Counting, Blocked, NoConsumer, WaitingForConsumer, ReplayPaused, QueueNotReady and
+                      Suspended.
                     maxLength: 64
                     minLength: 1
                     type: string
@@ -1243,6 +1312,14 @@ spec:
               backlog:
                 description: The dead letters in the topic.
                 properties:
+                  expired:
+                    description: >-
+                      Messages that Kafka deleted while they were open. Omitted from seven days after
+                      lastExpiredTime.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
                   expiryTime:
                     description: >-
                       The earliest time at which retention.ms makes an open message impossible to
@@ -1252,6 +1329,18 @@ spec:
                   expiryTopic:
                     description: "The topic whose retention sets expiryTime: the dead-letter topic, or a source topic if no payload is embedded."
                     maxLength: 249
+                    type: string
+                  heldBack:
+                    description: >-
+                      Records that cannot be counted until an open transaction on the topic ends.
+                      Omitted if there are none.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
+                  lastExpiredTime:
+                    description: When Redrive last found that Kafka had deleted open messages.
+                    format: date-time
                     type: string
                   lastHour:
                     description: Dead letters that arrived in the last hour, open or not.
@@ -1295,6 +1384,46 @@ spec:
                     description: Timestamp of the oldest dead letter, open or not.
                     format: date-time
                     type: string
+                  openRanges:
+                    description: >-
+                      Where the open dead letters are, in up to 256 partitions. Redrive uses this to
+                      notice their deletion, even after a restart.
+                    items:
+                      properties:
+                        count:
+                          description: How many there are.
+                          format: int64
+                          maximum: 9007199254740991
+                          minimum: 0
+                          type: integer
+                        from:
+                          description: Offset of the first one.
+                          format: int64
+                          maximum: 9007199254740991
+                          minimum: 0
+                          type: integer
+                        partition:
+                          description: Partition of the dead-letter topic.
+                          format: int32
+                          maximum: 2147483647
+                          minimum: 0
+                          type: integer
+                        until:
+                          description: Offset after the last one.
+                          format: int64
+                          maximum: 9007199254740991
+                          minimum: 0
+                          type: integer
+                      required:
+                      - count
+                      - from
+                      - partition
+                      - until
+                      type: object
+                    maxItems: 256
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
                   originalTimestamps:
                     description: >-
                       True if dead letters keep the timestamp of the original record, as in Kafka
@@ -1343,8 +1472,24 @@ spec:
                     x-kubernetes-list-type: atomic
                   unconfirmed:
                     description: >-
-                      Open messages that were sent but may never have been processed. Omitted if
-                      there are none.
+                      Open messages that may or may not have been processed. Omitted if there are
+                      none.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
+                  unowned:
+                    description: >-
+                      Dead letters of other groups that no queue on this topic owns. Omitted if there
+                      are none.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
+                  unsettled:
+                    description: >-
+                      Messages that were sent and have neither settled nor returned yet. They are not
+                      open. Omitted if there are none.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
@@ -1406,8 +1551,8 @@ spec:
               conditions:
                 description: >-
                   The condition types are Supported, TopicReady, GroupConfigured, Ready,
-                  Suspended, Degraded, Reconciling and Stalled. With spec.payload, there is also
-                  SchemasReady.
+                  Replayable, Suspended, Degraded, Reconciling and Stalled. With spec.payload, there is
+                  also SchemasReady.
                 items:
                   properties:
                     lastTransitionTime:

@@ -6,8 +6,9 @@
 //! is older than its dead letter unless a clock is wrong.
 
 use super::timeline::Age;
+use crate::evidence::Answer;
+use crate::evidence::original::PositionClaim;
 use crate::kafka::record::Record;
-use crate::ledger::dead_letter::DeadLetter;
 use crate::queue::format::text_key;
 use crate::time::Millis;
 use sha2::{Digest, Sha256};
@@ -81,53 +82,7 @@ pub enum PayloadSource {
     Unavailable,
 }
 
-/// What a dead letter says about the record at its source position.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct PositionClaim {
-    /// The original's timestamp, if the dead letter records it.
-    pub timestamp: Option<Millis>,
-    /// See [`DeadLetter::text_key`].
-    pub text_key: Option<u64>,
-    /// The fingerprint of the embedded payload, if there is one.
-    pub embedded: Option<Fingerprint>,
-    /// Whether the embedded payload is the original's byte for byte.
-    pub is_exact: bool,
-}
-
-/// Whether the record at a dead letter's source position is the one that failed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum IsOriginal {
-    Yes,
-    No,
-    Unknown,
-}
-
 impl PositionClaim {
-    pub fn new(dead_letter: &DeadLetter, embedded: Option<Fingerprint>) -> Self {
-        Self {
-            timestamp: dead_letter.original_timestamp,
-            text_key: dead_letter.text_key,
-            embedded,
-            is_exact: dead_letter.is_exact,
-        }
-    }
-
-    /// Previews, queries, the open count and replays all decide with this function.
-    ///
-    /// Only equal bytes prove the claim, because neighbors can share a key and a timestamp. Different bytes contradict it only
-    /// if the copy is exact, because serializing it again can change the value, and any key that is not plain text.
-    pub fn check(&self, record: &RecordInfo) -> IsOriginal {
-        let has_other_key = self.text_key.zip(record.text_key).is_some_and(|(claimed, found)| claimed != found);
-        if has_other_key || self.timestamp.is_some_and(|timestamp| timestamp != record.timestamp) {
-            return IsOriginal::No;
-        }
-        match (self.embedded, record.fingerprint) {
-            (Some(embedded), Some(found)) if embedded == found => IsOriginal::Yes,
-            (Some(_), Some(_)) if self.is_exact => IsOriginal::No,
-            _ => IsOriginal::Unknown,
-        }
-    }
-
     /// Resolves a message again when it is edited or sent, because the record may have changed since the scan.
     /// `is_replaced` is the scan's result.
     pub fn resolve_again(&self, record: Option<&Record>, is_replaced: bool) -> Resolution {
@@ -138,8 +93,8 @@ impl PositionClaim {
 
     /// `is_replaced` is set if other evidence shows that the position no longer refers to the message.
     fn choose_payload(&self, record: Option<&RecordInfo>, is_replaced: bool) -> Resolution {
-        let is_original = record.map_or(IsOriginal::Unknown, |record| self.check(record));
-        let replaced = is_replaced || is_original == IsOriginal::No;
+        let is_original = record.map_or(Answer::Unknown, |record| self.check(record));
+        let replaced = is_replaced || is_original == Answer::No;
         let payload = if record.is_some() && !replaced {
             PayloadSource::Original
         } else if self.embedded.is_some() {
@@ -166,7 +121,7 @@ pub struct Resolution {
     /// The source coordinates no longer refer to this message.
     pub replaced: bool,
     /// What the record at those coordinates shows. It is unknown if there is none, or if it was not read.
-    pub is_original: IsOriginal,
+    pub is_original: Answer,
 }
 
 /// Resolves a dead letter during a scan, given the record at its source coordinates. The order of timestamps counts as evidence
@@ -177,8 +132,7 @@ pub fn resolve(Evidence { timestamp, claim, age }: Evidence, record: Option<&Rec
     let is_too_new = age != Age::Current
         && claim.timestamp.is_none()
         && record.is_some_and(|record| {
-            claim.check(record) == IsOriginal::Unknown
-                && is_newer(record.timestamp, timestamp.saturating_add(skew), now)
+            claim.check(record) == Answer::Unknown && is_newer(record.timestamp, timestamp.saturating_add(skew), now)
         });
     claim.choose_payload(record, age == Age::Earlier || is_too_new)
 }
@@ -243,7 +197,7 @@ mod tests {
 
     #[test]
     fn only_another_timestamp_or_other_exact_bytes_contradict_a_position() {
-        use IsOriginal::{No, Unknown, Yes};
+        use Answer::{No, Unknown, Yes};
         let rows = [
             (exact(None), Unknown),
             (exact(Some("a")), Yes),

@@ -23,12 +23,13 @@ use super::message::{Message, State};
 use super::past::Past;
 use super::record_summary::{RecordSummary, SummaryOptions};
 use super::republished::CopySearch;
-use super::resolve::{IsOriginal, PayloadSource, fingerprint};
+use super::resolve::{PayloadSource, fingerprint};
 use super::result::ScanResult;
 use super::scope::{ScanError, Scope};
 use super::select::{Matcher, Verdict};
 use super::shifts::Shifts;
 use super::timeline::Age;
+use crate::evidence::Answer;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Fetcher, Order, Reader};
 use crate::kafka::record::Record;
@@ -155,7 +156,7 @@ impl<'a> Scanner<'a> {
         let Message { dead_letter, resolution, .. } = message;
         let scope = self.classifier.scope;
         let is_unproven = resolution.payload == PayloadSource::Original
-            && resolution.is_original == IsOriginal::Unknown
+            && resolution.is_original == Answer::Unknown
             && message.replayed.is_none()
             && !scope.trusted_sources.contains(&dead_letter.source.record().topic);
         if is_unproven && scope.send.is_some() && scope.format.name().is_some() {

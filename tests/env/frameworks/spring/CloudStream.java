@@ -24,6 +24,7 @@ class CloudStream {
                 binding + "consumer.useNativeDecoding", "true",
                 consumer + "configuration.value.deserializer", serializers + "JacksonJsonDeserializer",
                 consumer + "configuration.spring.json.value.default.type", Order.class.getName(),
+                consumer + "dlqProducerProperties.configuration.key.serializer", "org.apache.kafka.common.serialization.StringSerializer",
                 consumer + "dlqProducerProperties.configuration.value.serializer", serializers + "JacksonJsonSerializer"));
         }
         return CloudStream.class;

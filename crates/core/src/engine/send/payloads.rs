@@ -97,8 +97,8 @@ impl<'r> FetchedPayloads<'r> {
 mod tests {
     use super::*;
     use crate::engine::send::route::samples;
+    use crate::evidence::original::PositionClaim;
     use crate::ledger::dead_letter::Source;
-    use crate::scan::resolve::PositionClaim;
     use std::sync::Arc;
 
     fn source() -> Coordinates {

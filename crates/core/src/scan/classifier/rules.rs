@@ -2,15 +2,15 @@
 
 use super::{Fetch, Originals};
 use crate::api::dlq_query::UnconfirmedCause;
+use crate::evidence::Answer;
 use crate::evidence::need::Need;
+use crate::evidence::original::PositionClaim;
 use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::{Cause, DeadLetter};
 use crate::ledger::{Action, Link, Position};
 use crate::scan::message::{Facts, Message, Replayed, State, classify, state_after};
 use crate::scan::past::Past;
-use crate::scan::resolve::{
-    self, Evidence, Fingerprint, IsOriginal, MAX_CLOCK_SKEW, PayloadSource, PositionClaim, Resolution,
-};
+use crate::scan::resolve::{self, Evidence, Fingerprint, MAX_CLOCK_SKEW, PayloadSource, Resolution};
 use crate::scan::timeline::{Age, Timeline};
 use crate::scan::topics::TopicInfo;
 use crate::time::Millis;
@@ -154,7 +154,7 @@ impl<'a> Rules<'a> {
     /// Whether the position is certainly wrong although its topic is not known to have been recreated, as after a migration.
     pub fn is_misplaced(&self, message: &Message) -> bool {
         let source = message.dead_letter.source.record();
-        let is_wrong = message.resolution.is_original == IsOriginal::No || self.is_past_end(source);
+        let is_wrong = message.resolution.is_original == Answer::No || self.is_past_end(source);
         is_wrong
             && self.timeline(source).is_none_or(|timeline| timeline.age(message.dead_letter.timestamp) != Age::Earlier)
     }
@@ -216,7 +216,7 @@ impl<'a> Rules<'a> {
         } else {
             PayloadSource::Unavailable
         };
-        Resolution { payload, replaced: false, is_original: IsOriginal::Unknown }
+        Resolution { payload, replaced: false, is_original: Answer::Unknown }
     }
 
     /// The origin is provisional if an older version sent the record.

@@ -1,6 +1,7 @@
 //! Tries an edit on every selected message, for a preview. Only the offsets of each outcome are kept.
 
 use super::{Applied, EditFailure, Editable, Editor};
+use crate::evidence::original::PositionClaim;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Fetched, Fetcher, Order, Reader};
 use crate::kafka::record::{Header, Record};
@@ -9,7 +10,7 @@ use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::{Lineage, Position};
 use crate::scan::prepare::{self, EDITED, TargetLimits};
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
-use crate::scan::resolve::{PayloadSource, PositionClaim, fingerprint};
+use crate::scan::resolve::{PayloadSource, fingerprint};
 use crate::scan::result::ScanResult;
 use crate::scan::scope::{ScanError, Scope};
 use crate::scan::topics::TopicInfo;

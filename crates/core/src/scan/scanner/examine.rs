@@ -2,6 +2,7 @@
 
 use super::{Content, Scanner};
 use crate::api::text::MAX_TOPIC_NAME_BYTES;
+use crate::evidence::Answer;
 use crate::kafka::record::{Header, Record};
 use crate::queue::format::broker::MAX_CONTEXT_BYTES;
 use crate::scan::added_partitions::HashedKey;
@@ -9,7 +10,7 @@ use crate::scan::classifier::Originals;
 use crate::scan::message::Message;
 use crate::scan::prepare::{self, TargetLimits};
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
-use crate::scan::resolve::{IsOriginal, PayloadSource, is_implausible, is_too_early};
+use crate::scan::resolve::{PayloadSource, is_implausible, is_too_early};
 use crate::scan::result::Findings;
 use crate::scan::timeline::Age;
 use crate::scan::topics::TopicInfo;
@@ -78,8 +79,7 @@ impl Scanner<'_> {
             let source_record = originals.get(source);
             findings.compacted_away =
                 source_record.is_none() && rules.can_be_read(source) && rules.is_compacted(source);
-            if resolution.replaced && resolution.is_original != IsOriginal::No && rules.age(dead_letter) != Age::Earlier
-            {
+            if resolution.replaced && resolution.is_original != Answer::No && rules.age(dead_letter) != Age::Earlier {
                 findings.newer_timestamp = source_record.map(|record| record.info.timestamp);
             }
             return findings;
