@@ -82,8 +82,11 @@ impl Redeliveries {
             let record = Coordinates::new(&source.topic, resent.source.0, resent.source.1);
             return Need::Unknown(Redelivery { cause: RedeliveryCause::Resent, record, replay: None });
         }
-        let replays =
-            message.returned_from().into_iter().chain(message.replayed.as_ref().map(|replayed| &replayed.replay));
+        let replays = message
+            .reopened_by()
+            .map(|action| &action.replay)
+            .into_iter()
+            .chain(message.replayed.as_ref().map(|replayed| &replayed.replay));
         let last_sent_at = replays.map(|replay| replay.started_at).max();
         let rewind = || self.rewind(message.source(), (dead_letter.partition, dead_letter.offset));
         self.delivery(message.identity(), last_sent_at).or_else(rewind).map_or(Need::Yes, Need::Unknown)

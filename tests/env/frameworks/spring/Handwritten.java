@@ -3,6 +3,8 @@ package dev.redrive.test;
 import java.nio.file.Files;
 import java.util.Map;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.common.serialization.StringDeserializer;
+import org.apache.kafka.common.serialization.StringSerializer;
 import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
 import org.springframework.boot.kafka.autoconfigure.KafkaAutoConfiguration;
 import org.springframework.kafka.annotation.KafkaListener;
@@ -24,6 +26,11 @@ class Handwritten {
     }
 
     static Class<?> configure(Map<String, String> properties) {
+        // Cloud Stream is on the class path, and changes the defaults to byte arrays.
+        for (String part : new String[] {"key", "value"}) {
+            properties.put("spring.kafka.consumer." + part + "-deserializer", StringDeserializer.class.getName());
+            properties.put("spring.kafka.producer." + part + "-serializer", StringSerializer.class.getName());
+        }
         properties.put("spring.kafka.listener.ack-mode", "record");
         return Handwritten.class;
     }
