@@ -153,7 +153,7 @@ async fn oversized_message_is_parked_and_does_not_hold_its_key() {
     let shown = user.run("show auto-large", 0).await;
     assert_contains(&shown, &["1 message is parked (TooLarge)"]);
     outage.configure_source(json!({"max.message.bytes": "100000"})).await;
-    user.run(&format!("{} --yes", suggested_command(&shown, "replay auto-large --message")), 0).await;
+    user.run(&format!("{} --yes", suggested_command(&shown, "replay cgdlq/auto-large --message")), 0).await;
     outage.until_idle(0).await;
     assert_eq!(outage.application.processed()[5..], [large]);
 }
@@ -181,4 +181,27 @@ async fn recreated_queue_sends_nothing_from_before_the_ledger_was_lost() {
     let problems = outage.scenario.preview("by-hand", json!({})).await.problems;
     let warning = problems.iter().find(|problem| problem.name() == "LedgerWasLost");
     assert_eq!(warning.map(|problem| (problem.blocking, problem.messages)), Some((false, 2)));
+}
+
+#[tokio::test]
+async fn connect_preview_warns_of_a_deletion_in_a_topic_that_is_not_compacted() {
+    let name = "auto-deleted";
+    let scenario = GroupScenario { group: format!("connect-{name}"), ..GroupScenario::start(name).await };
+    let mut records = [("a", Some("1")), ("b", Some("1")), ("a", Some("2")), ("b", None)]
+        .map(|(key, value)| json!({"partition": 0, "key": base64(key), "value": value.map(base64)}));
+    scenario.base.clients.request("produce", json!({"topic": name, "records": records})).await;
+    for (record, offset) in records.iter_mut().zip(["0", "1"]) {
+        let headers = [("topic", name), ("partition", "0"), ("offset", offset), ("connector.name", name)];
+        record["headers"] = json!(headers.map(|(name, value)| (format!("__connect.errors.{name}"), base64(value))));
+    }
+    scenario
+        .base
+        .clients
+        .request("produce", json!({"topic": scenario.dead_letter_topic, "records": records[..2]}))
+        .await;
+    scenario.apply_queue(json!({"format": "Connect", "sourceTopics": [name]})).await;
+    scenario.until_open(2).await;
+    let problems = scenario.preview("stale", json!({})).await.problems;
+    let warning = problems.iter().find(|problem| problem.name() == "NewerRecordSameKey").expect("a warning");
+    assert_contains(&warning.message, &["1 message has", "(auto-deleted-0@1)", "tombstone"]);
 }

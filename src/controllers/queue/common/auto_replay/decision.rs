@@ -66,10 +66,16 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
     };
     let mut next = None;
     if let Some(OpenCount::Counted { summary, is_provisional }) = inputs.count {
-        let waiting = set_counts(&mut status, policy, summary);
+        let mut waiting = set_counts(&mut status, policy, summary);
         status.overdue_time = overdue_time(inputs, policy, &status, summary, &waiting);
         if status.waiting == 0 && !is_provisional && runs::unfinished(&status).is_none() {
             reset_backoff(&mut status);
+        }
+        // The groups take turns, so that messages that block their own run do not starve those with more attempts.
+        if status.blocked_by.is_some()
+            && let Some(turn) = (status.stopped_runs as usize).checked_rem(waiting.groups.len())
+        {
+            waiting.groups.rotate_left(turn);
         }
         next = schedule::next_run(policy, history(&status, summary, &waiting), now).map(|run| (run, summary));
     }

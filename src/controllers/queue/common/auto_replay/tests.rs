@@ -248,3 +248,10 @@ fn any_wait_becomes_overdue_after_max_delay() {
     case.now += 10 * MINUTE;
     assert_eq!(case.reconcile().0.overdue_time, to_time(90 * MINUTE));
 }
+
+#[test]
+fn blocked_messages_do_not_starve_those_with_more_attempts() {
+    let mut case = Case::new(&[(0, 1), (1, 10)]);
+    assert_eq!(case.run(Reason::Blocked, 0).next_attempt, Some(2));
+    assert_eq!(case.run(Reason::Blocked, 0).next_attempt, Some(1));
+}
