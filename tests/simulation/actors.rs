@@ -137,6 +137,10 @@ impl<K: Kind> Workload for Actors<K> {
     fn check_step(world: &mut World<Self>) {
         world.workload.consumer.advance(&mut world.kafka);
         world.workload.facts.had_faults |= world.faults.any_injected();
+        // A clock that stayed an hour behind would postpone every attempt by that hour.
+        if now() > world.faults.all_ended_at + NOTICE_TIME {
+            world.operators.all.iter_mut().for_each(|operator| operator.skew = 0);
+        }
         world.read_statuses();
     }
 }
@@ -204,7 +208,6 @@ impl<K: Kind> World<Actors<K>> {
         self.workload.facts.had_faults |= self.faults.any_injected();
         let ended_at = std::mem::take(&mut self.faults).all_ended_at;
         self.run_for(ended_at - now());
-        self.operators.all.iter_mut().for_each(|operator| operator.skew = 0);
     }
 
     fn wait_until(&mut self, goal: &str, is_reached: impl Fn(&Self) -> bool) {
