@@ -29,7 +29,7 @@ async fn start_with_policies(name: &str, kind: QueueKind) -> (Queue, User) {
          -s templates/rbac.yaml -s templates/auto-replay-policies.yaml | kubectl apply -f -"
     );
     user.shell(&install, 0).await;
-    let operator = Operator::start_as(cluster, name, name, &[]).await;
+    let operator = Operator::start_as(cluster, name, name, &["--lease-name", name]).await;
     kafka.clients().create_topic(name, 1, json!({})).await;
     (Queue::of(Scenario::start_with_operator(kafka, name, 1, operator).await, kind), user)
 }

@@ -222,7 +222,8 @@ pub async fn observe(
         lineage: past.lineage,
         redeliveries: past.redeliveries,
         scan,
-        others,
+        // An open transaction may hide others.
+        others: others.filter(|others| others.open > 0 || held_back == 0),
         superseded,
         topics,
         readers,
