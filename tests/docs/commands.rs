@@ -28,6 +28,7 @@ const RUN_ELSEWHERE: &[(&str, &str)] = &[
     ("docs/reference/filters.md: ", "plugin::filtering"),
     ("docs/how-to/backup.md: ", "queue::backup"),
     ("docs/how-to/adopt.md: ", "plugin::manual"),
+    ("kubectl redrive dismiss .kind.", "frameworks::history"),
     ("docs/how-to/edit.md: ", "plugin::editing"),
     ("kubectl redrive dashboard$", "dashboard"),
     ("kubectl .*ACCEPT_CLUSTER", "queue::states"),

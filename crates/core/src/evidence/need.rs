@@ -74,9 +74,14 @@ impl Redeliveries {
     pub fn need(&self, message: &Message) -> Need {
         let dead_letter = &message.dead_letter;
         let source = dead_letter.source.record();
-        if let Some(resent) = self.resent.get(source).filter(|resent| resent.key_hash == dead_letter.key_hash) {
+        let of_source = self.resent.get(source);
+        let of_origin = || self.resent.get(&message.replayed.as_ref()?.origin.at);
+        if let Some(resent) = of_source.or_else(of_origin).filter(|resent| resent.key_hash == dead_letter.key_hash) {
+            // A copy from before the message's last replay may be closed already, so it cannot stand for the message.
+            let is_later =
+                of_source.is_some() || (resent.source.0 == source.partition && resent.source.1 > source.offset);
             // Applications also forward headers to new events, so only an equal value makes it the same message.
-            if message.embedded == Some(resent.content) {
+            if is_later && message.embedded == Some(resent.content) {
                 return Need::No;
             }
             let record = Coordinates::new(&source.topic, resent.source.0, resent.source.1);
@@ -97,17 +102,13 @@ impl Redeliveries {
         let source = selected.source.record();
         let has_evidence = |known: &Self| {
             known.resent.contains_key(source)
+                || selected.replayed_from.as_ref().is_some_and(|origin| known.resent.contains_key(&origin.at))
                 || known.delivery(selected.origin(), None).is_some()
                 || known
                     .rewind(Position::new(source, selected.source_id), (selected.partition, selected.offset))
                     .is_some()
         };
         self.revision > 0 && has_evidence(self) && !has_evidence(earlier)
-    }
-
-    /// Whether the answer depends on the fingerprint of the dead letter's copy.
-    pub fn compares_content(&self, dead_letter: &DeadLetter) -> bool {
-        self.resent.contains_key(dead_letter.source.record())
     }
 
     pub fn has_resent(&self) -> bool {

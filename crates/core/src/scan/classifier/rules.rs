@@ -54,10 +54,8 @@ impl<'a> Rules<'a> {
         let source = dead_letter.source.record();
         let age = self.age(&dead_letter);
         let record = originals.get(source);
-        let needs_fingerprint = record.is_some()
-            || age != Age::Current
-            || fetch == Fetch::All
-            || self.past.redeliveries.compares_content(&dead_letter);
+        let needs_fingerprint =
+            record.is_some() || age != Age::Current || fetch == Fetch::All || self.past.redeliveries.has_resent();
         let embedded = if dead_letter.has_payload && needs_fingerprint { embedded() } else { None };
         let resolution = if fetch == Fetch::Needed && age == Age::Current && !self.fetches(&dead_letter, fetch) {
             self.assume_resolution(&dead_letter)
