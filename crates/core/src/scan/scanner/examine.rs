@@ -87,7 +87,9 @@ impl Scanner<'_> {
         if resolution.payload == PayloadSource::Original {
             let timestamp = record.info.timestamp;
             findings.original_timestamp = Some(timestamp);
-            findings.aborted = originals.uncommitted.get(source).is_some() && rules.is_stable(source);
+            // A replay's own aborted record stands for an original that was committed.
+            findings.aborted =
+                message.replayed.is_none() && originals.uncommitted.get(source).is_some() && rules.is_stable(source);
             findings.implausible |= is_implausible(timestamp, rules.now);
             findings.expires_soon = is_source_known && limits.expires_soon(timestamp, rules.now);
         }

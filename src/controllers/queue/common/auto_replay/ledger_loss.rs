@@ -58,8 +58,11 @@ impl LedgerLosses {
         let accepted = object.annotation(ACCEPT_LEDGER).map(str::to_owned);
         let key = (object.object_meta().uid.clone(), topic.id, kafka.ledger, accepted);
         let ends = stats.spans.iter().map(|span| (span.partition, span.until));
-        let Check::Pending(ends) = self.0.get_or_insert_with(key.clone(), || Check::Pending(ends.collect())) else {
-            return true;
+        let ends = match self.0.get_or_insert_with(key.clone(), || Check::Pending(ends.clone().collect())) {
+            Check::Pending(first_ends) => first_ends,
+            // A ledger can be created and lost between two reconciles.
+            Check::Done if kafka.ledger.is_none() && object.auto_replay().is_some() => ends.collect(),
+            Check::Done => return true,
         };
         if stats.messages == 0 {
             return true;
