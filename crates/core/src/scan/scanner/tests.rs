@@ -223,7 +223,7 @@ fn duplicate_dead_letters_are_one_message() {
 
 #[test]
 fn another_groups_replay_is_the_same_message() {
-    let both = || failures(&[7, 50]).replay("theirs", "mail", "0", [0, 7, 50]);
+    let both = || failures(&[7, 50]).replay("theirs", "mail", "9", [9, 7, 50]);
     assert_eq!(both().selects(json!({})), "0");
     assert_eq!(both().selects(source_offsets("excludeSourceOffsets", "50")), "");
     assert_eq!(
@@ -235,7 +235,7 @@ fn another_groups_replay_is_the_same_message() {
 
 #[test]
 fn sendable_dead_letter_is_preferred_to_a_lost_one() {
-    let mut fixture = failures(&[7, 50, 8]).replay("theirs", "mail", "0", [0, 7, 50]);
+    let mut fixture = failures(&[7, 50, 8]).replay("theirs", "mail", "9", [9, 7, 50]);
     fixture.topic = samples::topic_info("orders", 20..100, &[]);
     fixture.source_records.drain(..20);
     fixture.history.add(LedgerEntry::Start(Start { topics: [("orders".into(), TOPIC_ID)].into(), ..Start::default() }));
