@@ -75,6 +75,10 @@ impl LagMeter {
     /// time of the last sample.
     pub fn lag(&self, within: Millis) -> Option<Lag> {
         let now = self.updated_at;
+        // Every busy group is a little behind at first, which is not worth reporting.
+        if self.partitions.values().all(|progress| now - progress.first_seen_at < within / 2) {
+            return None;
+        }
         // A single offset may be a transaction marker.
         if !self.partitions.values().all(|progress| progress.ahead > 1 && progress.has_moved_since(now - within)) {
             return None;
@@ -116,6 +120,7 @@ mod tests {
     #[test]
     fn moving_group_gets_a_timeout_that_covers_its_lag() {
         assert_eq!(meter(&[0, 100, 200]).lag(5000), Some(Lag { records: 800, step_timeout_seconds: 240 }));
+        assert_eq!(meter(&[0, 100]).lag(30_000), None, "the wait is still short");
     }
 
     #[test]
