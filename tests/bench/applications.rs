@@ -49,7 +49,7 @@ async fn measure(scenario: &GroupScenario, count: usize) {
 }
 
 /// Produces `count` source records and a dead letter for each, and commits past them.
-async fn fill(scenario: &GroupScenario, count: usize) {
+pub async fn fill(scenario: &GroupScenario, count: usize) {
     let base = &scenario.base;
     let mut sender = Sender::take_over(&base.kafka.settings(), "filling").await.expect("a producer");
     let value = Bytes::from(vec![b'v'; VALUE_BYTES]);

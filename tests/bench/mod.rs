@@ -10,6 +10,7 @@ mod filtering;
 mod painting;
 mod querying;
 mod queues;
+mod regression;
 mod reordering;
 mod sending;
 mod soak;

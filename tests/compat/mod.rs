@@ -2,7 +2,7 @@
 
 pub mod dashboard;
 mod interface;
-mod mixed_versions;
+pub mod mixed_versions;
 mod plugin;
 pub mod queue;
 #[rustfmt::skip]

@@ -1,0 +1,60 @@
+//! Measures a clean preview against the released operator. That is a development build, so the current operator must be one too.
+
+use super::{TIMEOUT, applications, env_number, fill, print_comparison, start_broker};
+use crate::compat::mixed_versions::start_released_operator;
+use crate::support::{GroupScenario, Kafka, Scenario, free_port};
+use redrive::api::QueueKind;
+use serde_json::json;
+use std::time::{Duration, Instant};
+
+const RUNS: usize = 5;
+
+#[tokio::test]
+#[ignore = "benchmark: run with make bench"]
+async fn clean_preview() {
+    let kafka = start_broker().await;
+    let count = env_number("BENCH_LETTERS", 50_000);
+    for (kind, count) in [(QueueKind::ShareGroupDLQ, count), (QueueKind::ConsumerGroupDLQ, count / 5)] {
+        let current = filled(kafka, kind, "current", count).await;
+        let released = filled(kafka, kind, "released", count).await;
+        let _operator = start_released_operator(&released, free_port()).await;
+        let mut times = [Vec::new(), Vec::new()];
+        // The first two runs overlap the open count, and are not measured.
+        for run in 0..RUNS + 2 {
+            for (scenario, times) in [&current, &released].into_iter().zip(&mut times) {
+                let time = preview(scenario, kind, run, count).await;
+                times.extend((run >= 2).then_some(time));
+            }
+        }
+        times.iter_mut().for_each(|times| times.sort());
+        println!("current and released: {times:.2?}");
+        print_comparison(
+            &format!("previewing {count} of a {kind} vs. the released operator"),
+            times[0][RUNS / 2],
+            times[1][RUNS / 2],
+        );
+    }
+}
+
+async fn filled(kafka: &'static Kafka, kind: QueueKind, version: &str, count: usize) -> Scenario {
+    let scenario = Scenario::start_on(kafka, &format!("bench-{}-{version}", kind.singular())).await;
+    let spec = json!({"kafka": {"bootstrapServers": kafka.direct()}});
+    if kind == QueueKind::ShareGroupDLQ {
+        let scenario = scenario.add_dead_letters(2, spec).await;
+        fill(&scenario, count, 100, 2, 1).await;
+        return scenario;
+    }
+    let scenario = GroupScenario::extend(scenario).await;
+    scenario.apply_queue(spec).await;
+    applications::fill(&scenario, count).await;
+    scenario.base
+}
+
+async fn preview(scenario: &Scenario, kind: QueueKind, run: usize, count: usize) -> Duration {
+    let name = format!("preview-{run}");
+    let start = Instant::now();
+    scenario.create_replay(&name, json!({"dlqRef": {"kind": kind}})).await;
+    let replay = scenario.until_replay_within(TIMEOUT, &name, "a preview", |status| status.preview.is_some()).await;
+    assert!(replay.status.and_then(|status| status.preview).is_some_and(|preview| preview.messages as usize >= count));
+    start.elapsed()
+}
