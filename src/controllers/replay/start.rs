@@ -100,7 +100,7 @@ async fn decide_first_start(
             let blocking = planned.preview.problems.into_iter().filter(|problem| problem.blocking);
             return Ok(Decision::Block(message, blocking.collect()));
         }
-        if reason == Reason::NothingSelected {
+        if reason == Reason::NothingSelected && could_run_again(object) {
             record_empty_run(queue, object, &observed, &planned.preview).await?;
         }
         return Ok(Decision::Finish(reason, message));
@@ -128,20 +128,18 @@ pub async fn unfinished_job(
     resumed_job(context, queue, object, &spec, &object.uid().unwrap_or_default()).await
 }
 
-/// Records a replay that found nothing to do. Otherwise, recreating it from its manifest would act on later failures.
+/// Whether the object would act on later failures if it were recreated. A token selects nothing new.
+pub fn could_run_again(object: &DLQReplay) -> bool {
+    object.spec.action != Action::Preview && object.spec.preview_token.is_none() && object.auto_replay_run().is_none()
+}
+
+/// Records a replay that found nothing to do, so that the ledger recognizes its manifest.
 pub async fn record_empty_run(
     queue: &Queue,
     object: &DLQReplay,
     observed: &PreviewObservation,
     preview: &Preview,
 ) -> Result<(), StartError> {
-    // A token selects nothing new, and automatic replay has no manifest.
-    if object.spec.action == Action::Preview
-        || object.spec.preview_token.is_some()
-        || object.auto_replay_run().is_some()
-    {
-        return Ok(());
-    }
     let start = start_entry(queue, object, &object.spec, preview);
     if observed
         .history
@@ -154,7 +152,7 @@ pub async fn record_empty_run(
     let end = End {
         uid: start.uid.clone(),
         reason: Reason::NothingSelected.to_string(),
-        message: "nothing was selected".into(),
+        message: preview.summary.clone(),
         at: start.at,
         ..End::default()
     };

@@ -59,17 +59,20 @@ impl Controller {
             }
             None => after_preview(object, &preview),
         };
-        if reason == Reason::NothingSelected
-            && let Err(error) = Box::pin(start::record_empty_run(queue, object, &observed, &preview)).await
-        {
-            return self.report_preview_error(object, &error).await;
-        }
         let mut status = object.status.clone().unwrap_or_default();
         let selected = preview.messages;
         status.progress = Some(Progress { selected, remaining: selected, ..Default::default() });
         let description = if selected > 0 { preview.selection.clone() } else { None };
-        status.preview = Some(preview);
+        status.preview = Some(preview.clone());
         report::refresh_previewed(&mut status, object.metadata.generation);
+        if reason == Reason::NothingSelected && start::could_run_again(object) {
+            // The preview is stored first, because a retry would otherwise take a new one that the ledger contradicts.
+            let object = self.write(object, status, Reason::Previewing, &message).await?;
+            return match Box::pin(start::record_empty_run(queue, &object, &observed, &preview)).await {
+                Ok(()) => self.finish(&object, reason, &message).await,
+                Err(error) => self.report_start_error(&object, &error).await,
+            };
+        }
         self.write(object, status, reason, &message).await?;
         if let Some(description) = description {
             self.context.events.normal(

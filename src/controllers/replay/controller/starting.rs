@@ -63,7 +63,11 @@ impl Controller {
         }
     }
 
-    async fn report_start_error(&self, object: &DLQReplay, error: &StartError) -> Result<Action, ReconcileError> {
+    pub(super) async fn report_start_error(
+        &self,
+        object: &DLQReplay,
+        error: &StartError,
+    ) -> Result<Action, ReconcileError> {
         let reason = error.reason();
         let message = format!("the replay cannot start yet: {error}. Retrying automatically");
         self.context.metrics.failed(CONTROLLER, &reason.to_string());
