@@ -87,20 +87,29 @@ impl Run {
             self.end_with(Reason::SelectionChanged, REDELIVERED.into());
             return Ok(());
         }
+        if !self.screen(&mut batch)? {
+            return Ok(());
+        }
+        self.send_batch(batch, remaining, intent, requests).await
+    }
+
+    /// Leaves out what must not be sent. Returns false if the replay has ended instead.
+    fn screen(&mut self, batch: &mut Batch) -> Result<bool, RunError> {
+        let Some(steps) = self.phase.steps_mut() else { return Ok(false) };
         if !self.job.skip_unsendable
-            && let Some(messages) = steps.find_unsendable(&batch, &self.account)
+            && let Some(messages) = steps.find_unsendable(batch, &self.account)
         {
             return Err(RunError::Unsendable { messages });
         }
         if self.job.start.automatic {
             // A step that settles nothing does not grow, so skipping a busy key could take one step for each of its messages.
-            if steps.canary.step().is_some_and(|step| step.sent == 0) && steps.builder.key_guard.postpones_all(&batch) {
+            if steps.canary.step().is_some_and(|step| step.sent == 0) && steps.builder.key_guard.postpones_all(batch) {
                 self.end_with(Reason::MessagesReturned, KEY_RETURNED.into());
-                return Ok(());
+                return Ok(false);
             }
-            steps.builder.key_guard.apply(&mut batch);
+            steps.builder.key_guard.apply(batch);
         }
-        self.send_batch(batch, remaining, intent, requests).await
+        Ok(true)
     }
 }
 
