@@ -3,7 +3,7 @@
 use super::obstacles::strict_broker;
 use crate::compat::dashboard::Dashboard;
 use crate::compat::queue::Queue;
-use crate::plugin::user::{User, assert_contains};
+use crate::plugin::user::{User, assert_contains, contains_phrase};
 use crate::support::acls::{Acl, connection, start_with_authorizer_and_partitions};
 use crate::support::{GroupScenario, Scenario, accept, until};
 use redrive::api::QueueKind;
@@ -73,9 +73,12 @@ async fn assert_readers_are_reported(queue: &Queue, user: &User) {
     acls(scenario, "allow", "CLUSTER", "kafka-cluster", &["DESCRIBE"]).await;
     let command = format!("preview {name} --allow-reader '*'");
     let preview = || user.run(&command, 0);
-    until("the other group's name", preview, |text| text.contains("as allowed: audit") && !text.contains("hide")).await;
+    until("the other group's name", preview, |text| {
+        contains_phrase(text, "as allowed: audit") && !text.contains("hide")
+    })
+    .await;
     acls(scenario, "deny", "GROUP", "audit", &["DESCRIBE"]).await;
-    until("the hidden group's name", preview, |text| text.contains("such as \"audit\"")).await;
+    until("the hidden group's name", preview, |text| contains_phrase(text, "such as \"audit\"")).await;
 }
 
 #[tokio::test]

@@ -223,7 +223,7 @@
     description: "Replays make no progress, and Redrive's other alerts are silent: kubectl -n RELEASE_NAMESPACE get pods,lease"
 
 - alert: RedriveStatusStale
-  expr: sum by (kind) (increase(redrive_errors_total{kind=~"Watch|WriteStatus|AwaitAnswer|ReadLedger|ReadDeadLetter|SearchByTime"}[10m])) > 1.5
+  expr: sum by (kind) (increase(redrive_errors_total{kind=~"Watch|WriteStatus|AwaitAnswer|ReadLedger|ReadDeadLetter|SearchByTime|WatchUnsettled"}[10m])) > 1.5
   for: 20m
   labels: {severity: warning, namespace: "RELEASE_NAMESPACE"}
   annotations:
