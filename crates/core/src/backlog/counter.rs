@@ -111,7 +111,7 @@ impl Counter {
         topics.extend(sources);
         past.redeliveries = {
             let _permit = backlogs.readers.acquire().await;
-            backlogs.tracker(queue, dlq_id).read(queue, &past, &log).await?
+            backlogs.tracker(queue, dlq_id).read(queue, &past, log).await?
         };
 
         self.set_basis(Basis { dlq_id, ledger_id, sources: source_basis(queue, &topics) });
