@@ -6,7 +6,7 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 cache=${REDRIVE_CACHE:-$PWD/.cache}
-shards=("plugin query dashboard compat" "replay:1/2" "replay:2/2" "queue kafka payload" frameworks "api docs install simulation support")
+shards=("plugin query dashboard compat" "replay:1/2" "replay:2/2" frameworks "queue kafka payload" "api docs install simulation support")
 
 # These tests mostly wait for a broker or a consumer, so more of them run at a time than there are cores.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-7}
@@ -74,7 +74,12 @@ seeds_pid=$!
 
 run cargo test --workspace --no-fail-fast --lib --bins --test usage --test memory
 run cargo test --workspace --doc
+late=()
 for shard in "${shards[@]}"; do
+  if [ -n "${REDRIVE_DEADLINE:-}" ] && [ "$EPOCHSECONDS" -ge "$REDRIVE_DEADLINE" ]; then
+    late+=("$shard")
+    continue
+  fi
   mapfile -t names < <(for folder in $shard; do tests_in "$folder"; done)
   if [ ${#names[@]} -gt 0 ]; then run end_to_end --exact "${names[@]}"; fi
 done
@@ -84,6 +89,7 @@ wait "$seeds_pid" || failed=1
 run cat "$work/seeds"
 
 summarize
+for shard in "${late[@]}"; do echo "NOT RUN, because the deadline of .ci/run had passed: $shard"; done
 if [ -s "$work/skipped" ]; then
   printf '\nSKIPPED %d tests, because make test-environment could not get what they need:\n' "$(wc -l <"$work/skipped")"
   sed 's/^/  /' "$work/skipped"

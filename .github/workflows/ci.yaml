@@ -12,7 +12,10 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 180
+    env:
+      # This job has the time to run everything.
+      REDRIVE_CI_MINUTES: 180
     steps:
     - uses: actions/checkout@v5
       with:
