@@ -101,11 +101,17 @@ async fn difference(scenario: &Scenario, dlq: &str, replay: &str) -> Option<Stri
     (!differences.is_empty()).then(|| format!("{differences}{status:?}"))
 }
 
+async fn takeovers(scenario: &Scenario) -> usize {
+    let ledger = scenario.clients.read(&scenario.ledger(), "read_committed").await;
+    ledger.iter().filter(|entry| entry.key.as_ref().is_some_and(|key| key.ends_with(b"/claim"))).count()
+}
+
 #[tokio::test]
 async fn fencing_alone_prevents_duplicate_and_unlisted_sends() {
     let mut chaos = Chaos::begin("chaos-leaseless").await;
     let end = Instant::now() + FAULT_DURATION;
-    while Instant::now() < end {
+    // A busy machine gets through fewer faults in that time.
+    while Instant::now() < end || (Instant::now() < end + 2 * FAULT_DURATION && takeovers(&chaos.scenario).await <= 3) {
         if chaos.is_idle().await {
             chaos.start_replay().await;
         }
@@ -135,9 +141,7 @@ async fn fencing_alone_prevents_duplicate_and_unlisted_sends() {
         seen.extend(appended);
     }
     assert_eq!(seen.len(), sent, "a dead letter was sent twice");
-    let ledger = scenario.clients.read(&scenario.ledger(), "read_committed").await;
-    let is_claim = |key: &Vec<u8>| key.ends_with(b"/claim");
-    let takeovers = ledger.iter().filter(|entry| entry.key.as_ref().is_some_and(is_claim)).count();
+    let takeovers = takeovers(&scenario).await;
     eprintln!("{} replays, {sent} messages, {takeovers} takeovers", replays.len());
     assert!(sent > 0 && takeovers > 3, "too little activity: {sent} messages, {takeovers} takeovers");
 }

@@ -102,13 +102,13 @@ async fn order_holds_across_steps_and_a_restart() {
     scenario.until_sent("slow", 3).await;
     scenario.patch_replay("slow", json!({"suspend": true})).await;
     // A busy replay shows Suspended early. The step's progress appears only once the pause is in the ledger.
-    let is_paused = |status: &_| message(status).contains("sent: suspended");
+    let is_paused = |status: &redrive::api::DLQReplayStatus| message(status).contains("sent: suspended");
     scenario.until_replay("slow", "the recorded pause", is_paused).await;
     scenario.operator.kill();
     scenario.operator.until_exited().await;
     let _next = Operator::start(name, &[]).await;
     let owner = scenario.replay("slow").await.status.and_then(|status| status.owner);
-    scenario.until_replay("slow", "the next owner", |status| status.owner != owner).await;
+    scenario.until_replay("slow", "the next owner", |status| status.owner != owner && is_paused(status)).await;
     scenario.patch_replay("slow", json!({"suspend": false, "messagesPerSecond": 1000})).await;
     let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));

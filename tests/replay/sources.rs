@@ -34,6 +34,9 @@ async fn sent_values(scenario: &Scenario, replay: &str) -> Vec<String> {
 /// Sets up four dead letters with embedded payloads, and four more from the same offsets of the recreated source.
 async fn with_recreated_source(name: &str) -> Scenario {
     let scenario = Scenario::start(name).await.add_dead_letters(4, json!({"copyRecords": true})).await;
+    // A topic that is recreated before the queue has recorded its ID cannot be distinguished from the new one.
+    let since = async || Some(scenario.dlqs().get(name).await.ok()?.status?.sources.first()?.since.0);
+    until("the source's ID", since, |since| since.is_some_and(|since| since < jiff::Timestamp::now())).await;
     recreate_source(&scenario).await;
     let new: Vec<Value> = (0..4).map(|i| json!({"partition": i % 2, "value": base64(&format!("new{i}"))})).collect();
     scenario.clients.request("produce", json!({"topic": scenario.name, "records": new})).await;
