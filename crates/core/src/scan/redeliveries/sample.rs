@@ -63,16 +63,26 @@ async fn share_group(queue: &Queue, sources: &BTreeSet<TopicPartition>) -> Resul
     let before = ends(admin, sources).await?;
     let offsets = admin.share_group_offsets(&queue.group, None).await?;
     let groups = BTreeSet::from([queue.group.clone()]);
-    let (after, described) = tokio::try_join!(ends(admin, sources), admin.share_groups(&groups))?;
+    let (after, log_starts, described) = tokio::try_join!(
+        ends(admin, sources),
+        admin.offsets(sources, OffsetSpec::Earliest, Isolation::ReadUncommitted),
+        admin.share_groups(&groups)
+    )?;
     let members: Vec<_> =
         described.into_values().flatten().flat_map(|group| group.members).map(|member| member.id).collect();
 
     let mut samples = Samples::new();
     for (at, ShareOffset { start, lag }) in offsets {
+        // Deleted records inflate the lag for good, so it bounds the progress only from a start offset within the log.
+        let is_in_log = matches!(log_starts.get(&at), Some(Ok(log_start)) if start >= Some(*log_start));
         let progress = start.map(|start| Progress {
             start,
             at_least: before.get(&at).filter(|_| lag == Some(0)).map_or(start, |end| *end),
-            at_most: after.get(&at).zip(lag).map_or(start, |(end, lag)| start.max(end - lag)),
+            at_most: if is_in_log {
+                after.get(&at).zip(lag).map_or(start, |(end, lag)| start.max(end - lag))
+            } else {
+                i64::MAX
+            },
         });
         // Without the log end, a trailing start offset cannot be told from a reset.
         if after.contains_key(&at) {
