@@ -120,9 +120,9 @@ async fn failure_of_a_renamed_group_stays_open() {
 async fn failure_without_headers_is_recognized_by_its_content() {
     let name = "fw-bare";
     let (incident, user) = start(name, &[("style", "handwritten")], without_headers("PayloadOnly")).await;
-    incident.stop_canary(json!({"target": {"topic": name}})).await;
+    incident.stop_canary(json!({"allowInexactCopies": true, "target": {"topic": name}})).await;
     incident.application.fix();
-    user.expect_output(&format!("replay {name} --to {name} --yes"), 0, &["Confirmed:"]).await;
+    user.expect_output(&format!("replay {name} --to {name} --allow-inexact-copies --yes"), 0, &["Confirmed:"]).await;
     assert_eq!(incident.application.processed(), Vec::from_iter(0..ORDERS));
     incident.scenario.until_open(0).await;
 }
@@ -132,7 +132,10 @@ async fn failure_that_cannot_be_matched_leaves_the_step_unconfirmed() {
     let name = "fw-envelope";
     let (incident, user) =
         start(name, &[("style", "handwritten"), ("envelope", "%s\\t")], without_headers("Reserialized")).await;
-    let status = incident.scenario.replay("try", json!({"target": {"topic": name}}), "Unconfirmed").await;
+    let status = incident
+        .scenario
+        .replay("try", json!({"allowInexactCopies": true, "target": {"topic": name}}), "Unconfirmed")
+        .await;
     assert_eq!(counts(&status), (1, 0, 0));
     assert_contains(&message(&status), &["a new record in fw-envelope-dlt may be the failure"]);
     assert!(!super::problem(&status.preview.expect("a preview"), "ReturnsUnrecognized").blocking);
@@ -140,7 +143,12 @@ async fn failure_that_cannot_be_matched_leaves_the_step_unconfirmed() {
     until("an unconfirmed message", backlog, |backlog| backlog["unconfirmed"] == 1).await;
 
     incident.application.fix();
-    user.expect_output(&format!("replay {name} --to {name} --yes"), 0, &["No failure seen in fw-envelope-dlt."]).await;
+    user.expect_output(
+        &format!("replay {name} --to {name} --allow-inexact-copies --yes"),
+        0,
+        &["No failure seen in fw-envelope-dlt."],
+    )
+    .await;
     assert_eq!(incident.application.processed(), Vec::from_iter(0..ORDERS));
 }
 
@@ -161,7 +169,11 @@ async fn lagging_consumer_is_not_called_stuck() {
     clients.produce(&target, 600, 1).await;
     incident
         .scenario
-        .replay("try", json!({"target": {"topic": target}, "canary": {"stepTimeoutSeconds": 4}}), "NoneSettled")
+        .replay(
+            "try",
+            json!({"allowInexactCopies": true, "target": {"topic": target}, "canary": {"stepTimeoutSeconds": 4}}),
+            "NoneSettled",
+        )
         .await;
     let stopped = user.run("status try", 5).await;
     assert_contains(&stopped, &["is working, but lags", "rest try --step-timeout"]);

@@ -22,6 +22,7 @@ class CloudStream {
             String serializers = "org.springframework.kafka.support.serializer.";
             properties.putAll(Map.of(
                 binding + "consumer.useNativeDecoding", "true",
+                consumer + "configuration.key.deserializer", "org.apache.kafka.common.serialization.StringDeserializer",
                 consumer + "configuration.value.deserializer", serializers + "JacksonJsonDeserializer",
                 consumer + "configuration.spring.json.value.default.type", Order.class.getName(),
                 consumer + "dlqProducerProperties.configuration.key.serializer", "org.apache.kafka.common.serialization.StringSerializer",

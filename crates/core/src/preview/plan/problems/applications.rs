@@ -54,7 +54,7 @@ pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     }
     let found = MessageProblem::new(ProblemType::PayloadUnavailable, &input.observed.scan.payloads.inexact, |count| {
         format!(
-            "{count} dead <letter names a source position that no longer holds its|letters name source positions that no longer hold their> record, because of retention or a migration. Only the application's own <copy is|copies are> left, which can lack fields or differ from the original. Inspect <it|them> first"
+            "the <original|originals> of {count} dead <letter|letters> cannot be found, because of retention, a migration or a missing position. Only the application's own <copy is|copies are> left, which can lack fields or differ from the original. Inspect <it|them> first"
         )
     });
     let allow = Remedy::set("send the <copy|copies> anyway", [SpecField::AllowInexactCopies.to(true)]);
