@@ -177,7 +177,7 @@ spec:
     messageExpression: "request.userInfo.username + ' may not send edited messages: the verb edit on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.changed || variables.action != 'Replay' || variables.topic != '' || variables.dlq.check('publish').allowed()"
-    messageExpression: "request.userInfo.username + ' may not replay to the source topics: the verb publish on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
+    messageExpression: "request.userInfo.username + ' may not replay to the source topics or the replay topic: the verb publish on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.changed || variables.action != 'Replay' || variables.topic == '' || variables.topics.name(variables.topic).check('publish').allowed()"
     messageExpression: "request.userInfo.username + ' may not replay to ' + variables.topic + ': the verb publish on targettopics/' + variables.topic + ' (redrive.dev) is not granted'"
@@ -317,6 +317,37 @@ spec:
     reason: Forbidden
 ---
 # Source: redrive/templates/policies.yaml
+# A replay to the replay topic needs only the verb publish on the queue, so the topic is checked when it is named.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: redrive-replay-topic
+  labels:
+    app.kubernetes.io/name: redrive
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups: [redrive.dev]
+      apiVersions: ["*"]
+      resources: [sharegroupdlqs, consumergroupdlqs]
+      operations: [CREATE, UPDATE]
+      scope: "*"
+  variables:
+  - name: topic
+    expression: "object.spec.?replayTopic.?name.orValue('')"
+  # On another cluster, or with other credentials, the same name is another target.
+  - name: changed
+    expression: "oldObject == null || object.spec.?replayTopic != oldObject.spec.?replayTopic || object.spec.kafka != oldObject.spec.kafka"
+  validations:
+  - expression: "variables.topic == '' || !variables.changed || authorizer.group('redrive.dev').resource('targettopics').namespace(request.namespace).name(variables.topic).check('publish').allowed()"
+    messageExpression: "request.userInfo.username + ' may not set or change spec.replayTopic, or change spec.kafka of such a queue: the verb publish on targettopics/' + variables.topic + ' (redrive.dev) is not granted'"
+    reason: Forbidden
+---
+# Source: redrive/templates/policies.yaml
 # Only the operator may write a status. Kustomize may rename its ServiceAccount everywhere but here, so it is
 # identified by its permission to write statuses in all namespaces. Grant that to no other ServiceAccount.
 apiVersion: admissionregistration.k8s.io/v1
@@ -384,6 +415,17 @@ metadata:
     app.kubernetes.io/name: redrive
 spec:
   policyName: redrive-topics
+  validationActions: [Deny]
+---
+# Source: redrive/templates/policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: redrive-replay-topic
+  labels:
+    app.kubernetes.io/name: redrive
+spec:
+  policyName: redrive-replay-topic
   validationActions: [Deny]
 ---
 # Source: redrive/templates/policies.yaml

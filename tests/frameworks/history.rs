@@ -1,11 +1,11 @@
 //! Topics and groups that others have acted on: scripts, restarts, expired offsets and recreated objects.
 
 use super::handmade::{
-    RECOVERER, commit, fail_records, replayed, spring_dead_letter, start_consumer, write_dead_letters,
+    RECOVERER, commit, fail_records, replayed, spring_dead_letter, start_consumer, until_left, write_dead_letters,
 };
 use super::{assert_blockers, problem, run_query};
 use crate::plugin::user::{User, assert_contains, suggested_command};
-use crate::support::{Cluster, GroupScenario, base64, until};
+use crate::support::{Cluster, GroupScenario, base64, reason, until};
 use redrive::api::dlq_query::{MessagesQuestion, RedeliveryCause};
 use serde_json::{Value, json};
 
@@ -109,6 +109,50 @@ async fn restart_below_a_failure_makes_it_unconfirmed() {
 }
 
 #[tokio::test]
+async fn automatic_replay_finds_copies_from_just_before_the_queue() {
+    let name = "fw-just-before";
+    let scenario = GroupScenario::start(name).await;
+    fail_records(&scenario, RECOVERER, 3).await;
+    // This has the key and value of the first message.
+    scenario.base.clients.produce(name, 1, 1).await;
+    start_consumer(&scenario, name, name).await;
+    // The queue's creation time is rounded down to a second.
+    let failed_at = jiff::Timestamp::now().as_second();
+    until("the next second", async || jiff::Timestamp::now().as_second(), |now| *now > failed_at).await;
+    scenario.apply_queue(json!({"autoReplay": {"delay": "1s"}})).await;
+    let status = async || scenario.queue(name).await.status?.auto_replay;
+    let status = until("the holds", status, |status| status.as_ref().is_some_and(|status| status.held == 3)).await;
+    assert_eq!(status.expect("a status").holds[0].problem, "PredatesQueue");
+    assert!(sent(&scenario).await.is_empty());
+}
+
+#[tokio::test]
+async fn rewind_stops_a_running_replay() {
+    let name = "fw-overtaken";
+    let scenario = GroupScenario::start(name).await;
+    fail_records(&scenario, RECOVERER, 30).await;
+    start_consumer(&scenario, name, name).await;
+    scenario.apply_queue(json!({})).await;
+    scenario.until_open(30).await;
+    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 1})).await;
+    scenario.base.until_sent("slow", 1).await;
+    scenario.base.patch_replay("slow", json!({"suspend": true})).await;
+    scenario.base.until_replay("slow", "the pause", |status| reason(status) == "Paused").await;
+    scenario.until_committed().await;
+    let before = sent(&scenario).await;
+
+    scenario.base.clients.request("stopConsumer", json!({"name": name})).await;
+    until_left(&scenario, name).await;
+    commit(&scenario, name, name, 0).await;
+    until("the rewind to be seen", || causes(&scenario), |causes| !causes.is_empty()).await;
+    start_consumer(&scenario, name, name).await;
+    scenario.until_committed().await;
+    scenario.base.patch_replay("slow", json!({"suspend": false})).await;
+    assert_eq!(scenario.base.until_finished("slow").await.0, "SelectionChanged");
+    assert_eq!(sent(&scenario).await, before);
+}
+
+#[tokio::test]
 async fn group_that_never_commits_past_a_failure_has_an_override() {
     let name = "fw-successes";
     let scenario = GroupScenario::start(name).await;
@@ -118,7 +162,12 @@ async fn group_that_never_commits_past_a_failure_has_an_override() {
     scenario.until_open(1).await;
     let preview = scenario.preview("blocked", json!({})).await;
     assert!(problem(&preview, "NotCommitted").message.contains("spec.allowUncommitted: true"));
-    assert_blockers(&scenario.preview("allowed", json!({"allowUncommitted": true})).await, &[]);
+    let allowed = json!({"action": "Replay", "allowUncommitted": true, "canary": {"stepTimeoutSeconds": 2}});
+    let stuck = json!({"name": name, "group": name, "topics": [name], "protocol": "classic", "stuck": true});
+    scenario.base.clients.request("startConsumer", stuck).await;
+    scenario.create_replay("allowed", allowed).await;
+    scenario.base.until_finished("allowed").await;
+    assert_eq!(sent(&scenario).await, ["v0"]);
 }
 
 #[tokio::test]

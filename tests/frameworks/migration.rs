@@ -1,10 +1,13 @@
 //! Topics that were copied to a new cluster, the source without its first records. Each position in a dead letter then names a
 //! healthy neighbor of the record that failed.
 
-use super::handmade::{RECOVERER, commit, replayed, spring_dead_letter, start_consumer, write_dead_letters};
-use super::incident::fast_queue;
+use super::handmade::{
+    RECOVERER, commit, replayed, spring_dead_letter, start_consumer, until_left, write_dead_letters,
+};
+use super::incident::{fast_queue, order};
 use super::{assert_blockers, problem, run_query};
-use crate::support::{GroupScenario, base64};
+use crate::support::frameworks::Application;
+use crate::support::{GroupScenario, base64, until};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use redrive::api::dlq_query::{Content, MessagesQuestion};
 use serde_json::{Value, json};
@@ -63,6 +66,39 @@ async fn shown(scenario: &GroupScenario) -> Vec<String> {
 
 async fn sent(scenario: &GroupScenario) -> Vec<String> {
     replayed(scenario).await.into_iter().map(|(value, _)| value).collect()
+}
+
+#[tokio::test]
+async fn spring_processes_every_order_once_across_a_migration() {
+    let name = "fw-migrated";
+    let scenario = GroupScenario::start(name).await;
+    let (clients, bootstrap) = (&scenario.base.clients, scenario.base.kafka.direct());
+    // Only odd orders fail.
+    let ids: Vec<_> = (0..RECORDS).map(|index| index as usize * 2 + usize::from(FAILED.contains(&index))).collect();
+    let records: Vec<_> = std::iter::zip(&ids, distinct_timestamps())
+        .map(|(id, timestamp)| json!({"value": base64(&order(*id)), "partition": 0, "timestamp": timestamp}))
+        .collect();
+    clients.request("produce", json!({"topic": name, "records": records})).await;
+    let application =
+        Application::deploy("spring", name, &[("bootstrap", &bootstrap), ("topic", name), ("group", name)]);
+    scenario.until_committed().await;
+    application.stop();
+    until_left(&scenario, name).await;
+
+    clients.request("deleteTopic", json!({"topic": name})).await;
+    let create = || clients.try_request("createTopic", json!({"topic": name, "partitions": 2, "configs": {}}));
+    until("the new topic", create, Result::is_ok).await.expect("the topic is created");
+    clients.request("produce", json!({"topic": name, "records": records[SHIFT as usize..]})).await;
+    commit(&scenario, name, name, RECORDS - SHIFT).await;
+    application.fix();
+    application.restart();
+    scenario.apply_queue(json!({})).await;
+    scenario.until_open(FAILED.len()).await;
+
+    let preview = scenario.replay("refused", json!({}), "Blocked").await.preview.expect("a preview");
+    assert_blockers(&preview, &["InexactCopy"]);
+    scenario.replay("copies", json!({"allowInexactCopies": true}), "AllSettled").await;
+    assert_eq!(application.processed(), ids);
 }
 
 #[tokio::test]

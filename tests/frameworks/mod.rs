@@ -9,6 +9,7 @@ mod history;
 mod incident;
 mod migration;
 mod readiness;
+mod replay_topic;
 mod returns;
 mod smallrye;
 mod spring;

@@ -2,8 +2,8 @@
 
 use super::incident::{EXCEPTION_CLASS, EXCEPTION_TEXT, FAILED, Incident, ORDERS, fast_queue, order};
 use super::{counts, run_query};
-use crate::support::Operator;
-use crate::support::{GroupScenario, Kafka, KafkaOptions, KafkaVersion, message, until};
+use crate::plugin::user::User;
+use crate::support::{GroupScenario, Kafka, KafkaOptions, KafkaVersion, Operator, message, until};
 use redrive::api::SettlementStrength::{Confirmed, NoFailureSeen};
 use redrive::api::conditions;
 use redrive::api::dlq_query::{
@@ -92,6 +92,8 @@ async fn rewound_messages_are_not_sent_again() {
     let reset = || scenario.base.clients.try_request("alterConsumerOffset", reset.clone());
     until("the reset", reset, Result::is_ok).await.expect("the offset is reset");
     super::history::until_unconfirmed(scenario, 2).await;
+    let cause = "and 1 more: The group was rewound";
+    User::in_namespace(name).await.expect_output(&format!("messages {name} --unconfirmed"), 0, &[cause]).await;
 
     application.fix();
     application.restart();

@@ -206,7 +206,13 @@ async fn consumer_group_is_a_reader_even_without_members() {
     let mut config = super::helpers::rdkafka(&settings().await);
     let consumer: BaseConsumer = config.set("group.id", &group).set("auto.offset.reset", "earliest").create().unwrap();
     consumer.subscribe(&[&topic]).unwrap();
-    let reader = |members| Reader { group: group.clone(), kind: GroupKind::Classic, members, topics: set(&topic) };
+    let reader = |members| Reader {
+        group: group.clone(),
+        kind: GroupKind::Classic,
+        members,
+        has_unsubscribed: false,
+        topics: set(&topic),
+    };
     let readers = || async { admin.readers(&set(&topic)).await.unwrap() };
     wait_for(|| async {
         assert!(consumer.poll(Duration::from_millis(10)).is_none_or(|polled| polled.is_ok()));

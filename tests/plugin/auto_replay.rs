@@ -4,8 +4,10 @@ mod application;
 mod consumer_groups;
 
 use super::user::{User, assert_contains, suggested_command};
-use crate::support::{Cluster, Scenario, accept, base64, until, until_within};
+use crate::support::{Cluster, Scenario, ScenarioOptions, accept, accept_except, base64, until, until_within};
 use redrive::api::{AutoReplayState as State, AutoReplayStatus, conditions};
+use redrive::kafka::admin::Admin;
+use redrive::ledger::{Ledger, LedgerSpec};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -148,8 +150,80 @@ async fn accepting_a_lost_ledger_resends_nothing() {
     let status = scenario.until_dlq("Degraded", "True").await.status.expect("a status");
     let message = &conditions::find(&status.conditions, "Degraded").expect("Degraded").message;
     let command: Vec<_> = message.rsplit("kubectl ").next().expect("a command").split(' ').collect();
+    scenario.create_replay("by-hand", json!({})).await;
+    assert_eq!(scenario.until_previewed("by-hand").await.problems[0].name(), "LedgerWasLost");
+    // Another queue has created the next ledger by the time that the command is run.
+    let ledger = LedgerSpec { topic: scenario.ledger(), partitions: 1, replication_factor: Some(1) };
+    Ledger::ensure(&Admin::connect(&scenario.kafka.settings()), &ledger).await.expect("a new ledger");
     Cluster::shared().await.kubectl(&command).await.expect("the loss is accepted");
     let status = until_status(&scenario, "the holds", |status| status.state == State::Idle && status.held == 2).await;
     assert_eq!(status.holds[0].problem, "LedgerWasLost");
     assert_eq!(super::replaying::times_sent(&scenario, 2).await, [1, 1]);
+}
+
+/// Returns a queue in which these values failed, all with the same key.
+async fn failed_updates(name: &str, values: &[&str]) -> Scenario {
+    let scenario = Scenario::with_options(name, 0, ScenarioOptions { partitions: 1, dlq: json!({}) }).await;
+    let records: Vec<_> =
+        values.iter().map(|value| json!({"key": base64("account"), "value": base64(value)})).collect();
+    scenario.clients.request("produce", json!({"topic": name, "records": records})).await;
+    scenario.reject_until(values.len()).await;
+    scenario
+}
+
+async fn replay_rejected(scenario: &Scenario, step_timeout: u32) {
+    let policy = json!({
+        "delay": "1s", "maxDelay": "2s", "maxAttempts": 20, "selection": {"causes": ["Rejected"]},
+        "canary": {"initialStepSize": 1, "stepTimeoutSeconds": step_timeout},
+    });
+    apply_policy(scenario, policy).await;
+}
+
+async fn until_recovered(scenario: &Scenario) -> AutoReplayStatus {
+    until_status(scenario, "the recovery", |status| status.state == State::Idle && status.last_run.is_some()).await
+}
+
+#[tokio::test]
+async fn updates_of_one_key_stay_in_order_and_an_oversized_one_is_parked() {
+    let large: String =
+        (0..2000_u64).map(|number| format!("{:x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15))).collect();
+    let scenario = failed_updates("kr-auto-order", &["0", "1", "2", &large, "3", "4", "5"]).await;
+    let limit = json!({"resource": "TOPIC", "name": scenario.name, "set": {"max.message.bytes": "4000"}});
+    scenario.clients.request("alterConfigs", limit).await;
+    scenario.start_consumer(json!({"default": "REJECT"})).await;
+    replay_rejected(&scenario, 60).await;
+    until_status(&scenario, "a run during the outage", |status| status.stopped_runs > 0).await;
+    scenario.clients.change_rules(&scenario.name, accept()).await;
+    let status = until_recovered(&scenario).await;
+    assert_eq!((status.parked, status.holds[0].problem.as_str()), (1, "TooLarge"));
+    assert_eq!(scenario.clients.accepted(&scenario.name).await, ["0", "1", "2", "3", "4", "5"]);
+}
+
+#[tokio::test]
+async fn hung_consumer_gets_one_message() {
+    let scenario = failed_updates("kr-auto-hung", &["0", "1", "2", "3"]).await;
+    scenario.start_consumer(json!({"default": "HOLD"})).await;
+    replay_rejected(&scenario, 2).await;
+    let status = until_status(&scenario, "the wait", |status| status.overdue_time.is_some()).await;
+    assert_eq!(status.state, State::WaitingForConsumer);
+    assert_eq!(scenario.clients.read(&scenario.name, "read_committed").await.len(), 4 + 1);
+    scenario.clients.change_rules(&scenario.name, accept()).await;
+    until_recovered(&scenario).await;
+    assert_eq!(scenario.clients.accepted(&scenario.name).await, ["0", "1", "2", "3"]);
+}
+
+#[tokio::test]
+async fn lagging_consumer_is_drained_by_one_run() {
+    let scenario = failed_updates("kr-auto-lag", &["0", "1", "2"]).await;
+    scenario.clients.produce(&scenario.name, 60, 1).await;
+    scenario.start_consumer(json!({"default": "HOLD"})).await;
+    replay_rejected(&scenario, 6).await;
+    let mut pace = tokio::time::interval(Duration::from_millis(300));
+    for offset in 4..64 {
+        pace.tick().await;
+        scenario.clients.change_rules(&scenario.name, accept_except(&format!("{offset}-62"), "HOLD")).await;
+    }
+    let status = until_recovered(&scenario).await;
+    assert_eq!(scenario.clients.accepted(&scenario.name).await[60..], ["0", "1", "2"]);
+    assert_eq!(status.last_run.map(|run| run.number), Some(1));
 }

@@ -388,3 +388,19 @@ async fn missing_strimzi_crds_block_until_installed() {
     let _topic_operator = strimzi.topic_operator();
     strimzi.world.reaches("no-crd", "Ready").await;
 }
+
+#[tokio::test]
+async fn replay_topic_is_created_through_kafka_topic_and_outlives_the_queue() {
+    let name = "dlq-strimzi-replays";
+    let strimzi = Strimzi::begin(name).await;
+    let (_operator, _topic_operator) = (strimzi.world.operator("one").await, strimzi.topic_operator());
+    let clients = strimzi.kafka.clients();
+    clients.create_topic(name, 3, json!({"max.message.bytes": "2000000", "cleanup.policy": "compact"})).await;
+    clients.request("alterShareOffsets", json!({"group": name, "topic": name, "partition": 0, "offset": 0})).await;
+    strimzi.apply(name, json!({}), json!({"replayTopic": {"name": "{topic}.replay", "create": true}})).await;
+    let topic = format!("{name}.replay");
+    until("the topic", || strimzi.partitions(&topic), |partitions| *partitions == Some(3)).await;
+    let kafka_topic = strimzi.topic(&topic).await.expect("a KafkaTopic");
+    assert_eq!(kafka_topic.data["spec"]["config"], json!({"cleanup.policy": "delete", "max.message.bytes": "2000000"}));
+    assert_eq!(kafka_topic.metadata.owner_references.unwrap_or_default(), []);
+}

@@ -5,6 +5,7 @@ mod cast;
 mod consumer;
 mod invariants;
 mod oracle;
+mod replay_topic;
 mod user;
 
 use self::cast::{Actor, Moment};
@@ -17,7 +18,7 @@ use super::rng::Rng;
 use super::system::{self, Millis, now, trace};
 use super::world::{Workload, World};
 use kafka_protocol::messages::ApiKey::{self, AddPartitionsToTxn, EndTxn, InitProducerId, Produce};
-use redrive::api::QueueKind;
+use redrive::api::{QueueKind, ReplayTopic};
 use redrive::controllers::{queue, replay};
 use redrive::kafka::config::CLEANUP;
 use std::marker::PhantomData;
@@ -53,6 +54,7 @@ pub struct Actors<K> {
     consumer: Consumer,
     cast: Vec<(Actor, Moment)>,
     facts: Facts,
+    replay_topic: Option<ReplayTopic>,
     /// Whether the user has turned automatic replay on yet.
     has_policy: bool,
     /// The last number that was used in a value or a UID.
@@ -66,7 +68,8 @@ impl<K: Kind> Actors<K> {
         kafka.create_topic(SOURCE, rng.pick(&[1, 1, 1, 2]));
         let consumer = Consumer::deploy(K::KIND, &mut kafka, &mut rng);
         let is_automatic = consumer.has_coordinates() && !rng.one_in(3);
-        let cast = cast::choose(&consumer, &mut rng);
+        let replay_topic = replay_topic::deploy(&consumer, &mut kafka, &mut rng);
+        let cast = cast::choose(&consumer, replay_topic.is_some(), &mut rng);
         trace(format!("automatic replay: {is_automatic}; actors: {cast:?}"));
         let is_compacted = cast.iter().any(|(actor, _)| *actor == Actor::Update);
         if is_compacted {
@@ -81,7 +84,7 @@ impl<K: Kind> Actors<K> {
         operators.config.resync_seconds = (RESYNC / 1000) as u32;
         operators.config.ledger_partitions = 1;
         let facts = Facts { is_automatic, is_compacted, ..Facts::default() };
-        let workload = Self { consumer, cast, facts, has_policy: false, serial: 0, kind: PhantomData };
+        let workload = Self { consumer, cast, facts, replay_topic, has_policy: false, serial: 0, kind: PhantomData };
         let mut world = World::new(workload, kafka, operators, rng);
         world.network.latency = world.rng.pick(&[10, 30, 30]);
         world
@@ -105,6 +108,7 @@ impl<K: Kind> Workload for Actors<K> {
         "every message was processed",
         "a message stayed open",
         "a returned message was resent",
+        "a message went through the replay topic",
     ];
     const FAULTS: &[Fault<Self>] = &[];
     const COVERS_ALL_FAULTS: bool = false;
@@ -117,6 +121,9 @@ impl<K: Kind> Workload for Actors<K> {
         if !world.rng.one_in(4) {
             world.fix_consumer();
         }
+        if !world.rng.one_in(4) {
+            world.subscribe();
+        }
         world.act(Moment::BeforeReplay);
         world.faults = FaultPlan::new(world.rng.pick(&[0, 0, 0, 0, 1, 2]), 8, 4);
         world.start_replaying();
@@ -125,6 +132,7 @@ impl<K: Kind> Workload for Actors<K> {
         world.wait_until("the end of the first replay", World::has_tried);
         world.act(Moment::AfterReplay);
         world.end_faults();
+        world.subscribe();
         world.drain();
         if !world.workload.cast.is_empty() && world.rng.one_in(8) {
             world.fail_later_message();

@@ -34,6 +34,8 @@ pub const GROUP: &str = "billing";
 /// A group that reads the same topic and writes to the same dead-letter topic. Only some runs have it.
 pub const OTHER_GROUP: &str = "shipping";
 pub const SOURCE: &str = "orders";
+/// A topic that only [`GROUP`] reads. Only some runs have it.
+pub const REPLAY_TOPIC: &str = "orders.billing.replay";
 pub const DEAD_LETTERS: &str = "dlq.billing";
 /// A replay target that no group consumes.
 pub const ARCHIVE: &str = "archive";

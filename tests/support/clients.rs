@@ -223,6 +223,18 @@ impl Clients {
         self.request("stopShareConsumer", json!({"name": name})).await;
     }
 
+    /// Returns the values that a share consumer has accepted, in order and with repeats.
+    pub async fn accepted(&self, name: &str) -> Vec<String> {
+        let seen = self.request("seen", json!({"name": name})).await;
+        let deliveries = seen["deliveries"].as_array().expect("a list of deliveries");
+        let mut values = Vec::new();
+        for delivery in deliveries.iter().filter(|delivery| delivery["verdict"] == "ACCEPT") {
+            let value = BASE64_STANDARD.decode(delivery["value"].as_str().unwrap_or_default()).expect("base64");
+            values.push(String::from_utf8_lossy(&value).into_owned());
+        }
+        values
+    }
+
     /// Reads the whole topic at the given isolation level.
     pub async fn read(&self, topic: &str, isolation: &str) -> Vec<ConsumedRecord> {
         let records = self.request("readTopic", json!({"topic": topic, "isolation": isolation})).await;

@@ -59,7 +59,7 @@ spec:
     messageExpression: "request.userInfo.username + ' may not send edited messages: the verb edit on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.changed || variables.action != 'Replay' || variables.topic != '' || variables.dlq.check('publish').allowed()"
-    messageExpression: "request.userInfo.username + ' may not replay to the source topics: the verb publish on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
+    messageExpression: "request.userInfo.username + ' may not replay to the source topics or the replay topic: the verb publish on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.changed || variables.action != 'Replay' || variables.topic == '' || variables.topics.name(variables.topic).check('publish').allowed()"
     messageExpression: "request.userInfo.username + ' may not replay to ' + variables.topic + ': the verb publish on targettopics/' + variables.topic + ' (redrive.dev) is not granted'"
@@ -229,6 +229,45 @@ metadata:
   {{- include "redrive.plainMetadata" . | nindent 2 }}
 spec:
   policyName: {{ $name }}-topics
+  validationActions: [Deny]
+  {{- include "redrive.matchResources" . | nindent 2 }}
+---
+# A replay to the replay topic needs only the verb publish on the queue, so the topic is checked when it is named.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ $name }}-replay-topic
+  {{- include "redrive.plainMetadata" . | nindent 2 }}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups: [redrive.dev]
+      apiVersions: ["*"]
+      resources: [sharegroupdlqs, consumergroupdlqs]
+      operations: [CREATE, UPDATE]
+      scope: "*"
+  variables:
+  - name: topic
+    expression: "object.spec.?replayTopic.?name.orValue('')"
+  # On another cluster, or with other credentials, the same name is another target.
+  - name: changed
+    expression: "oldObject == null || object.spec.?replayTopic != oldObject.spec.?replayTopic || object.spec.kafka != oldObject.spec.kafka"
+  validations:
+  - expression: "variables.topic == '' || !variables.changed || authorizer.group('redrive.dev').resource('targettopics').namespace(request.namespace).name(variables.topic).check('publish').allowed()"
+    messageExpression: "request.userInfo.username + ' may not set or change spec.replayTopic, or change spec.kafka of such a queue: the verb publish on targettopics/' + variables.topic + ' (redrive.dev) is not granted'"
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ $name }}-replay-topic
+  {{- include "redrive.plainMetadata" . | nindent 2 }}
+spec:
+  policyName: {{ $name }}-replay-topic
   validationActions: [Deny]
   {{- include "redrive.matchResources" . | nindent 2 }}
 ---

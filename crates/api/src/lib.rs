@@ -21,6 +21,7 @@ pub mod dlq_replay;
 pub mod outcome;
 mod queue;
 mod reference;
+mod replay_topic;
 mod schema;
 pub mod share_group_dlq;
 pub mod text;
@@ -33,6 +34,7 @@ pub use dlq_replay::*;
 pub use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 pub use queue::{DlqRef, QueueKind, QueueResource};
 pub use reference::reference;
+pub use replay_topic::{ReplayTopic, ReplayTopicStatus};
 pub use share_group_dlq::*;
 
 /// Annotation on a queue: the ID of a Kafka cluster to accept in place of the recorded one.

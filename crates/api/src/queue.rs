@@ -1,5 +1,6 @@
 //! What ShareGroupDLQ and ConsumerGroupDLQ have in common.
 
+use crate::ReplayTopic;
 use crate::{
     AutoReplay, Canary, Cause, Condition, ConsumerGroupDLQ, ConsumerGroupDLQSpec, Kafka, PayloadSpec, ShareGroupDLQ,
     ShareGroupDLQStatus, schema,
@@ -79,6 +80,9 @@ pub trait QueueResource: fmt::Debug + Send + Sync {
     /// The dead-letter topic, if the spec names it.
     fn declared_topic(&self) -> Option<&str>;
     fn payload(&self) -> Option<&PayloadSpec>;
+    fn replay_topic(&self) -> Option<&ReplayTopic> {
+        None
+    }
     /// `spec.autoReplay`, with the defaults that depend on the kind and the format.
     fn auto_replay(&self) -> Option<Cow<'_, AutoReplay>>;
     fn is_suspended(&self) -> bool;
@@ -141,6 +145,10 @@ macro_rules! common_fields {
 
         fn payload(&self) -> Option<&PayloadSpec> {
             self.spec.payload.as_ref()
+        }
+
+        fn replay_topic(&self) -> Option<&ReplayTopic> {
+            self.spec.replay_topic.as_ref()
         }
 
         fn is_suspended(&self) -> bool {

@@ -9,6 +9,7 @@ pub mod loss;
 pub mod observations;
 pub mod pool;
 pub mod resolver;
+pub mod routing;
 pub mod samples;
 pub mod settlement;
 
@@ -16,6 +17,7 @@ use self::format::Format;
 use self::handle::{Connector, QueueHandle, Services, SharedKafkaSpec};
 use self::settlement::SettlementRule;
 use crate::api::{ACCEPT_LEDGER, AutoReplaySelection, QueueResource, SourceStatus};
+use crate::api::{ConsumerGroupDLQSpec, ReplayTopic};
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::parse_topic_id;
@@ -40,6 +42,7 @@ pub struct Queue {
     pub settlement: SettlementRule,
     /// If it is not empty, the only topics that dead letters may point to.
     pub declared_sources: Vec<String>,
+    pub replay_topic: Option<ReplayTopic>,
     /// The Kafka cluster ID, or empty if it is not known yet.
     pub cluster_id: String,
     /// The recorded IDs of the topics that the group reads.
@@ -87,7 +90,8 @@ impl Queue {
             group: dlq.group_id().into(),
             format: application.map(Format::of_application).unwrap_or_default(),
             settlement: application.map(|spec| SettlementRule::of_reader(spec, &status.sources)).unwrap_or_default(),
-            declared_sources: application.map(|spec| spec.source_topics.clone()).unwrap_or_default(),
+            declared_sources: application.map(declared_sources).unwrap_or_default(),
+            replay_topic: dlq.replay_topic().cloned(),
             cluster_id: broker.and_then(|broker| broker.cluster_id.clone()).unwrap_or_default(),
             sources: status.sources.clone(),
             auto_replay: dlq.auto_replay().map(|policy| policy.selection.clone()),
@@ -100,6 +104,12 @@ impl Queue {
 
     pub fn services(&self) -> &Services {
         &self.connector.services
+    }
+
+    /// Whether the queue has recorded a ledger other than the `current` one.
+    pub fn has_lost_ledger(&self, current: Option<&Ledger>) -> bool {
+        let recorded = self.recorded_ledger_id.as_deref().and_then(parse_topic_id);
+        recorded.is_some() && recorded != current.map(|ledger| ledger.id)
     }
 
     /// Returns the ledger, and creates it if the queue never had one. Returns `None` after a loss, which an entry could hide.
@@ -132,4 +142,13 @@ impl Queue {
             dead_letter_topic_id: dead_letter_topic,
         }
     }
+}
+
+/// Messages also fail in the replay topics of the declared sources.
+fn declared_sources(spec: &ConsumerGroupDLQSpec) -> Vec<String> {
+    let mut topics = spec.source_topics.clone();
+    if let Some(replay_topic) = &spec.replay_topic {
+        topics.extend(spec.source_topics.iter().map(|source| replay_topic.for_source(source)));
+    }
+    topics
 }

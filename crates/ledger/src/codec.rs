@@ -87,7 +87,10 @@ fn version_of(entry: &LedgerEntry) -> u32 {
 /// A reader of format 2 would take a reopened message for closed, and one that its group got through another topic for open.
 fn needs_format_3(entry: &LedgerEntry) -> bool {
     match entry {
-        LedgerEntry::Start(start) => start.destination.is_elsewhere && start.is_settled_by_own_group(),
+        LedgerEntry::Start(start) => {
+            !start.destination.replay_topics.is_empty()
+                || (start.destination.is_elsewhere && start.is_settled_by_own_group())
+        }
         LedgerEntry::Unconfirmed(entry) => !entry.reopened.is_empty(),
         LedgerEntry::Rewinds(_) | LedgerEntry::Loss(_) => true,
         _ => false,

@@ -6,7 +6,7 @@ use crate::Rewinds;
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive_kafka::{TopicId, TopicPartition};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// One entry about one dead-letter topic. Later entries with the same [key](LedgerEntry::key) replace earlier ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,9 +107,24 @@ impl Start {
         self.namespace == other.namespace && self.name == other.name && self.spec_digest == other.spec_digest
     }
 
+    /// Returns the topics that messages may be sent to.
+    pub fn targets(&self) -> BTreeSet<String> {
+        match &self.destination.topic {
+            Some(target) => BTreeSet::from([target.clone()]),
+            None if self.destination.replay_topics.is_empty() => self.topics.keys().cloned().collect(),
+            None => self.destination.replay_topics.values().cloned().collect(),
+        }
+    }
+
     /// Whether the queue's own group settles the messages, so that sending closes them whatever the target.
     pub fn is_settled_by_own_group(&self) -> bool {
         self.tracks_settlement && self.settling_group == self.group
+    }
+
+    /// Whether every send counts as one to the source topic, even if it went to another topic than the one that it failed in.
+    /// Older versions omit the destination, but do not track settlement either.
+    pub fn stands_for_source(&self) -> bool {
+        self.is_settled_by_own_group() || (self.tracks_settlement && self.destination.topic.is_none())
     }
 
     /// Whether the replay closes messages, as opposed to copying them to a topic for another group.
@@ -133,9 +148,12 @@ pub struct Edit {
 /// Where a replay sends its messages. This is stored because it comes from the previewed DLQReplay, which may have been deleted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Destination {
-    /// `None` sends each message back to its source topic.
+    /// Without this or `replay_topics`, each message goes back to its source topic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic: Option<String>,
+    /// The replay topic of each source topic, if the messages go there.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub replay_topics: BTreeMap<String, String>,
     /// Whether to partition by key instead of keeping the original partition.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub by_key: bool,

@@ -62,7 +62,7 @@ pub use rewinds::{Rewind, Rewinds};
 pub use summary::LedgerSummary;
 pub use topic::{Completeness, Ledger, LedgerSpec, MAX_ENTRY_BYTES};
 
-use redrive_kafka::admin::Append;
+use redrive_kafka::admin::{Admin, Append};
 use redrive_kafka::sender::OutgoingRecord;
 use redrive_kafka::{TopicId, TopicPartition};
 
@@ -84,6 +84,16 @@ impl LedgerEntry {
             key: self.key(dlq).into_bytes(),
             value: codec::encode(self),
             timestamp: now,
+        }
+    }
+}
+
+impl Ledger {
+    /// Writes an entry about the dead-letter topic `dlq` outside any transaction.
+    pub async fn append(&self, admin: &Admin, dlq: TopicId, entry: &LedgerEntry, now: i64) -> Result<(), LedgerError> {
+        match admin.append(entry.append(self, dlq, now)).await {
+            Ok(_) => Ok(()),
+            Err(source) => Err(LedgerError::WriteFailed { topic: self.topic.clone(), source }),
         }
     }
 }

@@ -13,6 +13,7 @@ use super::replay_ref::ReplayRef;
 use redrive_kafka::offset_set::OffsetSet;
 use redrive_kafka::offset_set::PartitionSets;
 use redrive_kafka::{Coordinates, TopicId};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -35,6 +36,8 @@ struct State {
     revision: u64,
     /// The number of committed moves to each topic, by their writer.
     writers: BTreeMap<String, BTreeMap<Writer, u64>>,
+    /// Every topic that has served as a replay topic.
+    replay_topics: BTreeSet<String>,
     /// The dead letters that each replay reopened, by UID.
     reopened: Arc<BTreeMap<String, PartitionSets>>,
 }
@@ -54,10 +57,11 @@ struct Writer {
 
 impl Writer {
     fn new(replay: &ReplayRef, sent: &Move) -> Self {
-        Self { dlq_id: replay.dlq_id, group: replay.group.clone(), is_to_source: sent.is_to(None) }
+        let is_to_source = sent.is_to(None) || replay.uses_replay_topic;
+        Self { dlq_id: replay.dlq_id, group: replay.group.clone(), is_to_source }
     }
 
-    /// Whether this is the queue's own replay to the source, which its history already accounts for.
+    /// Whether this is the queue's own replay to the source or its replay topic, which its history already accounts for.
     fn is_own(&self, recipient: &Recipient<'_>) -> bool {
         self.is_to_source && self.dlq_id == recipient.dlq_id && self.group == recipient.group
     }
@@ -116,6 +120,7 @@ impl Lineage {
         match entry {
             LedgerEntry::Start(start) if !start.dismisses => {
                 state.restore(&start.uid);
+                state.replay_topics.extend(start.destination.replay_topics.values().cloned());
                 state.recent.add_replay(ReplayRef::new(dlq, start));
             }
             LedgerEntry::Outcome(outcome) => state.add_moves(&outcome.uid, &outcome.moves, true),
@@ -147,6 +152,17 @@ impl Lineage {
     pub fn links_of_any_id(&self, at: &Coordinates) -> impl Iterator<Item = Link> {
         let targets = self.state.by_target.of_any_id(&at.topic, at.partition);
         targets.filter_map(|(id, target)| self.link_in(target, Position::new(at, id)))
+    }
+
+    /// Returns the topic of a record or, if a replay wrote it to a replay topic, the topic of its origin.
+    pub fn main_topic<'a>(&self, record: &'a Coordinates) -> Cow<'a, str> {
+        if self.state.replay_topics.contains(&record.topic)
+            && let Some(link) = self.links_of_any_id(record).max_by_key(|link| link.write.sequence)
+            && let Some(origin) = link.origin().filter(|_| link.replay.uses_replay_topic)
+        {
+            return origin.topic.to_owned().into();
+        }
+        record.topic.as_str().into()
     }
 
     fn link_in(&self, target: &BlockMap, record: Position<'_>) -> Option<Link> {

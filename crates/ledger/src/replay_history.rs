@@ -187,7 +187,7 @@ impl ReplayHistory {
     /// Returns whether a move counts as a replay to `topic`. `None` means its source topic, which any topic of the group stands for.
     pub(super) fn counts_for(&self, sent: &Move, topic: Option<&str>) -> bool {
         let is_source = topic.is_none_or(|topic| topic == sent.source.topic);
-        sent.is_to(topic) || (is_source && self.start.as_ref().is_some_and(Start::is_settled_by_own_group))
+        sent.is_to(topic) || (is_source && self.start.as_ref().is_some_and(Start::stands_for_source))
     }
 
     /// Returns the dead letters whose records only `read_uncommitted` consumers may have seen.

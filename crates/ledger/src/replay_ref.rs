@@ -18,6 +18,8 @@ pub struct ReplayRef {
     pub dlq_ends: BTreeMap<i32, i64>,
     /// Set if the replay had an edit.
     pub edit_digest: Option<String>,
+    /// Whether the messages went to the queue's replay topic.
+    pub uses_replay_topic: bool,
     /// Milliseconds since the epoch.
     pub started_at: i64,
 }
@@ -32,6 +34,7 @@ impl ReplayRef {
             dlq_id,
             dlq_ends: start.dead_letter_ends.clone(),
             edit_digest: start.edit.as_ref().map(|edit| edit.digest.clone()),
+            uses_replay_topic: !start.destination.replay_topics.is_empty(),
             started_at: start.at,
         }
     }

@@ -3,7 +3,9 @@
 pub mod auto_replay;
 pub mod observe;
 pub mod plan;
+pub mod replay_topic;
 pub mod status;
+pub mod strimzi;
 
 use std::time::Duration;
 

@@ -12,7 +12,6 @@ pub mod controller;
 mod observe;
 mod plan;
 mod status;
-mod strimzi;
 
 /// The controller's name in metrics.
 const CONTROLLER: &str = "sharegroupdlq";

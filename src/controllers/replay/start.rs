@@ -306,6 +306,9 @@ fn explain_loss(object: &DLQReplay, ledger: &Ledger, loss: &str) -> String {
 
 /// Explains, as far as that can be determined, why a scan no longer matches its preview.
 pub fn explain_change(before: &Preview, after: &Preview, observed: &PreviewObservation) -> String {
+    if before.replay_topic != after.replay_topic {
+        return "spec.replayTopic of the queue has changed since the preview, so the messages would go elsewhere. Nothing is sent".into();
+    }
     let taken_at = before.taken_at.0.as_millisecond();
     // `takenAt` is truncated to seconds, so a replay within that second may have come before the preview.
     let later_replay = observed.scan.earlier.last.as_ref().filter(|last| last.at >= taken_at + 1000);
@@ -316,7 +319,7 @@ pub fn explain_change(before: &Preview, after: &Preview, observed: &PreviewObser
     } else if let Some(last) = later_replay {
         format!("{} has replayed or dismissed some since", last.replay.name)
     } else {
-        "some were replayed, dismissed or deleted by retention since, or a source topic was recreated or became readable"
+        "some were replayed, dismissed or deleted by retention since, or a source or target topic was recreated or became readable"
             .to_string()
     };
     let count = if after.messages == before.messages {

@@ -7,7 +7,12 @@ use serde_json::{Value, json};
 
 const NEEDS_READ: &str = "the verb read on deadlettertopics/orders-dlt";
 
-pub(super) const USERS: [(&str, &str); 5] = [
+pub(super) const USERS: [(&str, &str); 6] = [
+    (
+        "topic-namer",
+        "[{apiGroups: [redrive.dev], resources: [deadlettertopics, targettopics], \
+           resourceNames: [orders-dlt, '{topic}.billing.replay'], verbs: [read, publish]}]",
+    ),
     (
         "app-previewer",
         "[{apiGroups: [redrive.dev], resources: [consumergroupdlqs], resourceNames: [orders], verbs: [preview]}]",
@@ -36,6 +41,7 @@ pub(super) async fn check(fixture: &Fixture) {
     check_creating_a_queue(fixture).await;
     check_changing_a_queue(fixture).await;
     check_changing_trusted_fields(fixture).await;
+    check_naming_a_replay_topic(fixture).await;
     check_status(fixture).await;
 }
 
@@ -171,6 +177,27 @@ async fn check_changing_trusted_fields(fixture: &Fixture) {
     // Without the list, the queue covers all topics of its group.
     fixture.check_patch("basic", "trusted", json!({"sourceTopics": null}), Some(NEEDS_READ)).await;
     fixture.check_patch("topic-reader", "trusted", json!({"sourceTopics": null}), None).await;
+}
+
+async fn check_naming_a_replay_topic(fixture: &Fixture) {
+    let named = |name: &str| json!({"replayTopic": {"name": name}});
+    let (own, needs_own) = (named("{topic}.billing.replay"), Some("publish on targettopics/{topic}.billing.replay"));
+    fixture.check_create("topic-reader", "ConsumerGroupDLQ", queue_spec(own.clone()), needs_own).await;
+    fixture.check_create("topic-namer", "ConsumerGroupDLQ", queue_spec(own.clone()), None).await;
+    let share = merge_patch(&json!({"kafka": {"bootstrapServers": "kafka:9092"}, "groupId": "billing"}), own.clone());
+    let created = fixture.create("basic", "ShareGroupDLQ", "routed", &share, "--dry-run=server").await;
+    assert_result("basic names a share group's replay topic", created, needs_own);
+
+    fixture.store_queue("routed", own).await;
+    for (user, change, denial) in [
+        ("topic-namer", named("salaries"), Some("publish on targettopics/salaries")),
+        ("topic-reader", json!({"kafka": {"bootstrapServers": "elsewhere:9092"}}), needs_own),
+        ("basic", json!({"replayTopic": {"create": true}}), needs_own),
+        ("basic", json!({"suspend": true}), None),
+        ("basic", json!({"replayTopic": null}), None),
+    ] {
+        fixture.check_patch(user, "routed", change, denial).await;
+    }
 }
 
 async fn check_status(fixture: &Fixture) {

@@ -29,6 +29,7 @@ pub enum Actor {
     Update,
     Restore,
     LedgerLoss,
+    Reroute,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,8 +45,8 @@ use Actor::*;
 use Moment::*;
 
 impl Actor {
-    const ALL: [Self; 11] =
-        [Migration, Script, Rewind, Restart, Skip, SecondTopic, Hang, Lag, Update, Restore, LedgerLoss];
+    const ALL: [Self; 12] =
+        [Migration, Script, Rewind, Restart, Skip, SecondTopic, Hang, Lag, Update, Restore, LedgerLoss, Reroute];
 
     fn moments(self) -> &'static [Moment] {
         match self {
@@ -54,7 +55,7 @@ impl Actor {
             Rewind => &[BeforeReplay, BeforeReplay, BeforeReplay, DuringReplay, AfterReplay],
             Skip | Hang => &[DuringReplay],
             Lag | Restart => &[BeforeReplay],
-            SecondTopic | Update => &[BeforeReplay, DuringReplay],
+            SecondTopic | Update | Reroute => &[BeforeReplay, DuringReplay],
             Restore => &[BeforeReplay, DuringReplay, DuringReplay, AfterReplay],
             LedgerLoss => &[DuringReplay, AfterReplay, AfterReplay],
         }
@@ -73,8 +74,9 @@ impl Actor {
     }
 }
 
-pub fn choose(consumer: &Consumer, rng: &mut Rng) -> Vec<(Actor, Moment)> {
+pub fn choose(consumer: &Consumer, has_replay_topic: bool, rng: &mut Rng) -> Vec<(Actor, Moment)> {
     let mut actors: Vec<_> = Actor::ALL.into_iter().filter(|actor| actor.is_detectable(consumer)).collect();
+    actors.retain(|actor| *actor != Reroute || has_replay_topic);
     let mut cast = Vec::new();
     for _ in 0..rng.pick(&[0, 1, 1, 1, 1, 1, 2, 2, 2, 3]) {
         let actor = actors.remove(rng.index(actors.len()));
@@ -99,6 +101,7 @@ impl<K: Kind> World<Actors<K>> {
                 Update => self.update_key(),
                 Restore => self.restore(),
                 LedgerLoss => self.lose_ledger(),
+                Reroute => self.reroute(),
             }
             if moment == BeforeQueue {
                 self.consume_without_operator();
@@ -121,7 +124,7 @@ impl<K: Kind> World<Actors<K>> {
         self.kafka.create_topic(SOURCE, copies.len()).configs = configs;
         for (partition, records) in copies.into_iter().enumerate() {
             for record in records {
-                self.append(partition, record);
+                self.append(SOURCE, partition, record);
             }
         }
         self.reset_to_end();
@@ -141,7 +144,8 @@ impl<K: Kind> World<Actors<K>> {
                 self.poison().insert(corrected.clone());
                 copy.value = Some(corrected);
             }
-            let position = self.append(dead_letter.source.1, copy);
+            let topic = self.kafka.topic_by_id(dead_letter.source.0).name.clone();
+            let position = self.append(&topic, dead_letter.source.1, copy);
             if self.workload.consumer.keeps_headers() {
                 self.workload.facts.copies.insert(position, dead_letter.source);
             }
@@ -156,7 +160,7 @@ impl<K: Kind> World<Actors<K>> {
         let is_quick = self.rng.one_in(5);
         self.set_stopped(true);
         self.run_for(if is_quick { 0 } else { NOTICE_TIME });
-        self.alter_offset(partition, offset);
+        self.alter_offset(SOURCE, partition, offset);
         self.run_for(if is_quick { 0 } else { NOTICE_TIME });
         let facts = &mut self.workload.facts;
         if !is_quick && !facts.had_faults {
@@ -243,12 +247,20 @@ impl<K: Kind> World<Actors<K>> {
         let source = dead_letters[self.rng.index(dead_letters.len())].source;
         let key = self.kafka.record_at(source).key.clone();
         let value = (!self.rng.one_in(3)).then(|| self.new_value());
-        let position = self.append(source.1, Record { key, ..record(value, now()) });
+        let position = self.append(SOURCE, source.1, Record { key, ..record(value, now()) });
         self.workload.facts.update = Some((position, now()));
         if self.rng.one_in(2) {
             trace(format!("{SOURCE} is compacted"));
             self.kafka.logs(SOURCE).iter_mut().for_each(Log::compact);
         }
+    }
+
+    /// For a while the queue has no replay topic, which must not send anything to the other group.
+    fn reroute(&mut self) {
+        self.set_replay_topic(false);
+        let duration = self.rng.pick(&[300, NOTICE_TIME, 2 * NOTICE_TIME]);
+        self.run_for(duration);
+        self.set_replay_topic(true);
     }
 
     fn restore(&mut self) {

@@ -3,6 +3,7 @@
 use super::{Actors, Kind};
 use crate::simulation::applications::consumer::{Application, Behavior};
 use crate::simulation::applications::framework::Framework::{self, *};
+use crate::simulation::kafka::REPLAY_TOPIC;
 use crate::simulation::kafka::log::record;
 use crate::simulation::kafka::share_group::{ConsumerBehavior, DeadLetter, RecordPosition};
 use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
@@ -75,8 +76,9 @@ impl Consumer {
         if let Self::Application(application) = self {
             return application.is_idle(kafka);
         }
-        let source = &kafka.topics[SOURCE];
-        source.partitions.iter().enumerate().all(|(index, log)| kafka.group.offsets(source.id, index, log).1 == 0)
+        kafka.group.topics().iter().map(|name| &kafka.topics[*name]).all(|topic| {
+            topic.partitions.iter().enumerate().all(|(index, log)| kafka.group.offsets(topic.id, index, log).1 == 0)
+        })
     }
 
     pub fn dead_letters<'a>(&'a self, kafka: &'a Kafka) -> &'a [DeadLetter] {
@@ -96,18 +98,18 @@ impl<K: Kind> World<Actors<K>> {
         }
         let partition = if key.is_some() { 0 } else { self.rng.index(self.kafka.logs(SOURCE).len()) };
         let key = Some(key.map_or(value.clone(), Bytes::from));
-        self.append(partition, Record { key, ..record(Some(value), now()) })
+        self.append(SOURCE, partition, Record { key, ..record(Some(value), now()) })
     }
 
     pub(super) fn new_value(&mut self) -> Bytes {
         format!("m{}", self.next_serial()).into()
     }
 
-    pub(super) fn append(&mut self, partition: usize, record: Record) -> RecordPosition {
+    pub(super) fn append(&mut self, topic: &str, partition: usize, record: Record) -> RecordPosition {
         let content = format!("{:?} = {:?}", record.key, record.value);
-        let offset = self.kafka.logs(SOURCE)[partition].append_plain(record);
-        trace(format!("{SOURCE}-{partition}@{offset} is {content}"));
-        (self.kafka.topics[SOURCE].id, partition, offset)
+        let offset = self.kafka.logs(topic)[partition].append_plain(record);
+        trace(format!("{topic}-{partition}@{offset} is {content}"));
+        (self.kafka.topics[topic].id, partition, offset)
     }
 
     pub(super) fn poison(&mut self) -> &mut BTreeSet<Bytes> {
@@ -143,21 +145,24 @@ impl<K: Kind> World<Actors<K>> {
     }
 
     /// The consumer must be stopped.
-    pub(super) fn alter_offset(&mut self, partition: usize, offset: i64) {
-        trace(format!("the group's offset is set to {SOURCE}-{partition}@{offset}"));
+    pub(super) fn alter_offset(&mut self, topic: &str, partition: usize, offset: i64) {
+        trace(format!("the group's offset is set to {topic}-{partition}@{offset}"));
         match &mut self.workload.consumer {
-            Consumer::Share { .. } => self.kafka.alter_share_offset(partition, offset),
+            Consumer::Share { .. } => self.kafka.alter_share_offset(topic, partition, offset),
             Consumer::Application(application) => {
-                self.kafka.alter_consumer_offset(GROUP, partition, offset);
+                self.kafka.alter_consumer_offset(GROUP, topic, partition, offset);
                 application.rewind(&self.kafka);
             }
         }
     }
 
     pub(super) fn reset_to_end(&mut self) {
-        for partition in 0..self.kafka.logs(SOURCE).len() {
-            let end = self.kafka.logs(SOURCE)[partition].end;
-            self.alter_offset(partition, end);
+        let replay_topic = self.workload.facts.is_subscribed.then_some(REPLAY_TOPIC);
+        for topic in [SOURCE].into_iter().chain(replay_topic) {
+            for partition in 0..self.kafka.logs(topic).len() {
+                let end = self.kafka.logs(topic)[partition].end;
+                self.alter_offset(topic, partition, end);
+            }
         }
     }
 }

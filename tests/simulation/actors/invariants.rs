@@ -3,6 +3,7 @@
 
 use super::oracle::{Message, Oracle};
 use super::{Actors, Kind, NOTICE_TIME};
+use crate::simulation::kafka::REPLAY_TOPIC;
 use crate::simulation::kafka::share_group::RecordPosition;
 use crate::simulation::replays::oracle::WrittenRecord;
 use crate::simulation::system::{Millis, now, trace};
@@ -88,6 +89,7 @@ impl Oracle<'_> {
         for (index, send) in self.sends.iter().enumerate() {
             let earlier = &self.sends[..index];
             self.check_right_record(send);
+            self.check_reaches_one_group(send);
             // A user who replays after the ledger was lost has been warned of duplicates.
             if self.facts.is_automatic || self.facts.ledger_lost_at.is_none_or(|at| send.origin.at <= at) {
                 self.check_no_second_send(send, earlier);
@@ -102,6 +104,17 @@ impl Oracle<'_> {
 
     fn run_created_at(&self, send: &WrittenRecord<'_>) -> Millis {
         self.facts.runs[send.replay()].created_at
+    }
+
+    fn check_reaches_one_group(&self, send: &WrittenRecord<'_>) {
+        if self.kafka.topic_by_id(send.position.0).name == REPLAY_TOPIC {
+            return trace("END a message went through the replay topic");
+        }
+        assert!(
+            self.facts.runs[send.replay()].may_use_source,
+            "only its group: the other group received {}",
+            self.describe(send.position)
+        );
     }
 
     fn check_right_record(&self, send: &WrittenRecord<'_>) {
@@ -134,19 +147,20 @@ impl Oracle<'_> {
     fn check_no_send_after_rewind(&self, send: &WrittenRecord<'_>, rewind: (RecordPosition, Millis)) {
         let ((topic, partition, offset), seen_at) = rewind;
         let dead_letter = self.dead_letter_of(send);
-        let source = dead_letter.source;
-        let was_passed_over = (source.0, source.1) == (topic, partition) && source.2 >= offset;
-        if was_passed_over
-            && dead_letter.written_at <= seen_at - 2 * NOTICE_TIME
-            && self.run_created_at(send) >= seen_at
-        {
-            assert!(
-                !self.kafka.processed.iter().any(|(position, at)| *position == source && *at >= seen_at),
-                "no known duplicate: {} was sent although a rewind delivered {} again",
-                self.describe(send.position),
-                self.describe(source)
-            );
+        if dead_letter.written_at > seen_at - 2 * NOTICE_TIME || self.run_created_at(send) < seen_at {
+            return;
         }
+        // The rewind reaches a message that last failed in the replay topic only through its first record.
+        let record =
+            if dead_letter.source.0 == topic { dead_letter.source } else { self.message_at(dead_letter.source) };
+        let was_passed_over = (record.0, record.1) == (topic, partition) && record.2 >= offset;
+        assert!(
+            !(was_passed_over
+                && self.kafka.processed.iter().any(|(position, at)| *position == record && *at >= seen_at)),
+            "no known duplicate: {} was sent although a rewind delivered {} again",
+            self.describe(send.position),
+            self.describe(record)
+        );
     }
 
     /// A run can see every record that was written before it was created, or before its previous step was sent.

@@ -19,6 +19,8 @@ pub struct Facts {
     pub is_automatic: bool,
     pub is_compacted: bool,
     pub had_faults: bool,
+    /// Whether the consumer reads the replay topic.
+    pub is_subscribed: bool,
     /// The dead-letter topic of each queue.
     pub queues: BTreeMap<&'static str, &'static str>,
     /// Every DLQReplay so far, by UID.
@@ -42,6 +44,8 @@ pub struct Facts {
 pub struct Run {
     pub created_at: Millis,
     pub warned_of_empty_group: bool,
+    /// Whether the other group is not there, or the user has allowed it.
+    pub may_use_source: bool,
 }
 
 pub struct Oracle<'w> {
@@ -82,7 +86,8 @@ impl<'w> Oracle<'w> {
 
     pub fn describe(&self, position: RecordPosition) -> String {
         let value = self.kafka.record_at(position).value.clone().unwrap_or_default();
-        format!("{} ({SOURCE}-{}@{})", String::from_utf8_lossy(&value), position.1, position.2)
+        let topic = &self.kafka.topic_by_id(position.0).name;
+        format!("{} ({topic}-{}@{})", String::from_utf8_lossy(&value), position.1, position.2)
     }
 
     fn has_same_value(&self, one: RecordPosition, other: RecordPosition) -> bool {

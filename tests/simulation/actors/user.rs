@@ -5,7 +5,7 @@ use super::oracle::Run;
 use super::{Actors, Kind, NOTICE_TIME};
 use crate::simulation::api_server::kafka_spec;
 use crate::simulation::applications::framework::Framework;
-use crate::simulation::kafka::{GROUP, SOURCE};
+use crate::simulation::kafka::GROUP;
 use crate::simulation::system::{now, trace};
 use crate::simulation::world::World;
 use crate::support::apply::merge_patch;
@@ -27,6 +27,7 @@ impl<K: Kind> World<Actors<K>> {
         let uid = format!("queue-{}", self.next_serial());
         let spec =
             json!({"kafka": kafka_spec(), "groupId": GROUP, "topic": {"name": topic}, "autoReplay": self.policy()});
+        let spec = merge_patch(&spec, json!({"replayTopic": self.workload.replay_topic}));
         match &self.workload.consumer {
             Consumer::Share { copy_records } => {
                 let spec = serde_json::from_value(merge_patch(&spec, json!({"copyRecords": copy_records})));
@@ -74,11 +75,11 @@ impl<K: Kind> World<Actors<K>> {
         let spec = json!({
             "dlqRef": {"kind": K::KIND, "name": queue},
             "action": "Replay",
-            "target": (!self.workload.consumer.has_coordinates()).then(|| json!({"topic": SOURCE})),
             "canary": self.canary(),
             "allowInexactCopies": true,
             "onUnsendable": "Skip",
         });
+        let spec = merge_patch(&spec, self.choose_target());
         let name = format!("replay-{}", self.next_serial());
         self.api.replays.create(DLQReplay::new(&name, serde_json::from_value(spec).expect("a spec")), &name);
     }
@@ -174,7 +175,9 @@ impl<K: Kind> World<Actors<K>> {
         for (name, replay) in &self.api.replays.objects {
             self.workload.facts.runs.entry(replay.uid().expect("a UID")).or_insert_with_key(|uid| {
                 trace(format!("{name} is created as {uid}"));
-                Run { created_at: now(), warned_of_empty_group: false }
+                let may_use_source =
+                    self.workload.replay_topic.is_none() || !replay.spec.allow_other_readers.is_empty();
+                Run { created_at: now(), warned_of_empty_group: false, may_use_source }
             });
         }
         for replay in take(&mut self.api.replays.written) {

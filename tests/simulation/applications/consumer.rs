@@ -56,6 +56,7 @@ pub struct Application {
 #[derive(Default)]
 struct Task {
     stage: usize,
+    topic: String,
     partition: usize,
     /// The offset after the last record that it finished. Like the Java frameworks, it never commits past a trailing marker.
     finished: i64,
@@ -82,15 +83,13 @@ impl Application {
                 kafka.create_topic(topic, rng.pick(&[1, 2]));
             }
             let partitions = kafka.topics[topic].partitions.len();
-            let group = ConsumerGroup {
-                protocol,
+            kafka.consumer_groups.insert(id.clone(), ConsumerGroup::new(protocol, topic));
+            tasks.extend((0..partitions).map(|partition| Task {
+                stage,
                 topic: topic.clone(),
-                is_empty: false,
-                restarts: 0,
-                committed: BTreeMap::new(),
-            };
-            kafka.consumer_groups.insert(id.clone(), group);
-            tasks.extend((0..partitions).map(|partition| Task { stage, partition, ..Task::default() }));
+                partition,
+                ..Task::default()
+            }));
         }
         kafka.create_topic(DEAD_LETTERS, rng.pick(&[1, 2]));
         let read_committed = rng.one_in(3);
@@ -119,6 +118,13 @@ impl Application {
             next_producer_id: FIRST_PRODUCER_ID,
             rng,
         }
+    }
+
+    /// Subscribes the first stage to one more topic. It commits nothing there before its first record.
+    pub fn subscribe(&mut self, kafka: &mut Kafka, topic: &str) {
+        kafka.consumer_groups.get_mut(GROUP).expect("the group").committed.insert(topic.into(), BTreeMap::new());
+        let partitions = 0..kafka.topics[topic].partitions.len();
+        self.tasks.extend(partitions.map(|partition| Task { topic: topic.into(), partition, ..Task::default() }));
     }
 
     pub fn advance(&mut self, kafka: &mut Kafka) {
@@ -159,11 +165,14 @@ impl Application {
     }
 
     fn committed(&self, kafka: &Kafka, task: &Task) -> i64 {
-        kafka.consumer_groups[&self.stages[task.stage].0].committed.get(&task.partition).copied().unwrap_or(0)
+        kafka.consumer_groups[&self.stages[task.stage].0].committed[&task.topic]
+            .get(&task.partition)
+            .copied()
+            .unwrap_or(0)
     }
 
     fn next_record(&self, kafka: &Kafka, task: &Task) -> Option<Record> {
-        let log = &kafka.topics[&self.stages[task.stage].1].partitions[task.partition];
+        let log = &kafka.topics[&task.topic].partitions[task.partition];
         let offsets = task.finished.max(log.start)..log.end_for(self.read_committed);
         let is_hidden = |record: &Record| {
             record.control || log.is_compacted(record) || (self.read_committed && log.is_aborted(record))
@@ -184,7 +193,7 @@ impl Application {
         }
         task.due = None;
         task.finished = record.offset + 1;
-        let topic = &self.stages[task.stage].1;
+        let topic = &task.topic;
         let position = (kafka.topics[topic].id, task.partition, record.offset);
         let source = self.retried.get(&position).copied().unwrap_or(position);
         let is_poison = record.value.as_ref().is_some_and(|value| self.poison.contains(value));
@@ -197,7 +206,7 @@ impl Application {
             kafka.processed.push((source, now()));
             return;
         }
-        let record = self.framework.failure_record(&record, source);
+        let record = self.framework.failure_record(&record, &kafka.topic_by_id(source.0).name, source);
         if self.framework.commits_first() {
             let due = now() + self.rng.within(0..self.framework.max_write_delay());
             self.in_flight.push((due, Write::Failure { stage: task.stage, source, record }));
@@ -214,9 +223,9 @@ impl Application {
         if self.committed(kafka, task) == task.finished {
             return;
         }
-        let (id, topic) = &self.stages[task.stage];
+        let (id, topic) = (&self.stages[task.stage].0, &task.topic);
         trace(format!("{id} commits {topic}-{}@{}", task.partition, task.finished));
-        kafka.consumer_groups.get_mut(id).expect("the group").committed.insert(task.partition, task.finished);
+        kafka.consumer_groups.get_mut(id).expect("the group").commit(topic, task.partition, task.finished);
         if task.stage == 0 {
             self.commits.push((task.partition, task.finished, now()));
         }
@@ -239,7 +248,8 @@ impl Application {
         } else {
             logs[partition].append_plain(record)
         };
-        trace(format!("the application writes {SOURCE}-{}@{} to {name}-{partition}@{offset}", source.1, source.2));
+        let failed_in = &kafka.topic_by_id(source.0).name;
+        trace(format!("the application writes {failed_in}-{}@{} to {name}-{partition}@{offset}", source.1, source.2));
         if name == self.dead_letter_topic {
             let location = (partition as i32, offset);
             self.dead_letters.push(DeadLetter {

@@ -42,7 +42,7 @@ impl World<Applications> {
 
     /// Deletes the committed records that precede the first replayed one.
     pub fn delete_originals(&mut self) {
-        let committed = self.kafka.consumer_groups[GROUP].committed.clone();
+        let committed = self.kafka.consumer_groups[GROUP].committed[SOURCE].clone();
         for (partition, end) in committed {
             let log = &mut self.kafka.logs(SOURCE)[partition];
             let replayed = log.batches.iter().find(|batch| batch.origin.is_some());

@@ -2,7 +2,7 @@
 
 use crate::simulation::kafka::share_group::RecordPosition;
 use crate::simulation::kafka::wire::text;
-use crate::simulation::kafka::{GROUP, SOURCE, headers};
+use crate::simulation::kafka::{GROUP, headers};
 use crate::simulation::system::{EPOCH, Millis, now};
 use bytes::Bytes;
 use kafka_protocol::records::Record;
@@ -86,14 +86,14 @@ impl Framework {
     }
 
     /// Builds the dead letter or retry record for a record that failed.
-    pub fn failure_record(self, failed: &Record, source: RecordPosition) -> Record {
+    pub fn failure_record(self, failed: &Record, topic: &str, source: RecordPosition) -> Record {
         let mut record = crate::simulation::kafka::log::record(failed.value.clone(), now());
         record.timestamp = if self.commits_first() { failed.timestamp } else { EPOCH + now() };
         record.key = failed.key.clone();
         if !self.drops_headers() {
             record.headers = failed.headers.clone();
         }
-        for (name, value) in self.source_headers(source, failed.timestamp) {
+        for (name, value) in self.source_headers(topic, source, failed.timestamp) {
             match self {
                 // A retry record already names the record that failed first.
                 SpringRetryTopics => {
@@ -107,7 +107,12 @@ impl Framework {
         record
     }
 
-    fn source_headers(self, (_, partition, offset): RecordPosition, timestamp: i64) -> Vec<(String, Bytes)> {
+    fn source_headers(
+        self,
+        topic: &str,
+        (_, partition, offset): RecordPosition,
+        timestamp: i64,
+    ) -> Vec<(String, Bytes)> {
         let prefix = match self {
             Spring => "kafka_dlt-original-",
             SpringRetryTopics => "kafka_original-",
@@ -123,7 +128,7 @@ impl Framework {
             (partition.to_string().into(), offset.to_string().into())
         };
         let mut headers = vec![
-            (format!("{prefix}topic"), SOURCE.into()),
+            (format!("{prefix}topic"), topic.to_owned().into()),
             (format!("{prefix}partition"), partition.into()),
             (format!("{prefix}offset"), offset.into()),
         ];

@@ -54,7 +54,7 @@ async fn compare_life_of_group(name: &'static str, protocol: &'static str) -> Br
     assert_eq!(group.stop().await?, (2, 2), "neither consumer receives the marker");
 
     for offset in [0, 3, 2] {
-        group.pair.model.alter_consumer_offset(GROUP, 0, offset);
+        group.pair.model.alter_consumer_offset(GROUP, SOURCE, 0, offset);
         group.alter_real_offset(offset).await.expect("the group is empty");
         assert_eq!(group.pair.compare_group().await?, Some(offset));
     }

@@ -64,7 +64,7 @@ async fn altered_start_offset_redelivers_or_skips() -> BrokerResult<()> {
     let group = || clients.request("shareGroup", json!({"group": name}));
     until("an empty group", group, |group| group["members"] == json!([])).await;
     for offset in [0, 3, 1] {
-        pair.model.alter_share_offset(0, offset);
+        pair.model.alter_share_offset(SOURCE, 0, offset);
         clients
             .request("alterShareOffsets", json!({"group": name, "topic": name, "partition": 0, "offset": offset}))
             .await;

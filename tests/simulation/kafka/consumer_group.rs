@@ -15,17 +15,25 @@ use std::collections::BTreeMap;
 pub const CLASSIC: &str = "classic";
 pub const CONSUMER: &str = "consumer";
 
-/// A group with at most one member, which reads one topic.
+/// A group with at most one member.
 pub struct ConsumerGroup {
     pub protocol: &'static str,
-    pub topic: String,
     pub is_empty: bool,
     /// Each restart gives the member a new ID.
     pub restarts: u32,
-    pub committed: BTreeMap<usize, i64>,
+    /// The commits in each topic that the group is subscribed to, by partition.
+    pub committed: BTreeMap<String, BTreeMap<usize, i64>>,
 }
 
 impl ConsumerGroup {
+    pub fn new(protocol: &'static str, topic: &str) -> Self {
+        Self { protocol, is_empty: false, restarts: 0, committed: BTreeMap::from([(topic.into(), BTreeMap::new())]) }
+    }
+
+    pub fn commit(&mut self, topic: &str, partition: usize, offset: i64) {
+        self.committed.get_mut(topic).expect("a subscribed topic").insert(partition, offset);
+    }
+
     pub fn set_empty(&mut self, is_empty: bool) {
         self.restarts += u32::from(self.is_empty && !is_empty);
         self.is_empty = is_empty;
@@ -40,14 +48,19 @@ impl ConsumerGroup {
     }
 
     fn subscription(&self) -> Bytes {
-        encode_with_version(&ConsumerProtocolSubscription::default().with_topics(vec![text(&self.topic)]))
+        encode_with_version(
+            &ConsumerProtocolSubscription::default()
+                .with_topics(self.committed.keys().map(|topic| text(topic)).collect()),
+        )
     }
 
-    fn assignment(&self, partitions: Vec<i32>) -> Bytes {
-        let topic = consumer_protocol_assignment::TopicPartition::default().with_topic(text(&self.topic).into());
-        encode_with_version(
-            &ConsumerProtocolAssignment::default().with_assigned_partitions(vec![topic.with_partitions(partitions)]),
-        )
+    fn assignment(&self, kafka: &Kafka) -> Bytes {
+        let assigned = self.committed.keys().map(|topic| {
+            consumer_protocol_assignment::TopicPartition::default()
+                .with_topic(text(topic).into())
+                .with_partitions(kafka.partition_ids(topic))
+        });
+        encode_with_version(&ConsumerProtocolAssignment::default().with_assigned_partitions(assigned.collect()))
     }
 }
 
@@ -60,10 +73,10 @@ fn encode_with_version(message: &impl Encodable) -> Bytes {
 }
 
 impl Kafka {
-    pub fn alter_consumer_offset(&mut self, id: &str, partition: usize, offset: i64) {
+    pub fn alter_consumer_offset(&mut self, id: &str, topic: &str, partition: usize, offset: i64) {
         let group = self.consumer_groups.get_mut(id).expect("the group");
         assert!(group.is_empty, "Kafka alters only the offsets of an empty group");
-        group.committed.insert(partition, offset);
+        group.commit(topic, partition, offset);
     }
 
     pub(super) fn committed_offsets(&self, broker: i32, request: &OffsetFetchRequest) -> OffsetFetchResponse {
@@ -73,13 +86,16 @@ impl Kafka {
                 .with_error_code(code(&self.check_coordinator(broker)));
             let Some(group) = self.consumer_groups.get(requested.group_id.as_str()) else { return response };
             assert!(requested.topics.is_none(), "the model returns only the offsets of all topics");
-            if response.error_code == 0 && !group.committed.is_empty() {
-                let partitions = group.committed.iter().map(|(partition, offset)| {
+            for (topic, committed) in &group.committed {
+                if response.error_code != 0 || committed.is_empty() {
+                    continue;
+                }
+                let partitions = committed.iter().map(|(partition, offset)| {
                     OffsetFetchResponsePartitions::default()
                         .with_partition_index(*partition as i32)
                         .with_committed_offset(*offset)
                 });
-                let topic = OffsetFetchResponseTopics::default().with_name(text(&group.topic).into());
+                let topic = OffsetFetchResponseTopics::default().with_name(text(topic).into());
                 response.topics.push(topic.with_partitions(partitions.collect()));
             }
             response
@@ -104,9 +120,7 @@ impl Kafka {
                 let member =
                     describe_groups_response::DescribedGroupMember::default().with_member_id(group.member_id());
                 response.members.push(
-                    member
-                        .with_member_metadata(group.subscription())
-                        .with_member_assignment(group.assignment(self.partition_ids(&group.topic))),
+                    member.with_member_metadata(group.subscription()).with_member_assignment(group.assignment(self)),
                 );
             }
             response.with_protocol_type(text("consumer")).with_group_state(text(group.state()))
@@ -129,14 +143,17 @@ impl Kafka {
             let Ok(group) = group else { return response };
             if !group.is_empty {
                 let member = consumer_group_describe_response::Member::default().with_member_id(group.member_id());
-                let assigned = consumer_group_describe_response::TopicPartitions::default()
-                    .with_topic_id(self.topics[&group.topic].id)
-                    .with_topic_name(text(&group.topic).into())
-                    .with_partitions(self.partition_ids(&group.topic));
+                let assigned = group.committed.keys().map(|topic| {
+                    consumer_group_describe_response::TopicPartitions::default()
+                        .with_topic_id(self.topics[topic].id)
+                        .with_topic_name(text(topic).into())
+                        .with_partitions(self.partition_ids(topic))
+                });
                 let assignment =
-                    consumer_group_describe_response::Assignment::default().with_topic_partitions(vec![assigned]);
+                    consumer_group_describe_response::Assignment::default().with_topic_partitions(assigned.collect());
                 let member = member.with_assignment(assignment);
-                response.members.push(member.with_subscribed_topic_names(vec![text(&group.topic).into()]));
+                let topics = group.committed.keys().map(|topic| text(topic).into());
+                response.members.push(member.with_subscribed_topic_names(topics.collect()));
             }
             response.with_group_state(text(group.state()))
         });

@@ -1,8 +1,9 @@
 //! Handles the requests that describe brokers, topics and the share groups.
 
 use super::log::Log;
+use super::share_group::ShareGroup;
 use super::wire::{code, put_length, put_text, text};
-use super::{CLUSTER, Kafka, SOURCE};
+use super::{CLUSTER, Kafka};
 use bytes::BufMut;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::metadata_response::{
@@ -90,18 +91,19 @@ impl Kafka {
                 .with_group_id(id.clone())
                 .with_error_code(code(&self.check_coordinator(broker)))
                 .with_group_epoch(group.epoch)
-                .with_members(if group.is_empty { vec![] } else { vec![self.member(group.epoch)] })
+                .with_members(if group.is_empty { vec![] } else { vec![self.member(group)] })
         };
         ShareGroupDescribeResponse::default().with_groups(request.group_ids.iter().map(described).collect())
     }
 
     /// A consumer that comes back is a new process, so it has a new member ID.
-    fn member(&self, epoch: i32) -> Member {
-        let assigned =
-            TopicPartitions::default().with_topic_name(text(SOURCE).into()).with_partitions(self.partition_ids(SOURCE));
+    fn member(&self, group: &ShareGroup) -> Member {
+        let assigned = |topic: &&str| {
+            TopicPartitions::default().with_topic_name(text(topic).into()).with_partitions(self.partition_ids(topic))
+        };
         Member::default()
-            .with_member_id(text(&format!("member-{epoch}")))
-            .with_assignment(Assignment::default().with_topic_partitions(vec![assigned]))
+            .with_member_id(text(&format!("member-{}", group.epoch)))
+            .with_assignment(Assignment::default().with_topic_partitions(group.topics().iter().map(assigned).collect()))
     }
 
     pub(super) fn partition_ids(&self, topic: &str) -> Vec<i32> {
@@ -120,7 +122,10 @@ impl Kafka {
                 Some(topics) => {
                     topics.iter().map(|topic| (topic.topic_name.as_str(), topic.partitions.clone())).collect()
                 }
-                None => vec![(SOURCE, self.partition_ids(SOURCE))],
+                None => {
+                    let topics = self.share_group(&group.group_id).topics().iter();
+                    topics.map(|topic| (*topic, self.partition_ids(topic))).collect()
+                }
             };
             put_text(&mut out, &group.group_id);
             put_length(&mut out, topics.len());

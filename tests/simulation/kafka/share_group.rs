@@ -1,5 +1,6 @@
 //! The share groups that consume the source topic, with their consumers and dead letters (KIP-932, KIP-1191).
 
+use super::REPLAY_TOPIC;
 use super::configs::{DELIVERY_COUNT_LIMIT, ISOLATION, LOCK_DURATION, Resource};
 use super::log::{Log, record};
 use super::wire::text;
@@ -38,6 +39,8 @@ pub enum ConsumerBehavior {
 #[derive(Default)]
 pub struct ShareGroup {
     pub behavior: ConsumerBehavior,
+    /// Whether the consumer is subscribed to [`REPLAY_TOPIC`] too.
+    pub reads_replay_topic: bool,
     /// The values that the consumer releases, whatever its behavior.
     pub poison: BTreeSet<Bytes>,
     pub is_empty: bool,
@@ -124,6 +127,10 @@ impl ShareGroup {
         self.partitions.get(&(topic, partition)).map_or((-1, -1), start_and_lag)
     }
 
+    pub fn topics(&self) -> &'static [&'static str] {
+        if self.reads_replay_topic { &[SOURCE, REPLAY_TOPIC] } else { &[SOURCE] }
+    }
+
     pub fn set_empty(&mut self, is_empty: bool) {
         self.is_empty = is_empty;
         self.epoch += 1;
@@ -192,10 +199,10 @@ impl Kafka {
     }
 
     /// Moves the group's start offset, which also forgets what it has acknowledged.
-    pub fn alter_share_offset(&mut self, partition: usize, offset: i64) {
+    pub fn alter_share_offset(&mut self, topic: &str, partition: usize, offset: i64) {
         assert!(self.group.is_empty, "Kafka alters only the offsets of an empty group");
         let share = SharePartition { next: offset, reported_start: offset, ..SharePartition::default() };
-        self.group.partitions.insert((self.topics[SOURCE].id, partition), share);
+        self.group.partitions.insert((self.topics[topic].id, partition), share);
     }
 
     fn dead_letter_topic(&self, group: &str) -> Option<String> {
@@ -207,11 +214,15 @@ impl Kafka {
         if self.share_group(group).is_empty {
             return;
         }
-        let Some(source) = self.topics.get(SOURCE) else { return };
+        self.share_group(group).topics().iter().for_each(|topic| self.consume_topic(group, topic));
+    }
+
+    fn consume_topic(&mut self, group: &str, topic: &str) {
+        let Some(source) = self.topics.get(topic) else { return };
         let id = source.id;
         for partition in 0..source.partitions.len() {
             let mut share = self.share_group_mut(group).partitions.remove(&(id, partition)).unwrap_or_default();
-            self.acquire(group, partition, &mut share);
+            self.acquire(group, topic, partition, &mut share);
             let start = share.start();
             share.acquired.retain(|offset, delivery| {
                 let is_done = delivery.due <= self.now && self.acknowledge(group, (id, partition, *offset), delivery);
@@ -224,8 +235,8 @@ impl Kafka {
         }
     }
 
-    fn acquire(&mut self, group: &str, partition: usize, share: &mut SharePartition) {
-        let log = &self.topics[SOURCE].partitions[partition];
+    fn acquire(&mut self, group: &str, topic: &str, partition: usize, share: &mut SharePartition) {
+        let log = &self.topics[topic].partitions[partition];
         let ShareGroup { behavior, stuck_until, pace, .. } = *self.share_group(group);
         if share.start() < log.start {
             share.acquired = share.acquired.split_off(&log.start);
@@ -258,7 +269,7 @@ impl Kafka {
     /// Returns whether the record is removed from the lag. A failed record is removed once its dead letter has been
     /// written or dropped.
     fn acknowledge(&mut self, group: &str, source: RecordPosition, delivery: &Delivery) -> bool {
-        let name = format!("{SOURCE}-{}@{}", source.1, source.2);
+        let name = format!("{}-{}@{}", self.topic_by_id(source.0).name, source.1, source.2);
         if matches!(delivery.behavior, ConsumerBehavior::Accepts | ConsumerBehavior::AcceptsLate) {
             self.events.push(format!("{group} accepts {name}"));
             self.share_group_mut(group).accepted.insert(source);
@@ -299,7 +310,7 @@ impl Kafka {
             _ => (DELIVERY_LIMIT, "Offset delivery count exceeded the threshold."),
         };
         let headers = [
-            ("topic", SOURCE.to_owned()),
+            ("topic", self.topic_by_id(source.0).name.clone()),
             ("partition", source.1.to_string()),
             ("offset", source.2.to_string()),
             ("group", group.to_owned()),

@@ -1055,6 +1055,39 @@ spec:
                     - part
                     x-kubernetes-list-type: map
                 type: object
+              replayTopic:
+                description: >-
+                  A topic that only this group reads, besides its source topics. Replays then go
+                  there by default, so that no other group receives them. The consumers must
+                  subscribe to it.
+                properties:
+                  create:
+                    description: >-
+                      Create the topic if it is missing, with the partition count, replication factor
+                      and size limit of its source. Redrive never changes or deletes it.
+                    type: boolean
+                  name:
+                    description: >-
+                      Name of the topic. {topic} stands for the source topic, as in
+                      "{topic}.ledger.replay". Setting it requires the verb publish on the targettopics of exactly this
+                      name.
+                    maxLength: 249
+                    minLength: 1
+                    type: string
+                    x-kubernetes-validations:
+                    - message: >-
+                        use letters, digits, '.', '_' and '-', and at most one {topic} for the source
+                        topic
+                      rule: self.matches('^[a-zA-Z0-9._-]*([{]topic[}])?[a-zA-Z0-9._-]*$')
+                    - message: >-
+                        this is the source topic; add a suffix, as in {topic}.GROUP.replay, or remove
+                        replayTopic
+                      rule: self != '{topic}'
+                    - message: Kafka reserves this name; choose another, such as {topic}.GROUP.replay
+                      rule: "!self.startsWith('__') && self != '.' && self != '..'"
+                required:
+                - name
+                type: object
               suspend:
                 default: false
                 description: "Keep reporting status, but change nothing in Kafka. This also stops automatic replay. Default: false."
@@ -1619,6 +1652,47 @@ spec:
                 maximum: 9007199254740991
                 minimum: -1
                 type: integer
+              replayTopics:
+                description: >-
+                  The topics that spec.replayTopic stands for. The Replayable condition is False
+                  until each exists and the group reads it.
+                items:
+                  properties:
+                    exists:
+                      description: Whether the topic exists. Omitted if ACLs hide that.
+                      type: boolean
+                    name:
+                      description: Name of the topic.
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    otherReaders:
+                      description: >-
+                        Other groups that read the topic, and would receive replayed messages too.
+                        Lists the first 10 that ACLs reveal.
+                      items:
+                        maxLength: 249
+                        type: string
+                      maxItems: 10
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    readByGroup:
+                      description: >-
+                        Whether the group is subscribed to the topic or, while it has no members, has
+                        offsets on it.
+                      type: boolean
+                  required:
+                  - name
+                  - readByGroup
+                  type: object
+                  x-kubernetes-map-type: atomic
+                maxItems: 100
+                minItems: 1
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               retainedBy:
                 description: >-
                   An older ShareGroupDLQ with deletionPolicy Retain that manages or managed the

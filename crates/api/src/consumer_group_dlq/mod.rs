@@ -7,6 +7,7 @@ mod mapping;
 pub use format::*;
 pub use mapping::*;
 
+use crate::ReplayTopic;
 use crate::{AutoReplay, Canary, Kafka, PayloadSpec, ShareGroupDLQStatus, schema};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
@@ -115,6 +116,11 @@ pub struct ConsumerGroupDLQSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payload: Option<PayloadSpec>,
 
+    /// A topic that only this group reads, besides its source topics. Replays then go there by default, so that no other group
+    /// receives them. The consumers must subscribe to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replay_topic: Option<ReplayTopic>,
+
     /// Replay failed messages automatically, with exponential backoff. It selects every message by default. While it is set,
     /// any change to the spec requires the verbs replay and publish.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -165,6 +171,7 @@ impl ConsumerGroupDLQSpec {
             commit_interval_seconds: None,
             grace_period_seconds: None,
             payload: None,
+            replay_topic: None,
             auto_replay: None,
             suspend: false,
         }

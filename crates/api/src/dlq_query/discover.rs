@@ -62,7 +62,7 @@ pub struct DiscoveredGroup {
     /// The topics that a consumer group may write its dead letters to.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub topics: Vec<DiscoveredTopic>,
-    /// The group's dead-letter topics whose records somebody may have handled already.
+    /// The group's dead-letter topics whose records may have been handled already.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub histories: Vec<TopicHistory>,
 }

@@ -147,7 +147,7 @@ pub struct DLQReplaySpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub selection: Option<Selection>,
 
-    /// Where to send the messages. If omitted, each message goes back to its source topic.
+    /// Where to send the messages. If omitted, each goes to the queue's replayTopic, or without one, back to its source topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target: Option<Target>,
 
@@ -288,11 +288,18 @@ pub enum Action {
 /// Where to send the messages.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
+#[x_kube(validation = Rule::new("!has(self.topic) || !has(self.toSource) || !self.toSource")
+    .message("set either topic or toSource")
+    .field_path(".toSource"))]
 pub struct Target {
-    /// Topic to send to. If omitted, each message goes back to its source topic.
+    /// Topic to send to. If omitted, each message goes to the queue's replayTopic, or without one, back to its source topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::TopicName>")]
     pub topic: Option<String>,
+
+    /// Send each message back to its source topic, although the queue has a replayTopic.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub to_source: bool,
 
     /// Source keeps each message's partition number, and partitions by key if the target has no such partition. Key always
     /// partitions by key.
@@ -314,8 +321,8 @@ pub struct Target {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error_headers: Option<ErrorHeaders>,
 
-    /// The group whose progress shows that a replayed message has settled. If omitted or empty, a source topic uses the group
-    /// of the queue. Another topic uses its only active share group or, if it has none, its only active consumer group.
+    /// The group whose progress shows that a replayed message has settled. If omitted or empty, a source or replay topic uses
+    /// the group of the queue. Another topic uses its only active share group or, if it has none, its only active consumer group.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 249))]
     pub group_id: Option<String>,

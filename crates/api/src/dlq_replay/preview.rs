@@ -91,6 +91,11 @@ pub struct Preview {
     #[schemars(range(min = 0))]
     pub without_coordinates: Option<i64>,
 
+    /// The queue's spec.replayTopic.name, if the messages go there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 249))]
+    pub replay_topic: Option<String>,
+
     /// The target topic. If there are several, the first and the number of others.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 300))]

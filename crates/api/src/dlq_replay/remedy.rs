@@ -20,6 +20,11 @@ pub struct Remedy {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 8), extend("x-kubernetes-list-type" = "atomic"))]
     pub settings: Vec<Setting>,
+
+    /// A command that carries out a remedy without settings.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 1024))]
+    pub command: Option<String>,
 }
 
 /// A field of a DLQReplay's spec with its value. Without values or offsets, the user has to choose one.
@@ -65,6 +70,8 @@ pub enum SpecField {
     SourceTopics,
     #[strum(to_string = "target.topic")]
     TargetTopic,
+    #[strum(to_string = "target.toSource")]
+    ToSource,
     #[strum(to_string = "target.groupId")]
     TargetGroup,
     #[strum(to_string = "target.partitioning")]
@@ -116,6 +123,7 @@ impl SpecField {
             Self::SkipRepublished => "skip-republished",
             Self::SourceTopics => "source-topic",
             Self::TargetTopic => "to",
+            Self::ToSource => "to-source",
             Self::TargetGroup => "group",
             Self::Partitioning => "partitioning",
             Self::KeyHash => "key-hash",
@@ -137,6 +145,7 @@ impl SpecField {
                 | Self::OnUnsendable
                 | Self::SkipSuperseded
                 | Self::SkipRepublished
+                | Self::ToSource
         )
     }
 
@@ -181,7 +190,8 @@ impl Setting {
         let (fields, defaults) = (json!(target), json!(Target::default()));
         let mut flags = String::new();
         for (name, value) in fields.as_object().into_iter().flatten() {
-            if let Some(text) = value.as_str().filter(|_| defaults[name] != *value) {
+            if defaults[name] != *value {
+                let text = value.as_str().unwrap_or_default();
                 flags += &format!(" {}", SpecField::from(format!("target.{name}")).to(text).as_flags());
             }
         }
@@ -260,7 +270,11 @@ impl Remedy {
     }
 
     pub fn set(description: impl Into<String>, settings: impl IntoIterator<Item = Setting>) -> Self {
-        Self { description: description.into(), settings: settings.into_iter().collect() }
+        Self { description: description.into(), settings: settings.into_iter().collect(), command: None }
+    }
+
+    pub fn run(description: impl Into<String>, command: String) -> Self {
+        Self { command: Some(command), ..Self::manual(description) }
     }
 
     /// Whether the preview itself can take the remedy, so that it needs no new one.
@@ -273,7 +287,9 @@ impl Remedy {
 impl fmt::Display for Remedy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let settings: Vec<_> = self.settings.iter().map(Setting::to_string).collect();
-        if settings.is_empty() {
+        if let Some(command) = &self.command {
+            write!(f, "to {} ({command})", self.description)
+        } else if settings.is_empty() {
             write!(f, "{}", self.description)
         } else if self.keeps_preview() {
             write!(f, "to {}, set spec.{}", self.description, settings.join(" and spec."))

@@ -3,6 +3,7 @@
 use super::SettlementReport;
 use super::{DLQReplay, Preview, Progress, Returned};
 use crate::outcome::{self, Reason};
+use crate::replay_topic::depends_on_source;
 use crate::{Condition, conditions};
 
 pub fn conditions(replay: &DLQReplay) -> &[Condition] {
@@ -55,8 +56,9 @@ pub fn progress(replay: &DLQReplay) -> Progress {
 
 /// Whether the replay sends messages whose dead letters do not name their source. Without a target, it skips them.
 pub fn lacks_coordinates(replay: &DLQReplay) -> bool {
-    target_topic(replay).is_some()
-        && preview(replay).is_some_and(|preview| preview.without_coordinates.unwrap_or(0) > 0)
+    let Some(preview) = preview(replay) else { return false };
+    let has_one_replay_topic = preview.replay_topic.as_deref().is_some_and(|name| !depends_on_source(name));
+    (target_topic(replay).is_some() || has_one_replay_topic) && preview.without_coordinates.unwrap_or(0) > 0
 }
 
 /// Whether messages have returned that may be new ones now. Without coordinates, nothing links them to the replay.

@@ -18,6 +18,7 @@ pub use reason::DlqReason;
 pub use status::*;
 
 use super::{Condition, schema};
+use crate::ReplayTopic;
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -91,6 +92,11 @@ pub struct ShareGroupDLQSpec {
     /// settings. A replay without filters sends the original bytes and needs no schemas.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payload: Option<PayloadSpec>,
+
+    /// A topic that only this group reads, besides its source topics. Replays then go there by default, so that no other group
+    /// receives them. The consumers must subscribe to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replay_topic: Option<ReplayTopic>,
 
     /// Replay failed messages automatically, with exponential backoff. If omitted, only users start replays. While it is set,
     /// any change to the spec requires the verbs replay and publish.

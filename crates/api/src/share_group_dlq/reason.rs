@@ -69,6 +69,9 @@ pub enum DlqReason {
     TransactionsUnavailable,
     /// The group has no known source topic, so the right to write to it cannot be checked.
     TargetsUnknown,
+    ReplayTopicMissing,
+    /// The group is not subscribed to its replay topic.
+    ReplayTopicUnread,
     // Ready
     Ready,
     ResourceConflict,

@@ -1,6 +1,7 @@
 //! The status of a ShareGroupDLQ.
 
 use super::{super::Condition, super::Time, AutoReplayStatus, schema};
+use crate::ReplayTopicStatus;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -39,6 +40,14 @@ pub struct ShareGroupDLQStatus {
     /// What automatic replay is doing or waiting for. Omitted without spec.autoReplay.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auto_replay: Option<Box<AutoReplayStatus>>,
+
+    /// The topics that spec.replayTopic stands for. The Replayable condition is False until each exists and the group reads it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(min = 1, max = 100),
+        extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"])
+    )]
+    pub replay_topics: Vec<ReplayTopicStatus>,
 
     /// The topics that the group reads or has read. A dead letter identifies its source topic only by name, and a recreated
     /// topic restarts at offset 0, so a replay uses these topic IDs to detect recreation.

@@ -113,9 +113,12 @@ impl Job {
 
     /// The topics that messages are sent to.
     pub(super) fn targets(&self) -> BTreeSet<String> {
-        match &self.route.target {
-            Some(target) => BTreeSet::from([target.clone()]),
-            None => self.route.ids.keys().cloned().collect(),
-        }
+        self.start.targets()
+    }
+
+    /// The topics in which a newer record of a message's key matters. A replay topic holds only old messages.
+    pub(super) fn live_topics(&self) -> BTreeSet<String> {
+        let sources = &self.route.replay_topics;
+        if sources.is_empty() { self.targets() } else { sources.keys().cloned().collect() }
     }
 }

@@ -1,7 +1,7 @@
 //! Does the group still need the message? Pure.
 //!
 //! It may not if it has received the message again since the failure, and has not failed on it again. That happens after a
-//! rewind, through another replay, or when somebody resends a dead letter.
+//! rewind, through another replay, or when a script resends a dead letter.
 
 pub mod rewinds;
 
@@ -78,13 +78,14 @@ impl Redeliveries {
         let of_origin = || self.resent.get(&message.replayed.as_ref()?.origin.at);
         if let Some(resent) = of_source.or_else(of_origin).filter(|resent| resent.key_hash == dead_letter.key_hash) {
             // A copy from before the message's last replay may be closed already, so it cannot stand for the message.
-            let is_later =
-                of_source.is_some() || (resent.source.0 == source.partition && resent.source.1 > source.offset);
+            let follows_source = resent.source.0 == source.partition && resent.source.1 > source.offset;
+            let is_later = of_source.is_some() || (follows_source && !message.is_from_replay_topic());
             // Applications also forward headers to new events, so only an equal value makes it the same message.
             if is_later && message.embedded == Some(resent.content) {
                 return Need::No;
             }
-            let record = Coordinates::new(&source.topic, resent.source.0, resent.source.1);
+            let topic = if of_source.is_some() { &source.topic } else { message.origin().topic };
+            let record = Coordinates::new(topic, resent.source.0, resent.source.1);
             return Need::Unknown(Redelivery { cause: RedeliveryCause::Resent, record, replay: None });
         }
         let replays = message
@@ -93,20 +94,20 @@ impl Redeliveries {
             .into_iter()
             .chain(message.replayed.as_ref().map(|replayed| &replayed.replay));
         let last_sent_at = replays.map(|replay| replay.started_at).max();
-        let rewind = || self.rewind(message.source(), (dead_letter.partition, dead_letter.offset));
+        let rewind =
+            || self.rewind_of([message.source(), message.origin()], (dead_letter.partition, dead_letter.offset));
         self.delivery(message.identity(), last_sent_at).or_else(rewind).map_or(Need::Yes, Need::Unknown)
     }
 
     /// Whether evidence against a selected message has turned up since `earlier`, with which it was selected.
     pub fn has_new_evidence(&self, earlier: &Self, selected: &SelectedDeadLetter) -> bool {
         let source = selected.source.record();
+        let records = [Position::new(source, selected.source_id), selected.origin()];
         let has_evidence = |known: &Self| {
             known.resent.contains_key(source)
                 || selected.replayed_from.as_ref().is_some_and(|origin| known.resent.contains_key(&origin.at))
                 || known.delivery(selected.origin(), None).is_some()
-                || known
-                    .rewind(Position::new(source, selected.source_id), (selected.partition, selected.offset))
-                    .is_some()
+                || known.rewind_of(records, (selected.partition, selected.offset)).is_some()
         };
         self.revision > 0 && has_evidence(self) && !has_evidence(earlier)
     }
@@ -117,6 +118,12 @@ impl Redeliveries {
 
     pub fn highest_failure(&self, at: &TopicPartition) -> Option<i64> {
         self.failed.of_any_id(&at.topic, at.partition).find_map(|(_, offsets)| offsets.last())
+    }
+
+    /// A rewind over the origin also delivers a message that last failed in another partition, such as one of a replay topic.
+    fn rewind_of(&self, [source, origin]: [Position<'_>; 2], dead_letter: (i32, i64)) -> Option<Redelivery> {
+        let is_elsewhere = origin.partition() != source.partition();
+        self.rewind(source, dead_letter).or_else(|| self.rewind(origin, dead_letter).filter(|_| is_elsewhere))
     }
 
     fn rewind(&self, source: Position<'_>, (partition, offset): (i32, i64)) -> Option<Redelivery> {
@@ -234,7 +241,7 @@ pub fn topic_history(topic: &str, group: &str, count: u64, oldest: Millis, reade
     }
 }
 
-/// Whether somebody had the time or the means to handle these dead letters, which Redrive would not have seen.
+/// Whether a user or a script had the time or the means to handle these dead letters, which Redrive would not have seen.
 pub fn may_have_been_handled(history: &TopicHistory, declared_at: Millis) -> bool {
     !history.readers.is_empty() || history.oldest_time.0.as_millisecond() < declared_at - CURRENT_INCIDENT
 }

@@ -21,6 +21,7 @@ use crate::queue::Queue;
 use crate::queue::format::Format;
 use crate::queue::internal_topics::{RequiredTopic, UncreatableTopic, uncreatable_topics};
 use crate::queue::loss::{BrokerState, Loss, losses_with_broker_state, read_broker_state};
+use crate::queue::routing::Routing;
 use crate::replayable::verification;
 use crate::scan::newer_records::{Search, Superseded};
 use crate::scan::past::Past;
@@ -47,8 +48,6 @@ pub struct Request<'a> {
     pub bounds: Option<Vec<Span>>,
     /// The settling group, if the spec names one.
     pub settling_group: Option<&'a str>,
-    /// `spec.target.topic`. The token includes its ID even for a dismissal, whose scope has no target.
-    pub target: Option<&'a str>,
     /// An automatic replay looks for newer records however long that takes.
     pub is_automatic: bool,
 }
@@ -64,6 +63,8 @@ pub struct PreviewObservation {
     pub application: Option<Application>,
     /// Set if selected messages failed before the queue was declared.
     pub adoption: Option<adoption::Adoption>,
+    /// Whether the queue knew another ledger, and no user has accepted its loss.
+    pub is_ledger_lost: bool,
     /// The requested bounds, even if retention has since deleted part of them.
     pub bounds: Vec<Span>,
     pub ledger: Option<Ledger>,
@@ -139,6 +140,8 @@ pub struct GroupInfo {
     /// The group's start or committed offset in each target partition. For the queue's own group this covers every
     /// partition that it reads, because those are the only possible sources of its dead letters.
     pub offsets: BTreeMap<TopicPartition, Option<i64>>,
+    /// The partitions that a consumer group's members are assigned. They are read only if a target partition has no commit.
+    pub assigned: BTreeSet<TopicPartition>,
 }
 
 impl GroupInfo {
@@ -161,7 +164,7 @@ pub async fn observe(
     backlogs: &Backlogs,
     queue: &Queue,
 ) -> Result<PreviewObservation, ScanError> {
-    let Request { mut scope, matcher, bounds, target, settling_group, is_automatic } = request;
+    let Request { mut scope, matcher, bounds, settling_group, is_automatic } = request;
     let admin = scope.admin;
     let services = queue.services();
     let cluster = admin.cluster().await?;
@@ -171,15 +174,16 @@ pub async fn observe(
     let log = log_ranges(admin, &dead_letter_topic).await?;
     let held_back = held_back(&log, scope.format.isolation());
     let log = readable(log, scope.format.isolation());
+    select_open_for_own_group(&mut scope, settling_group).await?;
     let mut past = Past::read(&scope, dead_letter_topic.id, ledger.as_ref(), &services.histories).await?;
     keep_unsent_skips(&mut scope, &past.history);
     let bounds = bounds.unwrap_or_else(|| full_spans(&log));
     let spans = clip(&bounds, &log);
-    let scans_all = matcher.selects_all() && scope.target().is_none() && spans == clip(&full_spans(&log), &log);
+    let scans_all = matcher.selects_all() && scope.copies_to().is_none() && spans == clip(&full_spans(&log), &log);
     let commits = scope.settlement.commits().is_some();
     let committed = add_redeliveries(&mut past, backlogs, queue, &log).await?;
     let scope = Scope { committed: Some(&committed), ..scope };
-    let (scanner, skipped) = scan(&scope, matcher, &past, spans, target).await?;
+    let (scanner, skipped) = scan(&scope, matcher.clone(), &past, spans.clone()).await?;
     let topics = scanner.classifier.topics;
     let scan = scanner.result;
     let others = if scans_all && scan.skipped.unconfirmed + scan.skipped.in_doubt == 0 {
@@ -188,11 +192,19 @@ pub async fn observe(
         backlogs.count_within(queue, COUNT_TIMEOUT).await.map(|open| other_messages(&open, &scan))
     };
     let targets = targets(&scope, &scan);
-    let search = if is_automatic { Search::Automatic(&targets) } else { Search::Quick(&targets) };
+    // A replay topic holds only old messages, so newer ones are in the source.
+    let live_topics = if scope.routing().replay_topic().is_some() { scan.main_topics() } else { targets.clone() };
+    let search = if is_automatic { Search::Automatic(&live_topics) } else { Search::Quick(&live_topics) };
     let superseded = match skipped {
         Some(skipped) => skipped,
         None => scan.keys.messages.superseded(&scope, &topics, &past.lineage, search).await?,
     };
+    let mut adoption = adoption::observe(queue, &past, &scan).await?;
+    if let Some(adoption) = adoption.as_mut().filter(|adoption| is_automatic && !adoption.is_suspect()) {
+        // A script may have run just before the queue was declared, and no user is there to remember that.
+        let copies = Box::pin(Scanner::new(&scope, matcher, &past)?.find_republished(&spans)).await?;
+        adoption.has_resent = !copies.dead_letters.is_empty();
+    }
     let readers = if targets.is_empty() { Vec::new() } else { admin.readers(&targets).await? };
     let partitions = partitions(&topics, &targets);
     let listed = admin.groups().await?;
@@ -204,7 +216,7 @@ pub async fn observe(
         format: scope.format.clone(),
         has_original_timestamps: has_original_timestamps(&scope).await?,
         application: application::observe(queue, &committed, &readers, &targets).await?,
-        adoption: adoption::observe(queue, &past, &scan).await?,
+        adoption,
         cluster_id: cluster.id,
         attempts: attempts(backlogs, queue, is_automatic).await?,
         required_headers: required_headers::find(scope.settings, &scan.payloads.embedded_by_topic, &topics).await?,
@@ -217,6 +229,7 @@ pub async fn observe(
         groups,
         dead_letter_topic,
         bounds,
+        is_ledger_lost: queue.has_lost_ledger(ledger.as_ref()),
         ledger,
         history: past.history,
         lineage: past.lineage,
@@ -251,7 +264,6 @@ async fn scan<'a>(
     matcher: Matcher,
     past: &'a Past,
     spans: Vec<Span>,
-    target: Option<&str>,
 ) -> Result<(Scanner<'a>, Option<Superseded>), ScanError> {
     let skipped = if matcher.skips_superseded() {
         Some(Scanner::new(scope, matcher.clone(), past)?.find_superseded(&spans).await?)
@@ -270,7 +282,7 @@ async fn scan<'a>(
     if let Some(skipped) = &skipped {
         scanner.exclude(&skipped.dead_letters).await?;
     }
-    if let Some(target) = target {
+    if let Some(target) = scope.routing().fixed_target() {
         scanner.classifier.topics.extend(look_up(scope.admin, &BTreeSet::from([target.to_string()])).await?);
     }
     scanner.scan(spans).await?;
@@ -333,10 +345,25 @@ fn require_configs(
 }
 
 fn targets(scope: &Scope<'_>, scan: &ScanResult) -> BTreeSet<String> {
-    match scope.target() {
-        Some(target) => BTreeSet::from([target.to_string()]),
-        None => scan.selected_by_source.keys().map(|source| source.topic.clone()).collect(),
+    let routing = scope.routing();
+    scan.by_target(routing).into_keys().chain(routing.fixed_target().map(str::to_owned)).collect()
+}
+
+/// A topic that the queue's group reads stands for the source, so a message that the group already has is not selected for it.
+async fn select_open_for_own_group(scope: &mut Scope<'_>, settling_group: Option<&str>) -> Result<(), ScanError> {
+    let Some(send) = &mut scope.send else { return Ok(()) };
+    let Some(target) = send.copies_to else { return Ok(()) };
+    let is_for_own_group = match settling_group {
+        Some(group) => group == scope.group,
+        None => {
+            let readers = scope.admin.readers(&BTreeSet::from([target.to_owned()])).await?;
+            readers.iter().any(|reader| reader.group == scope.group && reader.members > 0)
+        }
+    };
+    if is_for_own_group {
+        send.copies_to = None;
     }
+    Ok(())
 }
 
 fn partitions(topics: &BTreeMap<String, TopicInfo>, names: &BTreeSet<String>) -> BTreeSet<TopicPartition> {
@@ -359,7 +386,7 @@ async fn groups(
     let mut names = BTreeSet::from([scope.group.to_string()]);
     if let Some(group) = settling_group {
         names.insert(group.to_string());
-    } else if scope.target().is_some() {
+    } else if matches!(scope.routing(), Routing::Topic(_)) {
         names.extend(readers.iter().filter(|reader| reader.members > 0).map(|reader| reader.group.clone()));
     }
     let kinds: BTreeMap<_, _> = listed.iter().map(|group| (&group.id, group.kind)).collect();
@@ -385,6 +412,9 @@ async fn groups(
         } else if group.commits_offsets() {
             let offsets = admin.consumer_group_offsets(&name).await?;
             group.offsets = offsets.into_iter().map(|(partition, offset)| (partition, Some(offset))).collect();
+            if partitions.iter().any(|partition| !group.offsets.contains_key(partition)) {
+                group.assigned = admin.partition_owners(&name).await?.into_keys().collect();
+            }
         }
         groups.insert(name, group);
     }

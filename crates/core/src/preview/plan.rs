@@ -17,6 +17,7 @@ pub use problems::ledger_unwritable_message;
 use super::left_out;
 use super::observe::PreviewObservation;
 use super::token::{self, TokenInput};
+use crate::api::text::MAX_TOPIC_NAME_BYTES;
 use crate::api::{self, Preview, Problem, Time};
 use crate::engine::canary::Policy;
 use crate::kafka::admin::Configs;
@@ -68,7 +69,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Resu
     let earlier = remainder_of.and_then(|replay| observed.history.find(request.group, replay));
     let earlier_name = earlier.as_ref().map(|replay| replay.start().name.as_str());
     let criteria = describe::criteria(request.spec, earlier_name, &observed.scan);
-    let selection = describe::selection(request.spec, &criteria, &observed.scan, &targets);
+    let selection = describe::selection(request, &criteria, &observed.scan, &targets);
     let includes_ledger = observed.ledger.is_some() && request.token_includes_ledger();
     let mut preview = Preview {
         token: token(request, observed)?,
@@ -86,8 +87,9 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Resu
         criteria: Some(criteria),
         selection_version: Some(api::SELECTION_VERSION),
         format: observed.format.name(),
-        settlement: application.map(|application| returns::strength(request.spec, observed, application)),
+        settlement: application.map(|application| returns::strength(request.routing, observed, application)),
         without_coordinates: Some(signed(observed.scan.without_source.count())).filter(|count| *count > 0),
+        replay_topic: request.routing.replay_topic().map(|replay_topic| replay_topic.name.clone()),
         destination: describe::destination(&targets),
         messages: signed(observed.scan.messages),
         entries: signed(observed.scan.dead_letters),
@@ -151,7 +153,8 @@ fn token(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Result<
         }
         Some(observed.topics.get(name)?.found()?.id)
     };
-    let names = observed.record_topics().into_iter().chain(target_topic(request.spec));
+    let targets = observed.scan.by_target(request.routing);
+    let names = observed.record_topics().into_iter().chain(target_topic(request.spec)).chain(targets.keys());
     let source_topics: BTreeMap<String, Option<TopicId>> = names.map(|name| (name.clone(), id(name))).collect();
     let includes_replayed = request.spec.selection.as_ref().is_some_and(api::Selection::may_resend);
     let ledger = if request.token_includes_ledger() { observed.ledger.as_ref().map(|ledger| ledger.id) } else { None };
@@ -167,6 +170,7 @@ fn token(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Result<
         offsets: &observed.scan.selected,
         replayed: includes_replayed.then_some(&observed.scan.earlier.replayed_by),
         edit: request.spec.edit.as_ref(),
+        replay_topic: request.routing.replay_topic().map(|replay_topic| replay_topic.name.as_str()),
     })
 }
 
@@ -232,7 +236,7 @@ fn sample_message(request: &PreviewRequest<'_>, sample: &Message) -> api::Sample
         offset: dead_letter.offset,
         source: Some(dead_letter.source.record().to_string()),
         origin: sample.replayed.as_ref().map(|replayed| replayed.origin.at.to_string()),
-        target: target_topic(request.spec).unwrap_or(&dead_letter.source.record().topic).clone(),
+        target: api::clip(&request.routing.target_of(&sample.main_source().topic), MAX_TOPIC_NAME_BYTES),
         cause: select::cause(dead_letter.cause),
         message: api::clip(&dead_letter.message, api::MAX_QUOTED_CHARS),
         deliveries: dead_letter.deliveries,

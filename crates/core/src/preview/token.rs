@@ -36,6 +36,9 @@ pub struct TokenInput<'a> {
     pub replayed: Option<&'a BTreeMap<String, PartitionSets>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub edit: Option<&'a Edit>,
+    /// The name of the queue's replay topic, if the messages go there. `source_topics` then has the IDs of the targets too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replay_topic: Option<&'a str>,
 }
 
 /// Returns `pv1-` followed by 32 hexadecimal digits.
@@ -62,6 +65,7 @@ mod tests {
         bounds: Vec<Span>,
         offsets: PartitionSets,
         replayed: BTreeMap<String, PartitionSets>,
+        replay_topic: Option<&'static str>,
     }
 
     fn case() -> Case {
@@ -73,6 +77,7 @@ mod tests {
             bounds: vec![Span { partition: 0, from: 0, until: 40 }],
             offsets: PartitionSets::from([(0, (0..40).collect())]),
             replayed: BTreeMap::new(),
+            replay_topic: None,
         }
     }
 
@@ -89,6 +94,7 @@ mod tests {
             offsets: &case.offsets,
             replayed: Some(&case.replayed),
             edit: None,
+            replay_topic: case.replay_topic,
         };
         token(&input).expect("plain data serializes")
     }
@@ -104,11 +110,12 @@ mod tests {
     #[test]
     fn every_input_changes_the_token() {
         type Change = fn(&mut Case);
-        let changes: [(&str, Change); 7] = [
+        let changes: [(&str, Change); 8] = [
             ("group", |c| c.group = "payments"),
             ("ledger", |c| c.ledger = Some(TopicId::from_u128(9))),
             ("source topic recreated", |c| c.sources = BTreeMap::from([("orders".into(), None)])),
             ("target", |c| c.target = json!({"topic": "scratch"})),
+            ("replay topic", |c| c.replay_topic = Some("{topic}.replay")),
             ("bounds", |c| c.bounds[0].from = 1),
             ("offsets", |c| c.offsets = PartitionSets::from([(0, (0..39).collect())])),
             ("replayed by another", |c| c.replayed = BTreeMap::from([("shop/a".into(), c.offsets.clone())])),

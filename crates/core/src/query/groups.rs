@@ -55,6 +55,7 @@ async fn count_groups(
 fn group_of_one(message: Message) -> Group {
     let returned = u64::from(message.returns() > 0);
     let first = time(message.first_failed_at());
+    let source_topic = message.main_source().topic.clone();
     let dead_letter = message.dead_letter;
     Group {
         cause: cause(dead_letter.cause),
@@ -64,6 +65,6 @@ fn group_of_one(message: Message) -> Group {
         deliveries: dead_letter.deliveries,
         first,
         last: time(dead_letter.timestamp),
-        source_topic: dead_letter.source.record().topic.clone(),
+        source_topic,
     }
 }

@@ -10,7 +10,7 @@ use crate::api::dlq_query::{OpenCount, Uncertain};
 use crate::backlog::{Backlogs, LastCount, OpenMessages};
 use crate::kafka::record::Record;
 use crate::kafka::share_groups::ShareOffsets;
-use crate::kafka::{Coordinates, ErrorKind, Span, TopicId, parse_topic_id};
+use crate::kafka::{Coordinates, ErrorKind, Span, TopicId};
 use crate::ledger::{Ledger, LedgerError, StartedReplay};
 use crate::queue::Queue;
 use crate::scan::edit::{self, EditKey};
@@ -61,8 +61,7 @@ async fn read_past(queue: &Queue, dlq_id: TopicId, needs_ledger: bool) -> Result
     let read = async {
         let ledger = Ledger::find(&queue.admin, &services.ledger.topic).await?;
         let past = Past::read(&scope, dlq_id, ledger.as_ref(), &services.histories).await?;
-        let recorded = queue.recorded_ledger_id.as_deref().and_then(parse_topic_id);
-        let is_lost = recorded.is_some() && recorded != ledger.map(|ledger| ledger.id);
+        let is_lost = queue.has_lost_ledger(ledger.as_ref());
         Ok((past, if is_lost { LedgerState::Lost } else { LedgerState::Complete }))
     };
     match read.await {
@@ -138,7 +137,7 @@ impl<'a> Snapshot<'a> {
     pub async fn decoding(&self, messages: impl IntoIterator<Item = &ResolvedMessage<Record>>) -> Decoding {
         let mut records = Vec::new();
         for resolved in messages {
-            let topic = &resolved.message.dead_letter.source.record().topic;
+            let topic = &resolved.message.main_source().topic;
             records.extend(resolved.record.as_ref().map(|record| RecordRef::new(topic, record)));
         }
         let (decoder, failure) = self.queue.payloads.load(records).await;

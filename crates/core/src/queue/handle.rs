@@ -51,9 +51,7 @@ impl QueueHandle {
 
     /// Writes an entry outside any transaction, which does not fence a running replay.
     pub async fn append(&self, entry: LedgerEntry) -> Result<(), LedgerError> {
-        let written = self.admin.append(entry.append(&self.ledger, self.dead_letter_topic_id, now())).await;
-        written.map_err(|source| LedgerError::WriteFailed { topic: self.ledger.topic.clone(), source })?;
-        Ok(())
+        self.ledger.append(&self.admin, self.dead_letter_topic_id, &entry, now()).await
     }
 
     /// Switches to the latest connection settings. Returns whether they changed.

@@ -75,7 +75,7 @@ impl<'a> Classifier<'a> {
     pub fn rules(&self) -> Rules<'_> {
         Rules {
             group: self.scope.group,
-            target: self.scope.target(),
+            target: self.scope.copies_to(),
             past: self.past,
             topics: &self.topics,
             now: self.now,
@@ -85,12 +85,22 @@ impl<'a> Classifier<'a> {
     /// Must be called for each batch before [`Self::classify`].
     pub async fn look_up_sources(&mut self, dead_letters: &[DeadLetter]) -> Result<(), ScanError> {
         let names = dead_letters.iter().map(|dead_letter| &dead_letter.source.record().topic);
-        let new_topics: BTreeSet<_> = names.filter(|name| !self.topics.contains_key(*name)).cloned().collect();
+        let mut new_topics: BTreeSet<_> = names.filter(|name| !self.topics.contains_key(*name)).cloned().collect();
         if !new_topics.is_empty() && self.topics.len() + new_topics.len() > MAX_SOURCE_TOPICS {
             return Err(ScanError::TooManySources { topics: MAX_SOURCE_TOPICS, partitions: MAX_SOURCE_PARTITIONS });
         }
+        new_topics.extend(self.related_topics(dead_letters));
         self.topics.extend(look_up(self.scope.admin, &new_topics).await?);
         Ok(())
+    }
+
+    /// Returns the main sources and the targets that have not been looked up yet.
+    fn related_topics(&self, dead_letters: &[DeadLetter]) -> BTreeSet<String> {
+        let sources = dead_letters.iter().filter_map(|dead_letter| dead_letter.source.position());
+        let main_topics: BTreeSet<_> = sources.map(|source| self.past.lineage.main_topic(source)).collect();
+        let routing = self.scope.routing();
+        let names = main_topics.iter().flat_map(|topic| [topic.to_string(), routing.target_of(topic).into_owned()]);
+        names.filter(|name| !self.topics.contains_key(name)).collect()
     }
 
     /// Fetches the records at the source coordinates. An offset within the log may still hold none, because it is a transaction

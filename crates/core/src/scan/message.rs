@@ -4,7 +4,7 @@
 use super::resolve::{Fingerprint, PayloadSource, Resolution};
 use crate::api::dlq_query::UnconfirmedCause;
 use crate::evidence::need::Redelivery;
-use crate::kafka::TopicId;
+use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::{Action, ActionKind, Origin, Position, ReplayRef};
 use crate::time::Millis;
@@ -143,6 +143,21 @@ impl Message {
     /// The position of the record that a producer first wrote.
     pub fn origin(&self) -> Position<'_> {
         self.replayed.as_ref().map_or(self.source(), |replayed| replayed.origin.position())
+    }
+
+    /// The origin if the record that failed is in a replay topic, and otherwise that record. See [`crate::queue::routing`].
+    pub fn main_source(&self) -> &Coordinates {
+        match &self.replayed {
+            Some(replayed) if self.is_from_replay_topic() => &replayed.origin.at,
+            _ => self.dead_letter.source.record(),
+        }
+    }
+
+    /// A replay knows only the current topics, so it cannot trace a record of an earlier one.
+    pub fn is_from_replay_topic(&self) -> bool {
+        self.is_source_current
+            && self.dead_letter.source.is_known()
+            && self.replayed.as_ref().is_some_and(|replayed| replayed.replay.uses_replay_topic)
     }
 
     /// The position that all dead letters of the message share. An origin without a topic ID may be shared by several messages,

@@ -56,7 +56,7 @@ impl Past {
         for topic in scope.trusted_sources {
             timelines.entry(topic.clone()).or_default().trust();
         }
-        let index = ReplayIndex::new(&history, dlq_id, scope.group, scope.target());
+        let index = ReplayIndex::new(&history, dlq_id, scope.group, scope.copies_to());
         Self { dlq_id, history, lineage, redeliveries: Arc::default(), index, timelines }
     }
 

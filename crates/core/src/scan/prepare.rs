@@ -23,6 +23,8 @@ pub const REPLAYED_FROM: &str = "redrive.replayed_from";
 pub const DEAD_LETTER: &str = "redrive.dead_letter";
 pub const REPLAY: &str = "redrive.replay";
 pub const ATTEMPT: &str = "redrive.attempt";
+/// The group that the record is meant for, so that other consumers can skip it.
+pub const GROUP: &str = "redrive.group";
 pub const ORIGINAL_TIMESTAMP: &str = "redrive.original_timestamp";
 /// The digest of the latest edit that changed the message.
 pub const EDITED: &str = "redrive.edited";
@@ -42,6 +44,8 @@ pub struct Provenance {
     pub dead_letter_topic: String,
     /// `<namespace>/<name>/<uid>` of the DLQReplay.
     pub replay: String,
+    /// The settling group, or else the queue's.
+    pub group: String,
     /// The format of the dead letters.
     pub format: Format,
 }
@@ -101,10 +105,11 @@ impl<'p> RecordBuilder<'p> {
     ) -> OutgoingRecord {
         record.headers.iter().filter(|header| keep(header.key)).for_each(|header| self.headers.push(header));
         self.headers.append(&dead_letter.error_headers);
-        let Provenance { dead_letter_topic, replay, .. } = self.provenance;
+        let Provenance { dead_letter_topic, replay, group, .. } = self.provenance;
         self.add(REPLAYED_FROM, format_args!("{}", dead_letter.source.record()));
         self.add(DEAD_LETTER, format_args!("{dead_letter_topic}-{}@{}", dead_letter.partition, dead_letter.offset));
         self.add(REPLAY, format_args!("{replay}"));
+        self.add(GROUP, format_args!("{group}"));
         self.add(ATTEMPT, format_args!("{}", dead_letter.attempt));
         self.add(ORIGIN, format_args!("{}", dead_letter.origin()));
         if let Some(time) = timestamp {
@@ -142,9 +147,9 @@ pub fn context_headers(dead_letter: &Record) -> impl Iterator<Item = Header<'_>>
 }
 
 /// An upper bound on how much a replay grows a record that is sent alone: the record batch overhead plus the provenance
-/// headers. `name_lengths` are those of the dead-letter topic, the source topic, the origin's topic and the replay.
-pub fn max_overhead(name_lengths: [usize; 4]) -> usize {
-    const KEYS: [&str; 6] = [REPLAYED_FROM, DEAD_LETTER, REPLAY, ATTEMPT, ORIGIN, ORIGINAL_TIMESTAMP];
+/// headers. `name_lengths` are those of the dead-letter topic, the source topic, the origin's topic, the replay and the group.
+pub fn max_overhead(name_lengths: [usize; 5]) -> usize {
+    const KEYS: [&str; 7] = [REPLAYED_FROM, DEAD_LETTER, REPLAY, GROUP, ATTEMPT, ORIGIN, ORIGINAL_TIMESTAMP];
     /// Covers three partitions and offsets, a topic ID, the replay's UID, the attempt, a timestamp and the length fields.
     const NUMBERS: usize = 240;
     let text: usize = KEYS.iter().map(|key| key.len()).chain(name_lengths).sum();
@@ -172,7 +177,12 @@ mod tests {
     }
 
     fn provenance() -> Provenance {
-        Provenance { dead_letter_topic: "dlq.orders".into(), replay: "shop/fixed/u1".into(), format: Format::default() }
+        Provenance {
+            dead_letter_topic: "dlq.orders".into(),
+            replay: "shop/fixed/u1".into(),
+            group: "billing".into(),
+            format: Format::default(),
+        }
     }
 
     fn to(topic: &str) -> Arc<TopicPartition> {

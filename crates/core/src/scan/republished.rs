@@ -1,4 +1,4 @@
-//! Finds selected messages that somebody else has copied back to their source topic.
+//! Finds selected messages that a user or a script has copied back to their source topic.
 //!
 //! A later record is a copy if it has the key and value of the original or of the dead letter. It also is if it has the key and
 //! the dead letter's headers, as after a correction.

@@ -3,6 +3,8 @@
 //! The sets are compressed, so memory grows with the number of partitions, causes and hours, not of dead letters. The
 //! exception is a message of which only the embedded payload is left, which takes about twenty bytes.
 
+mod targets;
+
 use super::added_partitions::{AddedPartitions, HashedKey};
 use super::edit::pass::EditResult;
 use super::identity::MessageSet;
@@ -15,6 +17,7 @@ use super::select::misses::Misses;
 use crate::api::FilterReport;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, TopicPartition};
+use crate::ledger::Position;
 use crate::ledger::dead_letter::{Cause, DeadLetter};
 use crate::ledger::{Action, ReplayRef};
 use std::collections::BTreeMap;
@@ -120,6 +123,8 @@ pub struct ScanResult {
     pub without_source: PartitionSets,
     /// The others, by source partition.
     pub selected_by_source: BTreeMap<TopicPartition, PartitionSets>,
+    /// Those that failed in a replay topic, by the partition of their origin.
+    pub from_replay_topics: BTreeMap<TopicPartition, PartitionSets>,
     /// Phantoms, and duplicate dead letters of a message that is selected or was already handled.
     pub redundant: PartitionSets,
     pub samples: Vec<Message>,
@@ -283,26 +288,30 @@ impl ScanResult {
             Some(source) => insert(self.selected_by_source.entry(source.topic_partition()).or_default(), dead_letter),
             None => insert(&mut self.without_source, dead_letter),
         }
+        let main_source = message.main_source();
+        if message.is_from_replay_topic() {
+            insert(self.from_replay_topics.entry(main_source.topic_partition()).or_default(), dead_letter);
+        }
         if !message.is_source_current {
             insert(&mut self.from_other_topics, dead_letter);
         }
         if let Some(key) = findings.key {
             let keyed = Keyed {
                 key,
-                offset: first_offset(message.source(), Some(message.origin())),
+                offset: first_offset(Position::new(main_source, message.source_id), Some(message.origin())),
                 timestamp: findings
                     .original_timestamp
                     .or(dead_letter.original_timestamp)
                     .unwrap_or(dead_letter.timestamp),
                 dead_letter: (dead_letter.partition, dead_letter.offset),
             };
-            self.keys.messages.insert(dead_letter.source.record(), keyed);
+            self.keys.messages.insert(main_source, keyed);
         }
         if findings.predates_queue {
             insert(&mut self.before_queue, dead_letter);
             self.oldest_before_queue = self.oldest_before_queue.into_iter().chain([dead_letter.timestamp]).min();
         }
-        self.breakdown.add(dead_letter);
+        self.breakdown.add(dead_letter, &main_source.topic);
         if self.samples.len() < MAX_SAMPLES {
             self.samples.push(message.clone());
         }
@@ -473,9 +482,8 @@ impl Breakdown {
         groups
     }
 
-    fn add(&mut self, dead_letter: &DeadLetter) {
+    fn add(&mut self, dead_letter: &DeadLetter, topic: &String) {
         let hour = dead_letter.timestamp - dead_letter.timestamp.rem_euclid(HOUR);
-        let topic = &dead_letter.source.record().topic;
         let key = (dead_letter.cause, hour);
         if let Some(count) = self.groups.get_mut(topic).and_then(|counts| counts.get_mut(&key)) {
             *count += 1;

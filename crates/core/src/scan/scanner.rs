@@ -279,7 +279,7 @@ impl<'a> Scanner<'a> {
         Batch { messages, originals, options }: Batch,
         max_priority: usize,
     ) -> Result<(), ScanError> {
-        let mut limits = self.source_limits("");
+        let mut limits = self.source_limits(("", ""));
         for (message, content) in messages {
             let record = self.record_to_send(&message, &content, &originals, options);
             if !self.matches(&message, &content, record) {
@@ -294,10 +294,11 @@ impl<'a> Scanner<'a> {
             } else if self.limit.as_mut().is_none_or(|limit| limit.take(&message)) {
                 self.note_if_unproven(&message);
                 if let (Some(copies), Some(record)) = (&mut self.copies, &record) {
-                    copies.insert(&message, &record.info, self.classifier.scope.target());
+                    copies.insert(&message, &record.info, self.classifier.scope.routing().fixed_target());
                 }
-                if limits.topic != message.dead_letter.source.record().topic {
-                    limits = self.source_limits(&message.dead_letter.source.record().topic);
+                let topics = (message.dead_letter.source.record().topic.as_str(), message.main_source().topic.as_str());
+                if !limits.are_for(topics) {
+                    limits = self.source_limits(topics);
                 }
                 let findings = self.examine(&message, &content, record, &originals, &limits);
                 self.result.add(&message, findings);

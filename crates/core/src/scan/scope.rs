@@ -11,6 +11,7 @@ use crate::kafka::share_groups::ShareOffsets;
 use crate::ledger::LedgerError;
 use crate::queue::Queue;
 use crate::queue::format::Format;
+use crate::queue::routing::Routing;
 use crate::queue::settlement::SettlementRule;
 use crate::schemas::{PayloadError, Payloads};
 use crate::time::Millis;
@@ -80,8 +81,9 @@ pub struct Scope<'a> {
 pub struct SendOptions<'a> {
     /// `<namespace>/<name>` of the DLQReplay.
     pub replay: &'a str,
-    /// The target topic, or `None` to send each message back to its source.
-    pub target: Option<&'a str>,
+    pub routing: Routing<'a>,
+    /// The topic whose earlier replays count, if the messages are copied for another group. Otherwise the open ones are selected.
+    pub copies_to: Option<&'a str>,
     pub forwards_error_headers: bool,
 }
 
@@ -121,9 +123,13 @@ impl<'a> Scope<'a> {
         Ok(self.settlement.offsets(self.admin, self.group).await?)
     }
 
-    /// The target topic, if it is not each message's source.
-    pub fn target(&self) -> Option<&'a str> {
-        self.send?.target
+    /// See [`SendOptions::copies_to`].
+    pub fn copies_to(&self) -> Option<&'a str> {
+        self.send?.copies_to
+    }
+
+    pub fn routing(&self) -> Routing<'a> {
+        self.send.map(|send| send.routing).unwrap_or_default()
     }
 }
 

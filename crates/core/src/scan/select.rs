@@ -140,9 +140,10 @@ impl Matcher {
     }
 
     /// The first filter that rejects the dead letter, among those that need only its context headers. If a replay may have written
-    /// its record, the origin may still match `sourceOffsets`.
+    /// its record, the origin may still match the filters for the source.
     pub fn miss(&self, dead_letter: &DeadLetter, may_be_replayed: bool) -> Option<Filter> {
         let selection = &self.selection;
+        let source = dead_letter.source.record();
         let may_match_origin = may_be_replayed && !selection.source_offsets.is_empty();
         first_miss([
             (self.offsets_filter(), self.offsets.is_empty() || self.offsets.contains(dead_letter) || may_match_origin),
@@ -154,8 +155,8 @@ impl Matcher {
                 selection.message_contains.as_deref().is_none_or(|text| dead_letter.message.contains(text)),
             ),
             (Filter::MinDeliveries, dead_letter.deliveries >= selection.min_deliveries),
-            (Filter::SourceTopics, allows(&selection.source_topics, &dead_letter.source.record().topic)),
-            (Filter::SourcePartitions, allows(&selection.source_partitions, &dead_letter.source.record().partition)),
+            (Filter::SourceTopics, may_be_replayed || allows(&selection.source_topics, &source.topic)),
+            (Filter::SourcePartitions, may_be_replayed || allows(&selection.source_partitions, &source.partition)),
             (Filter::DeadLettered, self.matches_time(dead_letter.timestamp)),
         ])
     }
@@ -196,8 +197,11 @@ impl Matcher {
         };
         let is_addressed =
             self.offsets.is_empty() || self.offsets.contains(&message.dead_letter) || has_origin(&self.offsets);
+        let sources = [message.dead_letter.source.record(), message.main_source()];
         first_miss([
             (self.offsets_filter(), is_addressed),
+            (Filter::SourceTopics, sources.iter().any(|source| allows(&selection.source_topics, &source.topic))),
+            (Filter::SourcePartitions, sources.iter().any(|source| self.matches_source(source))),
             (Filter::ExcludeSourceOffsets, !has_origin(&self.excluded)),
             (Filter::MaxAttempts, selection.max_attempts.is_none_or(|max| message.returns() < max.unsigned_abs())),
             (Filter::MinAttempts, selection.min_attempts.is_none_or(|min| message.returns() >= min.unsigned_abs())),

@@ -1,5 +1,6 @@
 //! A selected dead letter, reduced to what a replay needs to find, order and send its message.
 
+use crate::kafka::Coordinates;
 use crate::kafka::TopicId;
 use crate::kafka::record::Headers;
 use crate::ledger::dead_letter::Source;
@@ -15,6 +16,8 @@ pub struct SelectedDeadLetter {
     pub source_id: TopicId,
     /// Set if the record that failed is a replayed one.
     pub replayed_from: Option<Box<Origin>>,
+    /// Whether that record is in a replay topic.
+    pub is_from_replay_topic: bool,
     /// The attempt number that a replay would have: 1, unless the message was replayed before and returned.
     pub attempt: u32,
     /// The dead letter's context headers, if the replay forwards them.
@@ -30,8 +33,17 @@ impl SelectedDeadLetter {
             source,
             source_id,
             replayed_from: None,
+            is_from_replay_topic: false,
             attempt: 1,
             error_headers: Headers::default(),
+        }
+    }
+
+    /// See [`super::message::Message::main_source`].
+    pub fn main_source(&self) -> &Coordinates {
+        match &self.replayed_from {
+            Some(origin) if self.is_from_replay_topic => &origin.at,
+            _ => self.source.record(),
         }
     }
 

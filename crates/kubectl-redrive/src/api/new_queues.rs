@@ -29,7 +29,7 @@ pub struct NewQueue {
     pub topic: String,
     pub settings: Settings,
     pub manifest: Value,
-    /// Set if somebody may have handled the topic's dead letters already.
+    /// Set if the topic's dead letters may have been handled already.
     pub history: Option<TopicHistory>,
 }
 
@@ -59,6 +59,8 @@ pub struct Plan {
     pub covered: Vec<(String, String)>,
     /// The consumer groups for which no dead-letter topic was found. Most applications have none.
     pub without_topic: Vec<String>,
+    /// The commands that give the named group's existing queues the requested replay topic.
+    pub replay_topic_commands: Vec<String>,
 }
 
 impl NewQueue {
@@ -96,7 +98,24 @@ impl Planner<'_> {
             };
             plan.skipped.extend(result.err().map(|cause| (group.id.clone(), cause)));
         }
+        plan.replay_topic_commands = self.replay_topic_commands();
         plan
+    }
+
+    fn replay_topic_commands(&self) -> Vec<String> {
+        let Some(replay_topic) = &self.args.replay_topic else { return Vec::new() };
+        let of_group = self.existing.iter().filter(|queue| self.args.group.as_deref() == Some(queue.group_id()));
+        let lacking = of_group.filter(|queue| {
+            self.is_same_cluster(queue) && queue.replay_topic().is_none_or(|current| current.name != replay_topic.name)
+        });
+        lacking.map(|queue| replay_topic.patch_command(queue.namespace(), queue.id())).collect()
+    }
+
+    fn is_same_cluster(&self, queue: &QueueView) -> bool {
+        match queue.broker().and_then(|broker| broker.cluster_id.as_ref()) {
+            Some(id) => *id == self.discovered.cluster_id,
+            None => queue.namespace() == self.namespace && *queue.kafka() == self.template.kafka,
+        }
     }
 
     fn is_named(&self, group: &DiscoveredGroup) -> bool {
@@ -105,13 +124,9 @@ impl Planner<'_> {
 
     /// Returns the group's queue on this cluster. A consumer group has one for each dead-letter topic.
     fn existing_queue(&self, group: &str, kind: QueueKind, topic: Option<&str>) -> Option<&QueueView> {
-        let is_same_cluster = |queue: &QueueView| match queue.broker().and_then(|broker| broker.cluster_id.as_ref()) {
-            Some(id) => *id == self.discovered.cluster_id,
-            None => queue.namespace() == self.namespace && *queue.kafka() == self.template.kafka,
-        };
         let of_group = self.existing.iter().filter(|queue| queue.group_id() == group && queue.id().kind == kind);
         let mut matching = of_group.filter(|queue| topic.is_none() || queue.declared_topic() == topic);
-        matching.find(|queue| is_same_cluster(queue))
+        matching.find(|queue| self.is_same_cluster(queue))
     }
 
     fn queue_name(&self, group: &DiscoveredGroup, stem: &str, names: &mut Names) -> Result<String, String> {
@@ -133,6 +148,9 @@ impl Planner<'_> {
         spec["groupId"] = json!(group.id);
         if let Some(payload) = &self.template.payload {
             spec["payload"] = json!(payload);
+        }
+        if let Some(replay_topic) = self.args.replay_topic.as_ref().filter(|_| self.is_named(group)) {
+            spec["replayTopic"] = json!(replay_topic);
         }
         let history = group.histories.iter().find(|history| history.topic == topic).cloned();
         let mut queue = NewQueue { history, name, group: group.id.clone(), topic, settings, manifest: Value::Null };

@@ -14,7 +14,7 @@ pub enum Permission<'a> {
     ReadMessages,
     Preview,
     Dismiss,
-    /// Replay to the source topics.
+    /// Replay to the source topics or the queue's replay topic.
     Replay,
     /// Send edited messages. The replay needs its own permission too.
     Edit,

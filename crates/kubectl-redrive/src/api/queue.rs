@@ -11,6 +11,7 @@ use redrive_api::{
     DLQReplaySpec, DeadLetterFormat, DeadLetterTime, Kafka, Provisioner, QueueResource, Selection, ShareGroupDLQ,
     ShareGroupDLQStatus, conditions,
 };
+use redrive_api::{ReplayTopic, ReplayTopicStatus};
 use serde_json::Value;
 use std::borrow::Cow;
 
@@ -61,6 +62,14 @@ impl QueueView {
 
     pub fn uid(&self) -> &str {
         self.object.resource().object_meta().uid.as_deref().unwrap_or_default()
+    }
+
+    pub fn replay_topic(&self) -> Option<&ReplayTopic> {
+        self.object.resource().replay_topic()
+    }
+
+    pub fn replay_topics(&self) -> &[ReplayTopicStatus] {
+        self.object.resource().queue_status().map_or(&[], |status| &status.replay_topics)
     }
 
     /// Returns the name as `-o name` prints it.

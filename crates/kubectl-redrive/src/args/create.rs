@@ -2,6 +2,7 @@
 
 use super::TypedName;
 use clap::{ArgGroup, Args};
+use redrive_api::ReplayTopic;
 use redrive_api::{
     BindingSecret, CaSecret, ClientSecret, DeadLetterFormat, Kafka, Sasl, SaslMechanism, SaslSecret, StrimziCluster,
     Tls,
@@ -15,6 +16,7 @@ Examples:
   kubectl redrive create --all --bootstrap-server kafka.shop.svc:9092 -n shop
   kubectl redrive create refunds --like orders -n shop
   kubectl redrive create billing --dead-letter-topic orders-dlt -n shop
+  kubectl redrive create ledger --replay-topic '{topic}.ledger.replay' -n shop
   kubectl redrive create --all --dry-run -o yaml -n shop > queues.yaml";
 
 #[derive(Args, Default)]
@@ -32,6 +34,9 @@ pub struct CreateArgs {
     /// What writes them: Spring, SpringRetryTopics, SpringCloudStream, Connect, Streams or SmallRye [default: detected]
     #[arg(long, value_name = "FRAMEWORK", requires = "dead_letter_topic", value_parser = format)]
     pub format: Option<DeadLetterFormat>,
+    /// Create a topic through which replays reach only GROUP, such as '{topic}.billing.replay'; its consumers must subscribe to it
+    #[arg(long, value_name = "NAME", requires = "group", value_parser = replay_topic)]
+    pub replay_topic: Option<ReplayTopic>,
     /// Name of GROUP's queue [default: derived from GROUP]
     #[arg(long, requires = "group")]
     pub name: Option<String>,
@@ -184,6 +189,10 @@ fn group_id(text: &str) -> Result<String, &'static str> {
         id if id.len() > 249 => Err("a queue's group has at most 249 bytes"),
         id => Ok(id.into()),
     }
+}
+
+fn replay_topic(text: &str) -> Result<ReplayTopic, &'static str> {
+    ReplayTopic::new(text.trim())
 }
 
 fn topic(text: &str) -> Result<String, &'static str> {

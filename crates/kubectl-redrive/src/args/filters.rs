@@ -77,7 +77,7 @@ pub struct Filters {
     /// Skip messages whose key has a newer record in the source partition
     #[arg(long)]
     pub skip_superseded: bool,
-    /// Skip messages that somebody has already copied back to the source topic
+    /// Skip messages that a script has already copied back to the source topic
     #[arg(long, hide_short_help = true)]
     pub skip_republished: bool,
     /// Include replayed and dismissed messages; a replay sends them AGAIN

@@ -10,9 +10,12 @@ use serde_json::{Value, json};
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Sending")]
 pub struct TargetFlags {
-    /// Send to this topic instead of each message's source topic
+    /// Send to this topic instead of the queue's replay topic or each message's source topic
     #[arg(long, value_name = "TOPIC")]
     pub to: Option<String>,
+    /// Send to each message's source topic, although the queue has a replay topic
+    #[arg(long, conflicts_with = "to")]
+    pub to_source: bool,
     /// With --to: group whose progress shows that a message has settled
     #[arg(long, alias = "group-id", requires = "to", hide_short_help = true)]
     pub group: Option<String>,
@@ -34,6 +37,7 @@ impl TargetFlags {
     pub fn target(&self) -> Option<Target> {
         let target = Target {
             topic: self.to.clone(),
+            to_source: self.to_source,
             group_id: self.group.clone(),
             partitioning: self.partitioning.unwrap_or_default(),
             key_hash: self.key_hash,

@@ -99,10 +99,11 @@ pub async fn preview_again(context: RequestContext, form: String) -> ActionResul
 
 fn clear_settings(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failure> {
     spec.selection.get_or_insert_default().limit = flags::parse::<Filters>(form)?.limit;
-    let TargetFlags { to, group, .. } = flags::parse(form)?;
+    let TargetFlags { to, to_source, group, .. } = flags::parse(form)?;
     let target = spec.target.get_or_insert_default();
     target.group_id = group;
-    if to.is_none() && target.topic.take().is_some() {
+    let leaves_source = std::mem::replace(&mut target.to_source, to_source) && !to_source;
+    if (to.is_none() && target.topic.take().is_some()) || leaves_source {
         // These readers were allowed for the previous target topic only.
         spec.allow_other_readers.clear();
     }
@@ -114,15 +115,16 @@ pub fn apply_remedy(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failu
     let mut target = spec.target.take().unwrap_or_default();
     // A group can only be parsed together with its topic.
     let with_topic = match &target.topic {
-        Some(topic) if !form.has("to") => form.with("to", topic),
+        Some(topic) if !form.has("to") && !form.has("to-source") => form.with("to", topic),
         _ => form.clone(),
     };
     let given: TargetFlags = flags::parse(&with_topic)?;
     let topic = given.to.map(|topic| topic.trim().to_owned());
-    if topic != target.topic {
+    let to_source = topic.is_none() && (given.to_source || target.to_source);
+    if (&topic, to_source) != (&target.topic, target.to_source) {
         // The readers and the group belong to the previous target topic.
         spec.allow_other_readers.clear();
-        target = Target { topic, group_id: None, ..target };
+        target = Target { topic, to_source, group_id: None, ..target };
     }
     target.group_id = given.group.or(target.group_id);
     target.partitioning = given.partitioning.unwrap_or(target.partitioning);

@@ -37,6 +37,8 @@ struct PreviewPage<'a> {
     properties: Vec<(&'static str, String)>,
     settings: [(&'static str, &'static str, String); 8],
     partitioning: Partitioning,
+    /// Whether the replay bypasses the queue's replay topic. `None` if the queue has none.
+    to_source: Option<bool>,
     key_hash: KeyHash,
     /// A warning that messages were failing when the preview was taken.
     failing_now: Option<String>,
@@ -108,6 +110,7 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
         properties: properties(spec, preview, is_dismissal),
         settings: settings(spec),
         partitioning: target.partitioning,
+        to_source: (target.to_source || preview.replay_topic.is_some()).then_some(target.to_source),
         key_hash: target.key_hash.unwrap_or(KeyHash::Murmur2),
         failing_now: failing_now(preview, is_dismissal),
         filter_notes: view::filter_notes(preview.filters.as_ref()),

@@ -10,6 +10,8 @@ pub const KEY_HASHES: [KeyHash; 3] = [KeyHash::Murmur2, KeyHash::Crc32, KeyHash:
 pub struct ProblemPanel {
     pub title: String,
     pub message: String,
+    /// The purpose and the text of each command.
+    pub commands: Vec<(String, String)>,
     pub blocks: bool,
     pub acknowledgments: Vec<Acknowledgment>,
     pub fixes: Vec<Fix>,
@@ -53,11 +55,16 @@ impl ProblemPanel {
         let mut panel = Self {
             title: title(problem),
             message: view::sentence(&view.text),
+            commands: Vec::new(),
             blocks: problem.blocking,
             acknowledgments: Vec::new(),
             fixes: Vec::new(),
         };
         for remedy in &view.remedies {
+            if let Some(command) = &remedy.command {
+                panel.commands.push((remedy.description.clone(), command.clone()));
+                continue;
+            }
             match remedy.settings.as_slice() {
                 // These two do not change what the preview shows, so they can be set at the start.
                 [setting] if setting.field == SpecField::AllowOtherReaders => {
@@ -150,6 +157,7 @@ mod tests {
             SpecField::AllowInexactCopies
             | SpecField::SkipSuperseded
             | SpecField::SkipRepublished
+            | SpecField::ToSource
             | SpecField::AllowUncommitted => json!(true),
             SpecField::OnUnsendable => json!("Skip"),
             SpecField::TargetTopic | SpecField::TargetGroup | SpecField::Unknown => json!("b"),
@@ -178,7 +186,12 @@ mod tests {
             apply_remedy(&mut spec, &form).unwrap();
             let path = format!("/{}", field.to_string().replace('.', "/"));
             assert_eq!(json!(spec).pointer(&path), Some(&expected), "{field}");
-            assert!(spec.target.is_some_and(|target| target.topic.is_some()), "{field} keeps the other settings");
+            let has_topic = spec.target.is_some_and(|target| target.topic.is_some());
+            assert_eq!(
+                has_topic,
+                field != SpecField::ToSource,
+                "{field} keeps the settings that it does not contradict"
+            );
         }
     }
 

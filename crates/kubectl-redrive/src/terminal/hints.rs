@@ -3,7 +3,9 @@
 use crate::api::{Cluster, QueueId};
 use crate::terminal::{Page, Tone};
 use crate::views::uncertain;
-use redrive_api::{NextStep, QueueKind};
+use redrive_api::NextStep;
+
+const CHECK_UNCONFIRMED: &str = "Once the group has caught up, check in your application whether they were processed.";
 
 /// A label, and the words that follow `kubectl redrive`.
 pub type Hint = (&'static str, String);
@@ -26,21 +28,13 @@ pub fn add_steps(page: &mut Page, cluster: &Cluster, steps: &[NextStep]) {
     add(page, cluster, &hints);
 }
 
-fn check_unconfirmed(kind: QueueKind) -> String {
-    let check = "Once the group has caught up, check in your application whether they were processed.";
-    match kind {
-        QueueKind::ShareGroupDLQ => check.into(),
-        QueueKind::ConsumerGroupDLQ => format!("{} {check}", uncertain::USUALLY_ARRIVED),
-    }
-}
-
 pub fn add_unconfirmed(page: &mut Page, cluster: &Cluster, queue: &QueueId, count: i64) {
     if count > 0 {
-        page.blank_line().colored(Tone::Warning, uncertain::describe(count)).text(check_unconfirmed(queue.kind));
+        page.blank_line().colored(Tone::Warning, uncertain::describe(count)).text(CHECK_UNCONFIRMED);
         let hints = [
-            ("List them", format!("messages {queue} --unconfirmed")),
-            ("If not processed", format!("replay {queue} --unconfirmed")),
+            ("See the cause", format!("messages {queue} --unconfirmed")),
             ("If processed", format!("dismiss {queue} --unconfirmed")),
+            ("If not processed", format!("replay {queue} --unconfirmed")),
         ];
         add(page, cluster, &hints);
     }

@@ -5,10 +5,10 @@ use crate::api::Cluster;
 use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Table, Tone};
-use crate::views::application;
 use crate::views::messages::MessageList;
 use crate::views::payload::{self, position};
 use crate::views::text::{age, number, shell_quote, without_unknown_times};
+use crate::views::{application, uncertain};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{GroupsQuestion, MessagesQuestion, QueryPager};
 use redrive_api::{DlqRef, Selection};
@@ -63,6 +63,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     if let Some(uncounted) = view.open(answer.open.as_ref(), false).and_then(|open| open.uncounted.sentence()) {
         page.text(uncounted);
     }
+    page.text(uncertain::causes(&answer.messages, queue.kind).join("\n"));
     if list.has_original_timestamps {
         page.text(application::ORIGINAL_TIMESTAMPS);
     }

@@ -138,6 +138,11 @@ pub fn add_problem(page: &mut Page, cluster: &Cluster, view: &ProblemView<'_>) {
     let (tone, label) = if view.problem.blocking { (Tone::Bad, "Blocked") } else { (Tone::Warning, "Warning") };
     page.colored(tone, format!("{label}: {}", cluster.with_connection_flags(&view.text)));
     for remedy in &view.remedies {
+        if let Some(command) = &remedy.command {
+            page.verbatim(format!("  To {}:", remedy.description));
+            page.verbatim(format!("    {}", cluster.with_connection_flags(command)));
+            continue;
+        }
         let flags: Vec<_> = remedy.settings.iter().map(Setting::as_flags).collect();
         // `start` and `rest` do not take the flags that need a new preview.
         let how = if remedy.keeps_preview() { "add" } else { "start over with" };

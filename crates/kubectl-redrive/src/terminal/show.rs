@@ -11,6 +11,7 @@ use crate::views::auto_replay::AutoReplaySummary;
 use crate::views::causes::{CauseTable, MAX_CAUSES};
 use crate::views::open::OpenSummary;
 use crate::views::open::STATES_UNKNOWN;
+use crate::views::queue::replay_topics;
 use crate::views::queue::{QueueSummary, notices};
 use crate::views::text::{ago, exact_time, number, shell_quote};
 use crate::views::why::WhyReport;
@@ -58,6 +59,9 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
     let replays = queue.replays(&all);
     let mut page = Page::new();
     page.text(summary.paragraph(now));
+    if let Some(topic) = replay_topics(&queue) {
+        page.text(format!("Replays go to the replay topic {topic}."));
+    }
     if are_states_unknown {
         page.colored(Tone::Warning, STATES_UNKNOWN);
     }
@@ -179,7 +183,7 @@ fn add_auto_replay(page: &mut Page, cluster: &Cluster, queue: &QueueId, summary:
         }
     }
     let retry = [("List them", "messages"), ("After a fix", "replay"), ("Or give up", "dismiss")];
-    let decide = [("List them", "messages"), ("Close them", "dismiss"), ("Or preview a replay", "replay")];
+    let decide = [("List them", "messages"), ("Close them", "dismiss"), ("Or send them", "replay")];
     let held = summary.held.iter().map(|held| (held, decide));
     for (parked, verbs) in summary.parked.iter().map(|parked| (parked, retry)).chain(held) {
         let flags: String =

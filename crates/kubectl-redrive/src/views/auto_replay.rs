@@ -140,7 +140,7 @@ fn blocked(status: &AutoReplayStatus) -> Option<String> {
         (State::ReplayPaused, _) => format!("The replay {replay} is paused, and no other can start. Resume or cancel it."),
         (State::Blocked, _) if status.replay.is_none() => text::sentence(&status.message),
         (_, Some(cause)) if *cause == ProblemType::OtherReaders.to_string() => {
-            "Other groups would receive the messages again. If that is safe, add them to the queue's autoReplay.allowOtherReaders."
+            "Other groups would receive the messages again. The blocked replay names them, and shows how a replay topic avoids that. If duplicates are safe, add them to the queue's autoReplay.allowOtherReaders."
                 .into()
         }
         (_, cause) => format!(

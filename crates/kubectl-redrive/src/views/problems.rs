@@ -7,7 +7,7 @@ pub struct ProblemView<'a> {
     pub problem: &'a Problem,
     /// The cause, followed by the remedies that only the user can carry out.
     pub text: String,
-    /// The remedies that flags or controls can apply, the recommended one first.
+    /// The remedies that flags, controls or a command can apply, the recommended one first.
     pub remedies: Vec<&'a Remedy>,
 }
 
@@ -20,7 +20,7 @@ impl<'a> ProblemView<'a> {
                 // Only the operator, which is newer than this plugin, can put this remedy into words.
                 return Self { problem, text: problem.message.clone(), remedies: Vec::new() };
             }
-            if remedy.settings.is_empty() {
+            if remedy.settings.is_empty() && remedy.command.is_none() {
                 text += &format!(". {}", sentence(&remedy.description));
             } else {
                 remedies.push(remedy);

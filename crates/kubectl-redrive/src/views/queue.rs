@@ -129,15 +129,33 @@ pub fn notices(queue: &QueueView, shows_lost: bool) -> Vec<Notice> {
             }
         }
     }
+    for topic in queue.replay_topics().iter().filter(|topic| !topic.other_readers.is_empty()) {
+        let text = format!(
+            "The replay topic {} is also read by {}. Replays are blocked unless they allow those groups. Give each group its own replay topic",
+            topic.name,
+            topic.other_readers.join(", ")
+        );
+        notices.push(Notice { title: "Warning".into(), text, is_severe: false });
+    }
     notices
 }
 
-/// Names the group and the dead-letter topic.
+/// Names the queue's replay topics, if it has any.
+pub fn replay_topics(queue: &QueueView) -> Option<String> {
+    let pattern = &queue.replay_topic()?.name;
+    Some(match queue.replay_topics() {
+        [topic] => topic.name.clone(),
+        _ => pattern.clone(),
+    })
+}
+
+/// Names the group, the dead-letter topic and any replay topic.
 pub fn subtitle(queue: &QueueView) -> String {
     let topic = queue.topic().map(|topic| format!(" · {topic}")).unwrap_or_default();
+    let replays = replay_topics(queue).map(|topic| format!(" · replays to {topic}")).unwrap_or_default();
     match queue.format() {
-        Some(format) => format!("Consumer group {}{topic} · {format} format", queue.group_id()),
-        None => format!("Share group {}{topic}", queue.group_id()),
+        Some(format) => format!("Consumer group {}{topic} · {format} format{replays}", queue.group_id()),
+        None => format!("Share group {}{topic}{replays}", queue.group_id()),
     }
 }
 

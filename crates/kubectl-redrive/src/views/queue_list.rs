@@ -195,8 +195,11 @@ impl Health {
             }
             Self::AutoReplayBlocked => ("Automatic replay is blocked".into(), summary.auto_replay.problem.clone()?),
             Self::Unconfirmed => (
-                format!("{} may never have been processed", counted(summary.open.as_ref()?.unconfirmed, "message")),
-                "Send or dismiss the unconfirmed messages.".into(),
+                format!(
+                    "{} may or may not have been processed",
+                    counted(summary.open.as_ref()?.unconfirmed, "message")
+                ),
+                "Check the unconfirmed messages in your application before you dismiss or resend them.".into(),
             ),
             Self::Lost => ("Retention has deleted originals".into(), open::lost(summary.open.as_ref()?.lost)),
             Self::Uncounted | Self::Waiting => {

@@ -1,10 +1,11 @@
 //! Reports unconfirmed messages, which may or may not have been processed. They count as open, but lists and
 //! replays skip them by default, so they have to be reported separately.
 
+use super::payload::position;
 use super::text::counted;
 use redrive_api::QueueKind;
-use redrive_api::dlq_query::{Message, RedeliveryCause};
-use redrive_api::dlq_query::{Uncertain, UnconfirmedCause};
+use redrive_api::dlq_query::{Message, RedeliveryCause, Uncertain, UnconfirmedCause};
+use std::collections::BTreeMap;
 
 /// Added to the advice for a consumer group, where sending a message again is the greater risk.
 pub const USUALLY_ARRIVED: &str =
@@ -20,6 +21,20 @@ pub fn describe(count: i64) -> String {
         "{} {verb} unconfirmed: the group may or may not have processed {them}. Lists and replays skip {them} by default.",
         counted(count, "open message")
     )
+}
+
+/// Explains the unconfirmed ones among `messages`, with a line for each cause.
+pub fn causes(messages: &[Message], kind: QueueKind) -> Vec<String> {
+    let mut by_cause: BTreeMap<&str, Vec<&Message>> = BTreeMap::new();
+    for message in messages.iter().filter(|message| message.redelivery.is_some() || message.unconfirmed.is_some()) {
+        by_cause.entry(cause(message, kind)).or_default().push(message);
+    }
+    let mut lines = Vec::new();
+    for (cause, messages) in by_cause {
+        let others = if messages.len() > 1 { format!(" and {} more", messages.len() - 1) } else { String::new() };
+        lines.push(format!("{}{others}: {cause}", position(messages[0])));
+    }
+    lines
 }
 
 /// Explains the state `Uncertain` of one message.

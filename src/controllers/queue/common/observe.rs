@@ -1,6 +1,6 @@
 //! Reads the backlog, the open count, the source topics and the health of the schemas.
 
-mod access;
+pub mod access;
 mod arrivals;
 pub mod backlog;
 pub mod count_inputs;

@@ -6,6 +6,7 @@ use crate::api::{ConsumerGroupDLQ, ConsumerGroupDLQStatus, Time};
 use crate::controllers::context::Context;
 use crate::controllers::error::ReconcileError;
 use crate::controllers::queue::common::observe::CountService;
+use crate::controllers::queue::common::replay_topic;
 use crate::controllers::queue::common::status::{count_failure, publish_events, write_internal_error};
 use crate::controllers::queue::common::{auto_replay, until_next_resync};
 use crate::controllers::runner::{CONFLICT_DELAY, Objects, Reconciler};
@@ -79,6 +80,9 @@ impl Controller {
         }
         let observed = observe(&self.context, &self.caches, object).await;
         let mut plan = plan::plan(object, &observed);
+        let (cache, inputs) = (&self.caches.counts.access, plan.replay_topic_inputs.as_deref());
+        plan.replay_topics =
+            replay_topic::reconcile(&self.context, cache, object, inputs, &mut plan.checks.replayable).await;
         let mut next_run = None;
         if auto_replay::applies_to(object) {
             let is_ready = plan.checks.ready().is_true();

@@ -185,9 +185,13 @@ async fn read_kafka_state(
     let reads_topic = committed.keys().any(|partition| partition.topic == topic_name);
     let mut sources: BTreeSet<_> = spec.source_topics.iter().cloned().collect();
     // An internal topic shows that the application commits as Kafka Streams does, so it counts even if it is not declared.
+    // So does a replay topic.
     let read = committed.into_keys().map(|partition| partition.topic).filter(|topic| *topic != topic_name);
-    sources
-        .extend(read.filter(|topic| spec.source_topics.is_empty() || is_internal_topic(topic, Some(&spec.group_id))));
+    let is_implied = |topic: &String| {
+        is_internal_topic(topic, Some(&spec.group_id))
+            || spec.replay_topic.as_ref().is_some_and(|replay_topic| replay_topic.matches(topic))
+    };
+    sources.extend(read.filter(|topic| spec.source_topics.is_empty() || is_implied(topic)));
     let described = describe_sources(admin, &sources).await?;
     let (topic_configs, backlog) = match topic.found() {
         Some(topic) => {

@@ -10,10 +10,12 @@ use crate::api::{
     AutoReplayStatus, Backlog, BrokerStatus, ConsumerGroupDLQ, ConsumerGroupDLQStatus, DlqReason as Reason,
     SourceStatus, Time, TopicStatus,
 };
+use crate::api::{ReplayTopicStatus, StrimziCluster};
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::{Check, Checks};
 use crate::controllers::queue::common::plan::identity::{accepted_ledger, check_cluster_id};
 use crate::controllers::queue::common::plan::{StatusUpdate, backlog, replayable, schemas, source_ids};
+use crate::controllers::queue::common::replay_topic;
 use crate::controllers::queue::common::status::set_conditions;
 use crate::kafka::admin::{TopicLookup, required_acl};
 use crate::kafka::share_groups::GroupKind;
@@ -34,6 +36,10 @@ pub struct Plan {
     /// The count behind `backlog`. It is set only for a queue with automatic replay, whose stage then fills in `auto_replay`.
     pub count: Option<Box<OpenCount>>,
     pub auto_replay: StatusUpdate<Box<AutoReplayStatus>>,
+    /// Set for a queue with a replay topic, whose stage then fills in `replay_topics`.
+    pub replay_topic_inputs: Option<Box<replay_topic::Inputs>>,
+    /// `None` keeps the current value.
+    pub replay_topics: Option<Vec<ReplayTopicStatus>>,
     /// Whether Kafka could not be observed, so that the reconcile is retried with backoff.
     pub is_retry: bool,
 }
@@ -46,6 +52,7 @@ impl Plan {
         status.topic = self.topic.apply(status.topic);
         status.backlog = self.backlog.apply(status.backlog);
         status.auto_replay = self.auto_replay.apply(status.auto_replay);
+        status.replay_topics = self.replay_topics.clone().unwrap_or(status.replay_topics);
         status.sources = self.sources.clone().unwrap_or(status.sources);
         status
     }
@@ -76,6 +83,8 @@ fn unobserved(object: &ConsumerGroupDLQ, cause: Check) -> Plan {
         backlog: StatusUpdate::Keep,
         sources: None,
         count: None,
+        replay_topic_inputs: None,
+        replay_topics: None,
         auto_replay: StatusUpdate::Keep,
         is_retry: false,
     }
@@ -116,9 +125,22 @@ fn plan_with_state(object: &ConsumerGroupDLQ, observed: &ConsumerQueueObservatio
         backlog,
         sources: Some(source_ids::status(object, &state, observed.last_observed_at, observed.now)),
         count: backlog::count_for_auto_replay(object, &state),
+        replay_topic_inputs: replayable::replay_topic_inputs(
+            object,
+            &state,
+            !object.spec.suspend,
+            local_strimzi(object),
+        ),
+        replay_topics: None,
         auto_replay: StatusUpdate::Keep,
         is_retry: false,
     }
+}
+
+/// By default, a Topic Operator watches only the namespace of its cluster.
+fn local_strimzi(object: &ConsumerGroupDLQ) -> Option<&StrimziCluster> {
+    let cluster = object.spec.kafka.strimzi_cluster.as_ref()?;
+    (cluster.namespace.is_none() || cluster.namespace == object.metadata.namespace).then_some(cluster)
 }
 
 fn check_topic(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {

@@ -14,6 +14,7 @@ use crate::api::{QueueKind, ShareGroupDLQ, ShareGroupDLQStatus};
 use crate::controllers::context::Context;
 use crate::controllers::error::ReconcileError;
 use crate::controllers::queue::common::observe::CountService;
+use crate::controllers::queue::common::replay_topic;
 use crate::controllers::queue::common::status::write_internal_error;
 use crate::controllers::queue::common::{auto_replay, until_next_resync};
 use crate::controllers::runner::{Objects, Reconciler};
@@ -150,6 +151,9 @@ impl Controller {
             (plan, applied) = self.reconcile_after_change(updated, &plan).await?;
         }
         drop(permit);
+        let (cache, inputs) = (&self.caches.counts.access, plan.replay_topic_inputs.as_deref());
+        plan.replay_topics =
+            replay_topic::reconcile(&self.context, cache, current, inputs, &mut plan.checks.replayable).await;
         let mut next_run = None;
         if auto_replay::applies_to(current) {
             let is_ready = plan.checks.ready().is_true();

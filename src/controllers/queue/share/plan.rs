@@ -34,13 +34,15 @@ pub use topic::topic_keys;
 
 use super::observe::related_objects::Relation;
 use super::observe::snapshot::{KafkaObservation, KafkaState, ShareQueueObservation};
-use super::strimzi::kafka_topic::DesiredKafkaTopic;
+use crate::api::ReplayTopicStatus;
 use crate::api::{
     AutoReplayStatus, Backlog, BrokerStatus, Provisioner, QueueKind, ShareGroupDLQ, SourceStatus, TopicStatus,
 };
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::identity::{accepted_ledger, check_cluster_id, previous_status};
 use crate::controllers::queue::common::plan::{backlog, replayable, schemas, source_ids};
+use crate::controllers::queue::common::replay_topic;
+use crate::controllers::queue::common::strimzi::kafka_topic::DesiredKafkaTopic;
 use crate::kafka::admin::{ConfigChange, NewTopic, TopicLookup};
 use crate::kafka::{TopicId, parse_topic_id, topic_id_text};
 use redrive_core::queue::loss::{LossCause, MIN_SHARE_VERSION};
@@ -119,6 +121,10 @@ pub struct Plan {
     /// The count behind `backlog`. It is set only for a queue with automatic replay, whose stage then fills in `auto_replay`.
     pub count: Option<Box<OpenCount>>,
     pub auto_replay: StatusUpdate<Box<AutoReplayStatus>>,
+    /// Set for a queue with a replay topic, whose stage then fills in `replay_topics`.
+    pub replay_topic_inputs: Option<Box<replay_topic::Inputs>>,
+    /// `None` keeps the current value.
+    pub replay_topics: Option<Vec<ReplayTopicStatus>>,
     /// `None` keeps the current value.
     pub sources: Option<Vec<SourceStatus>>,
     /// The group configs that Redrive set and may have to reset. `None` keeps the current value.
@@ -188,6 +194,8 @@ fn no_changes(object: &ShareGroupDLQ, check: Check, requeue: Requeue) -> Plan {
         topic: StatusUpdate::Keep,
         backlog: StatusUpdate::Keep,
         count: None,
+        replay_topic_inputs: None,
+        replay_topics: None,
         auto_replay: StatusUpdate::Keep,
         sources: None,
         group_configs: None,
@@ -250,7 +258,8 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kaf
         kafka.cluster.hidden_ledger.is_none() && accepted_ledger(object, &kafka.state()) == kafka.cluster.ledger;
     let checks = reverts::report(checks, object, observed, kafka);
     let count = backlog::count_for_auto_replay(object, &kafka.state());
-    let auto_replay = StatusUpdate::Keep;
+    let strimzi =
+        object.spec.kafka.strimzi_cluster.as_ref().filter(|_| object.spec.topic.provisioner == Provisioner::KafkaTopic);
     Plan {
         actions,
         checks,
@@ -258,7 +267,9 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kaf
         topic,
         backlog,
         count,
-        auto_replay,
+        auto_replay: StatusUpdate::Keep,
+        replay_topic_inputs: replayable::replay_topic_inputs(object, &kafka.state(), hold.is_none(), strimzi),
+        replay_topics: None,
         sources,
         group_configs,
         retained_by,

@@ -51,6 +51,7 @@ fn build_at(object: &ShareGroupDLQ, plan: &Plan, applied: &Applied, now: &Time) 
     status.backlog = plan.backlog.apply(status.backlog);
     status.auto_replay = plan.auto_replay.apply(status.auto_replay);
     status.retained_by = plan.retained_by.apply(status.retained_by);
+    status.replay_topics = plan.replay_topics.clone().unwrap_or(status.replay_topics);
     status.sources = plan.sources.clone().unwrap_or(status.sources);
     status.group_configs = group_configs(status.group_configs, plan, applied);
     status

@@ -25,6 +25,7 @@ use redrive_core::preview::observe::PreviewObservation;
 use redrive_core::preview::plan::{self, PreviewPlan};
 use redrive_core::queue::Queue;
 use redrive_core::queue::handle::QueueHandle;
+use redrive_core::queue::routing::Routing;
 use redrive_core::scan::prepare::Provenance;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -41,11 +42,13 @@ pub async fn new_job(
 ) -> Result<Job, StartError> {
     let record_topics = observed.record_topics();
     let target = start.destination.topic.clone();
+    let routing = Routing::new(spec, queue.replay_topic.as_ref());
+    let targets = observed.scan.by_target(routing);
     let mut ids = BTreeMap::new();
     let mut partitions = BTreeMap::new();
     for (name, info) in &observed.topics {
         // The scan also looked up topics without selected messages. Changes to those must not affect the replay.
-        let is_involved = target.as_ref() == Some(name) || record_topics.contains(name);
+        let is_involved = targets.contains_key(name) || record_topics.contains(name);
         if is_involved && let Some(topic) = info.found() {
             ids.insert(name.clone(), topic.id);
             partitions.insert(name.clone(), topic.partitions.len() as i32);
@@ -65,10 +68,11 @@ pub async fn new_job(
         topics: ids.clone(),
         destination: Destination {
             is_elsewhere: target.is_some_and(|target| !observed.is_source(&target)),
+            replay_topics: if is_dismissal { BTreeMap::new() } else { replay_topics(routing, observed) },
             ..start.destination
         },
         tracks_settlement: settling_group.is_some(),
-        is_failure_route_unknown: !plan::returns::is_route_known(spec, observed),
+        is_failure_route_unknown: !plan::returns::is_route_known(routing, observed),
         settling_group: settling_group.unwrap_or_default(),
         ..start
     };
@@ -85,6 +89,16 @@ pub async fn new_job(
     };
     let queue_handle = queue.bind(ledger, observed.dead_letter_topic.id);
     Ok(job(context, queue, spec, queue_handle, start, &observed.history, inputs))
+}
+
+/// The ledger records the target of each source, so that a change to the queue cannot redirect a replay that has started.
+fn replay_topics(routing: Routing<'_>, observed: &PreviewObservation) -> BTreeMap<String, String> {
+    let Some(replay_topic) = routing.replay_topic() else { return BTreeMap::new() };
+    let mut sources = observed.scan.main_topics();
+    if replay_topic.fixed_name().is_some() && !observed.scan.without_source.is_empty() {
+        sources.insert(observed.dead_letter_topic.name.clone());
+    }
+    sources.into_iter().map(|source| (source.clone(), replay_topic.for_source(&source))).collect()
 }
 
 /// Builds the job of a replay that is already in the ledger. It resumes or ends from its entries, without a new scan.
@@ -198,11 +212,13 @@ fn job(
     let provenance = Provenance {
         dead_letter_topic: dead_letter_topic.clone(),
         replay: format!("{}/{}/{}", start.namespace, start.name, start.uid),
+        group: if start.settling_group.is_empty() { &start.group } else { &start.settling_group }.clone(),
         format: queue.format.clone(),
     };
     let route = Route {
         provenance,
         target: start.destination.topic.clone(),
+        replay_topics: start.destination.replay_topics.clone(),
         partitioning: if start.destination.by_key { Partitioning::Key } else { Partitioning::Source },
         key_hash: start.destination.key_hash.unwrap_or_default(),
         keep_timestamp: start.destination.original_time,
@@ -259,17 +275,14 @@ async fn find_settling_group(queue: &Queue, start: &Start) -> Result<Option<Sett
     if start.settling_group.is_empty() {
         return Ok(None);
     }
-    let targets = match &start.destination.topic {
-        Some(target) => BTreeSet::from([target.clone()]),
-        None => start.topics.keys().cloned().collect(),
-    };
-    SettlingGroup::find(queue, &start.settling_group, &targets).await.map(Some)
+    SettlingGroup::find(queue, &start.settling_group, &start.targets()).await.map(Some)
 }
 
 pub fn destination(spec: &DLQReplaySpec) -> Destination {
     let Some(target) = &spec.target else { return Destination::default() };
     Destination {
         topic: target.topic.clone(),
+        replay_topics: BTreeMap::new(),
         by_key: target.partitioning == Partitioning::Key,
         error_headers: target.keeps_error_headers(),
         is_elsewhere: false,

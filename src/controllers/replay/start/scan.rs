@@ -15,6 +15,7 @@ use redrive_core::preview::left_out;
 use redrive_core::preview::observe::{self, PreviewObservation};
 use redrive_core::preview::plan::{self, PreviewPlan, PreviewRequest};
 use redrive_core::queue::Queue;
+use redrive_core::queue::routing::Routing;
 use redrive_core::scan::scope::{PreviewSkips, ScanError, Scope, SendOptions};
 use redrive_core::scan::select::Matcher;
 
@@ -98,10 +99,12 @@ impl PreviewScan<'_> {
             Purpose::Refresh(preview) | Purpose::Verify(preview) => Some(preview),
         };
         let target = plan::target_topic(spec).map(String::as_str);
+        let routing = Routing::new(spec, queue.replay_topic.as_ref());
         let send = SendOptions {
             replay: self.replay,
+            routing,
             // A dismissal closes open messages, whatever was sent to other topics.
-            target: if spec.action == api::Action::Dismiss { None } else { target },
+            copies_to: if spec.action == api::Action::Dismiss { None } else { target },
             forwards_error_headers: spec.target.as_ref().is_some_and(|target| target.keeps_error_headers()),
         };
         let span = |bounds: &api::Bounds| Span { partition: bounds.partition, from: bounds.from, until: bounds.until };
@@ -109,7 +112,6 @@ impl PreviewScan<'_> {
             scope: Scope { trusted_sources: &spec.trust_sources, send: Some(send), skipped, ..Scope::new(queue) },
             matcher: Matcher::new(spec.selection.as_ref()).map_err(ScanError::from)?,
             bounds: earlier.map(|preview| preview.bounds.iter().map(span).collect()),
-            target,
             settling_group: spec.target.as_ref().and_then(|target| target.settling_group()),
             is_automatic: self.is_automatic,
         };
@@ -118,6 +120,9 @@ impl PreviewScan<'_> {
         let input = PreviewRequest {
             spec,
             group: &queue.group,
+            namespace: &queue.connector.namespace,
+            routing,
+            ledger_topic: &context.config.ledger_topic,
             now: whole_second(Timestamp::now()),
             earlier,
             replaces_earlier: matches!(self.purpose, Purpose::Refresh(_)),

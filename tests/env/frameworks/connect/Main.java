@@ -10,7 +10,8 @@ import org.apache.kafka.connect.util.FutureCallback;
 
 /**
  * Runs a standalone Connect worker with a sink connector for each deployment. Its {@code group} must be connect-CONNECTOR, and
- * {@code contextHeaders} defaults to true. The first deployment's {@code bootstrap} and {@code commitMillis} apply to all.
+ * {@code contextHeaders} defaults to true. With {@code rename}, records of TOPIC.CONNECTOR.replay get the name TOPIC. The first
+ * deployment's {@code bootstrap} and {@code commitMillis} apply to all.
  */
 final class Main {
     private Herder herder;
@@ -27,14 +28,21 @@ final class Main {
         }
         String name = deployment.get("group").substring("connect-".length());
         OrderSink.DEPLOYMENTS.put(name, deployment);
-        Map<String, String> config = Map.of(
+        Map<String, String> config = new HashMap<>(Map.of(
             "name", name,
             "connector.class", OrderSink.class.getName(),
             "topics", deployment.get("topic"),
             "errors.tolerance", "all",
             "errors.deadletterqueue.topic.name", deployment.get("deadLetterTopic"),
             "errors.deadletterqueue.topic.replication.factor", "1",
-            "errors.deadletterqueue.context.headers.enable", deployment.get("contextHeaders", "true"));
+            "errors.deadletterqueue.context.headers.enable", deployment.get("contextHeaders", "true")));
+        if (Boolean.parseBoolean(deployment.get("rename", "false"))) {
+            config.putAll(Map.of(
+                "transforms", "origin",
+                "transforms.origin.type", "org.apache.kafka.connect.transforms.RegexRouter",
+                "transforms.origin.regex", "(.*)[.]" + name + "[.]replay",
+                "transforms.origin.replacement", "$1"));
+        }
         FutureCallback<Herder.Created<ConnectorInfo>> created = new FutureCallback<>();
         herder.putConnectorConfig(name, config, false, created);
         created.get();

@@ -62,6 +62,10 @@ public final class OrderSink extends SinkConnector {
         public void put(Collection<SinkRecord> records) {
             for (SinkRecord record : records) {
                 try {
+                    // Like a JDBC sink, it has a table only for its first topic.
+                    if (!deployment.get("topic").split(",")[0].equals(record.topic())) {
+                        throw new IllegalArgumentException("no table " + record.topic());
+                    }
                     deployment.charge(Order.parse((String) record.value()));
                 } catch (RuntimeException failure) {
                     context.errantRecordReporter().report(record, failure);

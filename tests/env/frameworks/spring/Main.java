@@ -25,6 +25,7 @@ final class Main {
             "spring.kafka.consumer.properties.group.protocol", deployment.get("protocol", "classic")));
         Class<?> configuration = switch (deployment.get("style", "recoverer")) {
             case "recoverer" -> Recoverer.configure(properties);
+            case "skipping" -> Skipping.configure(properties);
             case "retryTopics" -> RetryTopics.configure(properties, deployment);
             case "cloudStream" -> CloudStream.configure(properties, deployment);
             case "routing" -> Routing.configure(properties, deployment);

@@ -9,13 +9,14 @@ use super::unsendable::UnsendableReason;
 use crate::engine::Job;
 use crate::engine::accounting::Account;
 use crate::engine::progress::StatusReporter;
+use crate::kafka::Coordinates;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::sender::OutgoingRecord;
-use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::Position;
 use crate::scan::newer_records::{Keyed, KeyedMessages, NewerRecords, Superseded, SupersededBy, first_offset};
 use crate::scan::resolve::KeyDigest;
+use crate::scan::selected::SelectedDeadLetter;
 use crate::scan::topics::look_up;
 use std::collections::{BTreeMap, HashSet};
 
@@ -28,7 +29,8 @@ pub struct KeyGuard {
     superseded: Superseded,
     /// The returned messages whose keys are in `returned_keys`.
     returned: PartitionSets,
-    returned_keys: BTreeMap<TopicPartition, HashSet<KeyDigest>>,
+    /// By target topic.
+    returned_keys: BTreeMap<String, HashSet<KeyDigest>>,
 }
 
 /// The targets in which a newer record matters, and the messages for them.
@@ -48,8 +50,10 @@ impl KeyGuard {
     ) -> Result<(), BuildBatchError> {
         let mut returned = account.returned_offsets().clone();
         returned.subtract(&self.returned);
-        read_keys(job, returned.clone(), progress, |source, message| {
-            self.returned_keys.entry(source.topic_partition()).or_default().insert(message.key);
+        read_keys(job, returned.clone(), progress, |message, keyed| {
+            if let Some(target) = job.route.target_topic(message) {
+                self.returned_keys.entry(target.clone()).or_default().insert(keyed.key);
+            }
         })
         .await?;
         self.returned.add(&returned);
@@ -84,7 +88,7 @@ impl KeyGuard {
     }
 
     fn has_returned_key(&self, record: &OutgoingRecord) -> bool {
-        let Some(keys) = self.returned_keys.get(&*record.to) else { return false };
+        let Some(keys) = self.returned_keys.get(&record.to.topic) else { return false };
         record.key.as_deref().is_some_and(|key| keys.contains(&KeyDigest::new(key)))
     }
 }
@@ -93,14 +97,17 @@ impl StatefulTargets {
     /// Also makes the long first read of each target, so that the one just before a send is short.
     async fn read(job: &Job, remaining: PartitionSets, progress: &StatusReporter) -> Result<Self, BuildBatchError> {
         let mut targets = BTreeMap::new();
-        for (name, topic) in look_up(&job.queue.admin, &job.targets()).await.map_err(Box::new)? {
+        for (name, topic) in look_up(&job.queue.admin, &job.live_topics()).await.map_err(Box::new)? {
             if let Some(rule) = SupersededBy::of(&topic, &job.route.provenance.format) {
                 targets.insert(name, (topic, rule));
             }
         }
         let mut stateful = Self::default();
         if !targets.is_empty() {
-            read_keys(job, remaining, progress, |source, message| stateful.messages.insert(source, message)).await?;
+            read_keys(job, remaining, progress, |message, keyed| {
+                stateful.messages.insert(message.main_source(), keyed)
+            })
+            .await?;
         }
         for (name, (topic, rule)) in targets {
             let mut newer = NewerRecords::new(&stateful.messages, &name, rule);
@@ -121,7 +128,7 @@ async fn read_keys(
     job: &Job,
     dead_letters: PartitionSets,
     progress: &StatusReporter,
-    mut visit: impl FnMut(&Coordinates, Keyed),
+    mut visit: impl FnMut(&SelectedDeadLetter, Keyed),
 ) -> Result<(), BuildBatchError> {
     if dead_letters.is_empty() {
         return Ok(());
@@ -151,8 +158,8 @@ async fn read_keys(
         for (message, copy) in messages {
             let source = message.source.record();
             let Some(&(Some(key), timestamp)) = records.get(source).or(records.get(&copy)) else { continue };
-            let offset = first_offset(Position::new(source, message.source_id), Some(message.origin()));
-            visit(source, Keyed { key, offset, timestamp, dead_letter: (message.partition, message.offset) });
+            let offset = first_offset(Position::new(message.main_source(), message.source_id), Some(message.origin()));
+            visit(&message, Keyed { key, offset, timestamp, dead_letter: (message.partition, message.offset) });
         }
     }
 }

@@ -56,6 +56,7 @@ impl Parser {
             }
             if let Some(origin) = link.origin() {
                 dead_letter.replayed_from = Some(Box::new(origin.into()));
+                dead_letter.is_from_replay_topic = link.replay.uses_replay_topic;
             } else {
                 links.push((link, record.into()));
                 untraced.push(dead_letter);

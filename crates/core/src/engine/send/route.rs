@@ -8,7 +8,6 @@ use crate::kafka::partitioner::KeyHash;
 use crate::kafka::record::Codec;
 use crate::kafka::sender::OutgoingRecord;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
-use crate::ledger::dead_letter::Source;
 use crate::scan::prepare::{LimitViolation, Provenance, TargetLimits};
 use crate::scan::selected::SelectedDeadLetter;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,8 +23,10 @@ pub struct UnknownTargetError {
 #[derive(Clone, Debug)]
 pub struct Route {
     pub provenance: Provenance,
-    /// The target topic, or `None` to send each message back to its source.
+    /// Without this or `replay_topics`, each message goes back to its main source.
     pub target: Option<String>,
+    /// The replay topic for each topic of a main source.
+    pub replay_topics: BTreeMap<String, String>,
     pub partitioning: Partitioning,
     pub key_hash: KeyHash,
     /// Whether a replayed record keeps the timestamp of its original.
@@ -60,9 +61,9 @@ impl Route {
         key: Option<&[u8]>,
     ) -> Result<Arc<TopicPartition>, UnknownTargetError> {
         let partitions = self.target(dead_letter)?;
-        let original = dead_letter.source.record().partition;
+        let original = dead_letter.main_source().partition;
         let count = partitions.len() as i32;
-        let partition = if self.keeps_partition(&dead_letter.source, count) {
+        let partition = if self.keeps_partition(dead_letter, count) {
             original
         } else if let Some(key) = key {
             self.key_hash.partition(key, count)
@@ -75,21 +76,33 @@ impl Route {
     /// Every partition that the message may go to, for use before its key is known.
     pub fn candidates(&self, dead_letter: &SelectedDeadLetter) -> Result<&[Arc<TopicPartition>], UnknownTargetError> {
         let partitions = self.target(dead_letter)?;
-        let original = dead_letter.source.record().partition;
-        let keeps_partition = self.keeps_partition(&dead_letter.source, partitions.len() as i32);
+        let original = dead_letter.main_source().partition;
+        let keeps_partition = self.keeps_partition(dead_letter, partitions.len() as i32);
         Ok(if keeps_partition { &partitions[original as usize..][..1] } else { partitions })
     }
 
-    fn keeps_partition(&self, source: &Source, partition_count: i32) -> bool {
+    fn keeps_partition(&self, dead_letter: &SelectedDeadLetter, partition_count: i32) -> bool {
         self.partitioning == Partitioning::Source
-            && source.position().is_some_and(|position| position.partition < partition_count)
+            && dead_letter.source.is_known()
+            && dead_letter.main_source().partition < partition_count
+    }
+
+    /// Returns `None` if the preview had no target for the message.
+    pub fn target_topic<'a>(&'a self, dead_letter: &'a SelectedDeadLetter) -> Option<&'a String> {
+        let main_topic = &dead_letter.main_source().topic;
+        match &self.target {
+            Some(target) => Some(target),
+            None if self.replay_topics.is_empty() => dead_letter.source.is_known().then_some(main_topic),
+            None => self.replay_topics.get(main_topic),
+        }
     }
 
     fn target(&self, dead_letter: &SelectedDeadLetter) -> Result<&[Arc<TopicPartition>], UnknownTargetError> {
-        let topic = self.target.as_ref().unwrap_or(&dead_letter.source.record().topic);
-        let partitions = self.partitions.get(topic);
-        let is_unknown = partitions.is_empty() || (self.target.is_none() && !dead_letter.source.is_known());
-        if is_unknown { Err(UnknownTargetError { topic: topic.clone() }) } else { Ok(partitions) }
+        let topic = self.target_topic(dead_letter);
+        match topic.map(|topic| self.partitions.get(topic)) {
+            Some(partitions @ [_, ..]) => Ok(partitions),
+            _ => Err(UnknownTargetError { topic: topic.unwrap_or(&dead_letter.main_source().topic).clone() }),
+        }
     }
 
     /// Whether the source partition existed when the replay started. A forged dead letter may name any partition.
@@ -157,8 +170,14 @@ pub mod samples {
     /// A route back to the source topic `orders`, which has 6 partitions. A second topic, `scratch`, has 3.
     pub fn route() -> Route {
         Route {
-            provenance: Provenance { dead_letter_topic: "dlq".into(), replay: "r".into(), format: Default::default() },
+            provenance: Provenance {
+                dead_letter_topic: "dlq".into(),
+                replay: "r".into(),
+                group: "g".into(),
+                format: Default::default(),
+            },
             target: None,
+            replay_topics: BTreeMap::new(),
             partitioning: Partitioning::Source,
             key_hash: KeyHash::Murmur2,
             keep_timestamp: false,
@@ -174,6 +193,7 @@ pub mod samples {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ledger::dead_letter::Source;
 
     fn dead_letter(partition: i32) -> SelectedDeadLetter {
         SelectedDeadLetter::new(0, 0, Source::Known(Coordinates::new("orders", partition, 7)), TopicId::nil())

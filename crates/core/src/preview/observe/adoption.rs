@@ -1,7 +1,7 @@
-//! Reads the signs that somebody handled a queue's dead letters before it was declared.
+//! Reads the signs that a user or a script handled a queue's dead letters before it was declared.
 
 use crate::api::dlq_query::TopicHistory;
-use crate::evidence::need::topic_history;
+use crate::evidence::need::{may_have_been_handled, topic_history};
 use crate::queue::Queue;
 use crate::scan::past::Past;
 use crate::scan::result::ScanResult;
@@ -9,12 +9,18 @@ use crate::scan::scope::ScanError;
 use crate::time::Millis;
 
 pub struct Adoption {
-    pub namespace: String,
     pub declared_at: Millis,
     /// It covers the selected messages.
     pub history: TopicHistory,
-    /// Whether dead letters show that somebody has resent some.
+    /// Whether dead letters or source records show that a script has resent some.
     pub has_resent: bool,
+}
+
+impl Adoption {
+    /// Whether the messages may have been handled already.
+    pub fn is_suspect(&self) -> bool {
+        self.has_resent || may_have_been_handled(&self.history, self.declared_at)
+    }
 }
 
 pub async fn observe(queue: &Queue, past: &Past, scan: &ScanResult) -> Result<Option<Adoption>, ScanError> {
@@ -22,7 +28,6 @@ pub async fn observe(queue: &Queue, past: &Past, scan: &ScanResult) -> Result<Op
     let topic = &queue.dead_letter_topic;
     let readers = queue.admin.readers(&[topic.clone()].into()).await?;
     Ok(Some(Adoption {
-        namespace: queue.connector.namespace.clone(),
         declared_at,
         history: topic_history(topic, &queue.group, scan.before_queue.count(), oldest, &readers),
         has_resent: past.redeliveries.has_resent(),

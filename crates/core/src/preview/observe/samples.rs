@@ -26,7 +26,7 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> PreviewObservation {
     scan.messages = scan.selected.count();
     scan.dead_letters = scan.messages;
     let configs = configs(&[(config::TOPIC_NAME, "dlq.orders"), (config::OFFSET_RESET, "earliest")]);
-    let group = GroupInfo { kind: Some(GroupKind::Share), configs, losses: Vec::new(), share: None, offsets };
+    let group = GroupInfo { kind: Some(GroupKind::Share), configs, offsets, ..GroupInfo::default() };
     PreviewObservation {
         cluster_id: "c".into(),
         dead_letter_topic: topic("dlq.orders"),
@@ -34,6 +34,7 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> PreviewObservation {
         has_original_timestamps: false,
         application: None,
         adoption: None,
+        is_ledger_lost: false,
         bounds: Vec::new(),
         ledger: None,
         history: History::default().into(),

@@ -1,6 +1,7 @@
 //! Describes the selection and target in words. The API server silently drops a field that a template left empty, so this
 //! text is how a user confirms what was understood.
 
+use super::input::PreviewRequest;
 use crate::api::{Action, DLQReplaySpec, PreviewTarget, QueueKind, Selection, clip};
 use crate::scan::result::ScanResult;
 use std::fmt::Display;
@@ -21,8 +22,12 @@ pub fn criteria(spec: &DLQReplaySpec, earlier: Option<&str>, scan: &ScanResult) 
 }
 
 /// Adds the target to the `criteria`. The dashboards of released plugins split the result at ", back to ".
-pub fn selection(spec: &DLQReplaySpec, criteria: &str, scan: &ScanResult, targets: &[PreviewTarget]) -> String {
-    let target = if spec.action == Action::Dismiss { "to be dismissed".into() } else { describe_target(scan, targets) };
+pub fn selection(request: &PreviewRequest<'_>, criteria: &str, scan: &ScanResult, targets: &[PreviewTarget]) -> String {
+    let target = match destination(targets) {
+        _ if request.spec.action == Action::Dismiss => "to be dismissed".into(),
+        Some(topics) if request.routing.replay_topic().is_some() => format!("to the replay topic {topics}"),
+        _ => describe_target(scan, targets),
+    };
     format!("{criteria}, {}", clip(&target, MAX_CHARS))
 }
 
@@ -98,8 +103,7 @@ fn any_of(phrase: &str, values: &[impl Display]) -> Option<String> {
 fn describe_target(scan: &ScanResult, targets: &[PreviewTarget]) -> String {
     match targets {
         [target]
-            if !scan.without_source.is_empty()
-                || scan.selected_by_source.keys().any(|source| source.topic != target.topic) =>
+            if !scan.without_source.is_empty() || scan.main_topics().iter().any(|topic| *topic != target.topic) =>
         {
             let readers = target.groups.iter().filter(|group| group.will_receive).map(|group| group.group_id.as_str());
             let readers = readers.collect::<Vec<_>>().join(", ");

@@ -2,12 +2,17 @@
 
 use crate::api::{self, Preview};
 use crate::kafka::partitioner::KeyHash;
+use crate::queue::routing::Routing;
 use jiff::Timestamp;
 
 pub struct PreviewRequest<'a> {
     pub spec: &'a api::DLQReplaySpec,
     /// The group that the dead letters belong to.
     pub group: &'a str,
+    /// The namespace of the queue.
+    pub namespace: &'a str,
+    pub routing: Routing<'a>,
+    pub ledger_topic: &'a str,
     pub now: Timestamp,
     /// The preview that is being re-evaluated, if any.
     pub earlier: Option<&'a Preview>,
@@ -35,7 +40,7 @@ impl PreviewRequest<'_> {
     }
 }
 
-/// Returns `spec.target.topic`. `None` means that each message goes back to its source topic.
+/// Returns `spec.target.topic`.
 pub fn target_topic(spec: &api::DLQReplaySpec) -> Option<&String> {
     spec.target.as_ref().and_then(|target| target.topic.as_ref())
 }

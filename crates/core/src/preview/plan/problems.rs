@@ -11,6 +11,7 @@ mod messages;
 mod partitioning;
 mod positions;
 mod readers;
+mod replay_topic;
 mod rule;
 mod safety;
 mod warnings;
@@ -40,6 +41,7 @@ const MESSAGE_RULES: &[fn(&RuleInput<'_>) -> Vec<MessageProblem>] = &[
     applications::internal_topic,
     applications::not_committed,
     applications::inexact_copy,
+    replay_topic::unusable,
     messages::target_missing,
     messages::not_authorized,
     messages::filtered_content_unreadable,

@@ -1,27 +1,29 @@
 //! What a preview says about the chance of seeing its messages fail again.
 
-use super::input::target_topic;
 use super::problems::RuleInput;
-use crate::api::{DLQReplaySpec, Problem, ProblemSubtype, ProblemType, SettlementStrength};
+use crate::api::{Problem, ProblemSubtype, ProblemType, SettlementStrength};
 use crate::evidence::returns::{self, BlindSpot, Visibility};
 use crate::preview::observe::{Application, PreviewObservation};
+use crate::queue::routing::Routing;
 
 /// Whether the selected dead letters show that the group's failures on the target go to the queue's topic.
-pub fn is_route_known(spec: &DLQReplaySpec, observed: &PreviewObservation) -> bool {
-    let (Some(target), Some(application)) = (target_topic(spec), &observed.application) else { return true };
-    let is_named = observed.scan.selected_by_source.keys().any(|source| source.topic == *target);
-    is_named || (observed.is_source(target) && application.sources.len() == 1)
+pub fn is_route_known(routing: Routing<'_>, observed: &PreviewObservation) -> bool {
+    let Some(application) = observed.application.as_ref().filter(|_| routing != Routing::Source) else { return true };
+    observed.scan.by_target(routing).keys().all(|target| {
+        let is_named = observed.scan.selected_by_source.keys().any(|source| source.topic == *target);
+        is_named || (observed.is_source(target) && application.sources.len() == 1)
+    })
 }
 
 pub(super) fn strength(
-    spec: &DLQReplaySpec,
+    routing: Routing<'_>,
     observed: &PreviewObservation,
     application: &Application,
 ) -> SettlementStrength {
     let visibility = Visibility {
         order: application.rule.order,
         are_returns_recognizable: observed.format.are_returns_recognizable(),
-        is_route_known: is_route_known(spec, observed),
+        is_route_known: is_route_known(routing, observed),
     };
     returns::strength(visibility.blind_spot().as_ref())
 }

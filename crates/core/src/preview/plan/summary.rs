@@ -66,7 +66,7 @@ fn exclusions(scan: &ScanResult, running_replay: Option<&str>) -> Vec<String> {
         None => "dead letter<|s> that an operator process was sending when it stopped, with an unknown outcome: the next replay or dismissal resolves <it|them> first".into(),
     };
     let exclusions = [
-        (scan.skipped.replayed, "dead letter<|s> whose <message was|messages were> already replayed"),
+        (scan.skipped.replayed, "dead letter<|s> whose <message was|messages were> already replayed or resent"),
         (
             scan.skipped.unconfirmed,
             "unconfirmed dead letter<|s> whose <message|messages> may or may not have been processed",

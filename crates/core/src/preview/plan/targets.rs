@@ -7,10 +7,9 @@ use crate::kafka::share_groups::{GroupKind, Reader};
 use crate::preview::observe::{GroupInfo, PreviewObservation};
 use crate::scan::topics::TopicInfo;
 use crate::signed;
-use std::collections::BTreeMap;
 
 /// Chooses the group whose progress shows that a message has settled. `spec.target.groupId` takes precedence. Otherwise a
-/// source topic uses the queue's group, even if it is named as the target. Another topic uses its only active share
+/// source or replay topic uses the queue's group, even if it is named as the target. Another topic uses its only active share
 /// group or, if it has none, its only active consumer group.
 pub fn settling_group(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Option<String> {
     let explicit = request.spec.target.as_ref().and_then(|target| target.settling_group());
@@ -46,16 +45,10 @@ pub fn targets(
     observed: &PreviewObservation,
     settling_group: Option<&str>,
 ) -> Vec<PreviewTarget> {
-    let mut messages: BTreeMap<&str, u64> = BTreeMap::new();
-    for (source, dead_letters) in &observed.scan.selected_by_source {
-        *messages.entry(target_topic(request.spec).unwrap_or(&source.topic)).or_default() += dead_letters.count();
-    }
-    if let Some(target) = target_topic(request.spec)
-        && !observed.scan.without_source.is_empty()
-    {
-        *messages.entry(target).or_default() += observed.scan.without_source.count();
-    }
-    messages.into_iter().map(|(topic, count)| preview_target(observed, settling_group, topic, count)).collect()
+    let by_target = observed.scan.by_target(request.routing).into_iter();
+    by_target
+        .map(|(topic, dead_letters)| preview_target(observed, settling_group, &topic, dead_letters.count()))
+        .collect()
 }
 
 pub fn has_share_group(targets: &[PreviewTarget]) -> bool {
@@ -127,12 +120,13 @@ fn target_group(reader: &Reader, will_receive: bool) -> TargetGroup {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::collections::BTreeMap;
 
     #[test]
     fn empty_group_without_offsets_receives_nothing() {
         let reader = |members| {
             let topics = ["orders".to_string()].into();
-            Reader { group: "g".into(), kind: GroupKind::Share, members, topics }
+            Reader { group: "g".into(), kind: GroupKind::Share, members, has_unsubscribed: false, topics }
         };
         let info = |kind, offset| {
             let offsets =

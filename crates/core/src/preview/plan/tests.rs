@@ -4,6 +4,7 @@ use crate::kafka::admin::TopicLookup;
 use crate::kafka::config;
 use crate::kafka::share_groups::{GroupKind, Reader};
 use crate::preview::observe::{GroupInfo, samples};
+use crate::queue::routing::Routing;
 use crate::scan::topics::TopicInfo;
 use jiff::Timestamp;
 use serde_json::Value;
@@ -20,6 +21,9 @@ fn planned_for(is_automatic: bool, overrides: &Value, observed: &PreviewObservat
     let group = "orders";
     let now = Timestamp::UNIX_EPOCH;
     let request = PreviewRequest {
+        namespace: "shop",
+        routing: Routing::new(&spec, None),
+        ledger_topic: "redrive.ledger",
         spec: &spec,
         group,
         now,
@@ -109,7 +113,7 @@ fn other_readers_counts_only_topics_they_read() {
     let group = "analytics".into();
     let kind = GroupKind::Consumer;
     let topics = ["payments".to_owned()].into();
-    observed.readers.push(Reader { group, kind, members: 1, topics });
+    observed.readers.push(Reader { group, kind, members: 1, has_unsubscribed: false, topics });
     let planned = planned(&json!({}), &observed);
     assert_eq!(problem(&planned, ProblemType::OtherReaders).map(|problem| problem.messages), Some(2));
 }
@@ -166,6 +170,7 @@ fn batch_limit_applies_if_any_share_group_reads_target() {
     let other_target = json!({"target": {"topic": "scratch"}});
     assert_eq!((batch_limit(&json!({}), &observed), batch_limit(&other_target, &observed)), (Some(900), None));
     observed.readers.push(Reader {
+        has_unsubscribed: false,
         group: "idle".into(),
         kind: GroupKind::Share,
         members: 0,
@@ -212,6 +217,12 @@ fn compacted_with_consumer() -> PreviewObservation {
     let mut observed = samples::observed(&[("orders", 0..5)]);
     observed.topics.insert("orders".into(), samples::topic_info("orders", 0..100, &[(config::CLEANUP, "compact")]));
     let topics = ["orders".to_owned()].into();
-    observed.readers.push(Reader { group: "orders".into(), kind: GroupKind::Share, members: 1, topics });
+    observed.readers.push(Reader {
+        group: "orders".into(),
+        kind: GroupKind::Share,
+        members: 1,
+        has_unsubscribed: false,
+        topics,
+    });
     observed
 }

@@ -1,4 +1,4 @@
-//! Finds the dead-letter topics whose records somebody may have handled already. It reads offsets, and no records.
+//! Finds the dead-letter topics whose records may have been handled already. It reads offsets, and no records.
 
 use crate::api::dlq_query::{DiscoveredGroup, TopicContent};
 use crate::evidence::need::{may_have_been_handled, topic_history};

@@ -185,14 +185,13 @@ impl<'a> Loader<'a> {
                 None => self.loaded.unreadable += 1,
             }
         }
-        let references =
-            records.iter().map(|(message, record)| RecordRef::new(&message.dead_letter.source.record().topic, record));
+        let references = records.iter().map(|(message, record)| RecordRef::new(&message.main_source().topic, record));
         let decoder = self.snapshot.scope.payloads.decoder(references).await?;
         for (message, record) in records {
             if self.failed_bytes >= MAX_DECODED_BYTES / 2 {
                 break;
             }
-            let payload = Payload::decode(&decoder, &message.dead_letter.source.record().topic, record);
+            let payload = Payload::decode(&decoder, &message.main_source().topic, record);
             self.failed_bytes += payload.memory();
             self.loaded.failed.push(FailedMessage {
                 payload,

@@ -101,7 +101,7 @@ fn first_failure(message: &Message) -> &Coordinates {
         {
             &replayed.origin.at
         }
-        _ => source,
+        _ => message.main_source(),
     }
 }
 

@@ -125,19 +125,20 @@ impl EditPass<'_> {
         };
         let topic = if is_replaced { None } else { self.topics.get(&source.topic).and_then(TopicInfo::found) };
         let link = topic.and_then(|topic| self.lineage.link(Position::new(source, topic.id)));
-        let replay = link.map(|link| link.replay);
-        Some(Editable { dead_letter: (partition, offset), topic: source.topic.clone(), record, replay })
+        let topic = if link.is_some() { self.lineage.main_topic(source).into() } else { source.topic.clone() };
+        Some(Editable { dead_letter: (partition, offset), topic, record, replay: link.map(|link| link.replay) })
     }
 
     fn size_check(&self) -> SizeCheck {
         let limits_of = |source: &String| {
-            let target = self.topics.get(self.scope.target().unwrap_or(source))?;
+            let target = self.topics.get(&*self.scope.routing().target_of(source))?;
             Some((source.clone(), target.target_limits()?))
         };
         let longest_topic = self.topics.keys().map(String::len).max().unwrap_or(0);
         let replay = self.scope.send.map_or(0, |send| send.replay.len());
+        let Scope { dead_letter_topic, group, .. } = *self.scope;
         let provenance =
-            prepare::max_overhead([self.scope.dead_letter_topic.len(), longest_topic, longest_topic, replay]);
+            prepare::max_overhead([dead_letter_topic.len(), longest_topic, longest_topic, replay, group.len()]);
         SizeCheck {
             limits: self.topics.keys().filter_map(limits_of).collect(),
             overhead: provenance + Header::new(EDITED, Some(self.editor.digest.as_bytes())).framed_size(),

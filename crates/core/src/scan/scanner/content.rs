@@ -207,8 +207,10 @@ impl Scanner<'_> {
         if !self.content.decodes() {
             return self.fetch_summaries("", dead_letters, fetch, options).await;
         }
-        let topics: BTreeSet<_> =
-            dead_letters.iter().map(|dead_letter| dead_letter.source.record().topic.as_str()).collect();
+        let lineage = &self.classifier.past.lineage;
+        let main_topics: Vec<_> =
+            dead_letters.iter().map(|dead_letter| lineage.main_topic(dead_letter.source.record())).collect();
+        let topics: BTreeSet<&str> = main_topics.iter().map(AsRef::as_ref).collect();
         self.content.prepare(self.classifier.scope.payloads, &topics).await?;
         // A record does not name its topic, on which its schema may depend, so each topic is fetched on its own.
         let mut by_topic = Vec::new();
@@ -216,8 +218,9 @@ impl Scanner<'_> {
             if topics.len() == 1 {
                 return self.match_topic(topic, dead_letters, fetch, options).await;
             }
-            let from_topic = dead_letters.iter().filter(|dead_letter| dead_letter.source.record().topic == *topic);
-            by_topic.push(self.match_topic(topic, &from_topic.cloned().collect::<Vec<_>>(), fetch, options).await?);
+            let from_topic = dead_letters.iter().zip(&main_topics).filter(|(_, main_topic)| *main_topic == topic);
+            let from_topic: Vec<_> = from_topic.map(|(dead_letter, _)| dead_letter.clone()).collect();
+            by_topic.push(self.match_topic(topic, &from_topic, fetch, options).await?);
         }
         let copied = |(at, summary): (_, &RecordSummary)| (at, *summary);
         Ok(Originals {
@@ -278,7 +281,7 @@ impl Scanner<'_> {
     }
 
     pub(super) fn judge_embedded(&self, message: &Message, content: &mut Content) {
-        let topic = &message.dead_letter.source.record().topic;
+        let topic = &message.main_source().topic;
         let lacks_headers = !self.classifier.scope.format.keeps_headers();
         content.verdict =
             content.embedded.as_ref().map(|embedded| self.content.verdict(topic, embedded, lacks_headers));

@@ -18,7 +18,8 @@ use crate::time::Millis;
 
 /// What the messages of one source topic are checked against. Parsing topic configs for each message would be slow.
 pub(super) struct SourceLimits {
-    pub topic: String,
+    /// The topic of the records that failed, and that of their main source.
+    topics: (String, String),
     partitions: u32,
     retention: Option<Millis>,
     /// `None` if the scan is not for a replay, or if the target's configs are unknown.
@@ -26,6 +27,10 @@ pub(super) struct SourceLimits {
 }
 
 impl SourceLimits {
+    pub fn are_for(&self, (topic, main_topic): (&str, &str)) -> bool {
+        self.topics.0 == topic && self.topics.1 == main_topic
+    }
+
     /// Whether an original record is in the last tenth of its retention time.
     fn expires_soon(&self, timestamp: Millis, now: Millis) -> bool {
         self.retention.is_some_and(|retention| timestamp >= 0 && now - timestamp >= retention - retention / 10)
@@ -38,12 +43,12 @@ impl SourceLimits {
 }
 
 impl Scanner<'_> {
-    pub(super) fn source_limits(&self, topic: &str) -> SourceLimits {
+    pub(super) fn source_limits(&self, (topic, main_topic): (&str, &str)) -> SourceLimits {
         let topics = &self.classifier.topics;
         let source = topics.get(topic);
-        let target = self.classifier.scope.send.and_then(|send| topics.get(send.target.unwrap_or(topic)));
+        let target = self.classifier.scope.send.and_then(|send| topics.get(&*send.routing.target_of(main_topic)));
         SourceLimits {
-            topic: topic.to_owned(),
+            topics: (topic.to_owned(), main_topic.to_owned()),
             partitions: source.map_or(0, |source| source.log_ranges.len() as u32),
             retention: source.and_then(TopicInfo::retention),
             target: target.and_then(TopicInfo::target_limits),
@@ -96,8 +101,8 @@ impl Scanner<'_> {
         if !resolution.replaced {
             findings.key = record.info.key;
         }
-        // A dead-letter topic says nothing about how the source's producers partition.
-        if is_source_known {
+        // Neither a dead-letter topic nor a replay topic shows how the source's producers partition.
+        if is_source_known && !message.is_from_replay_topic() {
             findings.hashed_key = record.hashes.and_then(|hashes| limits.hashed_key(hashes));
         }
         if let Some(target) = limits.target {
@@ -145,6 +150,6 @@ impl Scanner<'_> {
     fn overhead(&self, source_len: usize, origin_len: usize) -> usize {
         let scope = self.classifier.scope;
         let replay_len = scope.send.map_or(0, |send| send.replay.len());
-        prepare::max_overhead([scope.dead_letter_topic.len(), source_len, origin_len, replay_len])
+        prepare::max_overhead([scope.dead_letter_topic.len(), source_len, origin_len, replay_len, scope.group.len()])
     }
 }

@@ -2,6 +2,7 @@
 //! its message, which may have others.
 
 use super::{Candidate, Scanner};
+use crate::kafka::Coordinates;
 use crate::kafka::Span;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Order;
@@ -52,8 +53,13 @@ impl Scanner<'_> {
         let dead_letter = self.classifier.scope.format.parse(record).ok()?;
         let is_excluded = dead_letter.group == self.classifier.scope.group
             && self.matcher.is_excluded(&dead_letter)
-            && self.matcher.matches_source(dead_letter.source.record());
+            && self.may_match_source(dead_letter.source.record());
         is_excluded.then(|| (dead_letter, self.content(record)))
+    }
+
+    /// The filters may match the origin of a replayed record instead.
+    fn may_match_source(&self, source: &Coordinates) -> bool {
+        self.matcher.matches_source(source) || self.classifier.past.lineage.links_of_any_id(source).next().is_some()
     }
 
     /// Ignores the limit, because every skipped message makes room for another one that has to be checked too.
@@ -68,9 +74,9 @@ impl Scanner<'_> {
     /// Ignores the limit too.
     pub async fn find_republished(mut self, spans: &[Span]) -> Result<Republished, ScanError> {
         let scope = self.classifier.scope;
-        self.classifier
-            .topics
-            .extend(look_up(scope.admin, &scope.target().into_iter().map(str::to_owned).collect()).await?);
+        self.classifier.topics.extend(
+            look_up(scope.admin, &scope.routing().fixed_target().into_iter().map(str::to_owned).collect()).await?,
+        );
         self.matcher = self.matcher.without_limit();
         self.copies = Some(Default::default());
         self.scan(spans.to_vec()).await?;

@@ -132,7 +132,12 @@ impl Fixture {
     /// Runs the passes of a scan with the fetches replaced by the fixture's records.
     fn scan(&self, selection: &Value) -> ScanResult {
         let settings = Settings::plaintext("nowhere:9092");
-        let send = SendOptions { replay: "shop/a", target: None, forwards_error_headers: false };
+        let send = SendOptions {
+            replay: "shop/a",
+            routing: Default::default(),
+            copies_to: None,
+            forwards_error_headers: false,
+        };
         let scope = Scope {
             admin: &Admin::connect(&settings),
             settings: &settings,

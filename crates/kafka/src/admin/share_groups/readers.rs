@@ -15,6 +15,8 @@ pub struct Reader {
     pub kind: GroupKind,
     /// The size of the whole group, or 0 if its members read only other topics.
     pub members: usize,
+    /// Whether the group has members, and they read only other topics.
+    pub has_unsubscribed: bool,
     /// The requested topics that the group reads.
     pub topics: BTreeSet<String>,
 }
@@ -119,8 +121,10 @@ fn select_readers(
         let matching: BTreeSet<String> = read.filter(|topic| topics.contains(*topic)).cloned().collect();
         // During a rebalance, Kafka does not report which topics the members read.
         let live = members.filter(|members| members.topics.is_empty() || !members.topics.is_disjoint(topics));
+        let has_unsubscribed = members.is_some() && live.is_none();
         let members = live.map_or(0, |members| members.count);
-        (!matching.is_empty()).then_some(Reader { group: group.id, kind: group.kind, members, topics: matching })
+        let reader = Reader { group: group.id, kind: group.kind, members, has_unsubscribed, topics: matching };
+        (!reader.topics.is_empty()).then_some(reader)
     };
     listed.into_iter().filter_map(reader).collect()
 }
@@ -168,6 +172,7 @@ mod tests {
             group: group.into(),
             kind,
             members,
+            has_unsubscribed: false,
             topics: set(topics),
         };
         let expected = [

@@ -23,7 +23,12 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
         let row = |queue: &NewQueue| [queue.name.clone(), queue.group.clone(), queue.topic.clone(), settings(queue)];
         page.table(Table::new(columns, plan.queues.iter().map(row), true)).blank_line();
         add_effects(&mut page, plan);
+        add_replay_topic(&mut page, args, plan);
         add_histories(&mut page, plan);
+    }
+    for command in &plan.replay_topic_commands {
+        page.text("To give the existing queue that replay topic:")
+            .verbatim(format!("  {}", cluster.with_connection_flags(command)));
     }
     for warning in &plan.warnings {
         page.colored(Tone::Warning, warning);
@@ -92,6 +97,16 @@ fn add_effects(page: &mut Page, plan: &Plan) {
     }
 }
 
+fn add_replay_topic(page: &mut Page, args: &CreateArgs, plan: &Plan) {
+    let Some((replay_topic, group)) = args.replay_topic.as_ref().zip(args.group.as_ref()) else { return };
+    if plan.queues.iter().any(|queue| queue.group == *group) {
+        page.text(format!(
+            "Replays for {group} go to the replay topic {}, which Redrive creates. Subscribe the group's consumers to it as well as to the source.",
+            replay_topic.name
+        ));
+    }
+}
+
 fn add_histories(page: &mut Page, plan: &Plan) {
     let histories: Vec<_> = plan.queues.iter().filter_map(|queue| queue.history.as_ref()).collect();
     for history in histories.iter().take(MAX_LISTED) {
@@ -102,7 +117,7 @@ fn add_histories(page: &mut Page, plan: &Plan) {
         );
     }
     if !histories.is_empty() {
-        page.text("They count as open, even if somebody has handled them. Close those with dismiss --until TIME, or replay with --skip-republished to leave out what a script has resent.");
+        page.text("They count as open, even if they were handled. Close those with dismiss --until TIME, or replay with --skip-republished to leave out what a script has resent.");
     }
 }
 

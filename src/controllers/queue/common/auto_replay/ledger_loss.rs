@@ -90,8 +90,7 @@ async fn record_if_lost(
     }
     let ledger = Ledger::ensure(&admin, &context.config.ledger()).await?;
     let at = now();
-    let written = admin.append(LedgerEntry::Loss(Loss { ends, at }).append(&ledger, dlq, at)).await;
-    written.map_err(|source| LedgerError::WriteFailed { topic: ledger.topic, source })?;
+    ledger.append(&admin, dlq, &LedgerEntry::Loss(Loss { ends, at }), at).await?;
     tracing::warn!(queue = object.queue_name(), "an earlier ledger was lost, so older messages may have been handled");
     Ok(())
 }

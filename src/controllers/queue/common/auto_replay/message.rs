@@ -38,7 +38,7 @@ pub fn describe(status: &AutoReplayStatus) -> String {
 
 fn blocked(replay: &str, cause: &str) -> String {
     let remedy = if cause == ProblemType::OtherReaders.to_string() {
-        "If the groups that its status names may receive the messages again, add them to spec.autoReplay.allowOtherReaders"
+        "Set spec.replayTopic to reach only this group. If the groups that its status names may receive the messages again, add them to spec.autoReplay.allowOtherReaders"
     } else {
         "Fix what its status reports, or replay or dismiss the affected messages yourself"
     };

@@ -2,10 +2,13 @@
 
 use crate::controllers::context::Context;
 use crate::kafka::TopicId;
+use crate::kafka::admin::Admin;
+use crate::kafka::admin::share_groups::Reader;
 use crate::kafka::admin::{AdminError, TopicLookup, TransactionAccess};
 use crate::kafka::settings::Settings;
 use redrive_core::cache::IdleCache;
 use redrive_core::replayable::{Prerequisites, transactional_id};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::Mutex;
 use tokio::time::{Duration, Instant};
@@ -25,9 +28,26 @@ type Slot<T> = Arc<Mutex<(Option<Instant>, Option<T>)>>;
 pub struct AccessCache {
     connections: IdleCache<Settings, Slot<Arc<Prerequisites>>>,
     queues: IdleCache<(Settings, TopicId), Slot<TransactionAccess>>,
+    readers: IdleCache<(Settings, BTreeSet<String>), Slot<Vec<Reader>>>,
 }
 
 impl AccessCache {
+    /// Finding the readers of a topic takes a request for every group, and a busy queue is reconciled often.
+    pub async fn readers(
+        &self,
+        admin: &Admin,
+        settings: &Settings,
+        topics: BTreeSet<String>,
+    ) -> Result<Vec<Reader>, AdminError> {
+        let slot = self.readers.get_or_insert_with((settings.clone(), topics.clone()), Slot::default);
+        let (checked_at, readers) = &mut *slot.lock().await;
+        if checked_at.is_none_or(|at| at.elapsed() >= SHARED_TTL) {
+            *readers = Some(admin.readers(&topics).await?);
+            *checked_at = Some(Instant::now());
+        }
+        Ok(readers.clone().unwrap_or_default())
+    }
+
     /// Returns `None` until the checks have succeeded once. `topic` is the dead-letter topic.
     pub async fn get(&self, context: &Context, settings: &Settings, topic: &TopicLookup) -> Option<Arc<Prerequisites>> {
         let admin = context.clusters.admin(settings);

@@ -133,8 +133,7 @@ async fn write(
 ) -> Result<TopicId, LedgerError> {
     let ledger = slot.lock().await.ensure(admin, spec).await?;
     let now = owned.at;
-    let written = admin.append(LedgerEntry::Owned(owned).append(&ledger, dlq, now)).await;
-    written.map_err(|source| LedgerError::WriteFailed { topic: ledger.topic, source })?;
+    ledger.append(admin, dlq, &LedgerEntry::Owned(owned), now).await?;
     Ok(ledger.id)
 }
 

@@ -43,9 +43,10 @@ pub fn accepted_ledger(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Op
     if kafka.hidden_ledger.is_some() {
         return before;
     }
-    let accepted = object.annotation(ACCEPT_LEDGER).is_some_and(|id| match current {
-        Some(current) => parse_topic_id(id) == Some(current),
-        None => before.is_some_and(|lost| id == no_ledger_annotation_value(lost)),
+    // Another queue may create the next ledger between the time that the command is printed and the time that it is run.
+    let accepted = object.annotation(ACCEPT_LEDGER).is_some_and(|id| {
+        before.is_some_and(|lost| id == no_ledger_annotation_value(lost))
+            || current.is_some_and(|current| parse_topic_id(id) == Some(current))
     });
     if accepted { current } else { before.or(current) }
 }

@@ -4,8 +4,10 @@ use super::checks::Check;
 use super::identity::{ledger_hidden, ledger_lost};
 use super::{Reason, Warning};
 use crate::api::QueueResource;
+use crate::api::StrimziCluster;
 use crate::api::conditions::ConditionStatus;
 use crate::controllers::queue::common::observe::snapshot::QueueState;
+use crate::controllers::queue::common::replay_topic::Inputs;
 use crate::kafka::admin::TransactionAccess;
 use redrive_core::evidence::{Answer, readers};
 use redrive_core::queue::internal_topics::RequiredTopic;
@@ -23,10 +25,37 @@ pub fn check(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Check {
         let message = format!("replays lack ACLs. Grant the queue's Kafka user {}", acls.join("; "));
         obstacles.push(Warning { reason: Reason::NotAuthorized, message });
     }
-    if let Some(first) = obstacles.first() {
-        let messages: Vec<_> = obstacles.iter().map(|obstacle| obstacle.message.as_str()).collect();
-        return Check::stalled(first.reason, messages.join("\n"));
-    }
+    with_obstacles(&without_obstacles(kafka), obstacles)
+}
+
+/// Adds obstacles after those that the condition already has.
+pub fn with_obstacles(check: &Check, obstacles: Vec<Warning>) -> Check {
+    let known = (check.status == ConditionStatus::False)
+        .then(|| Warning { reason: check.reason, message: check.message.clone() });
+    let all: Vec<_> = known.into_iter().chain(obstacles).collect();
+    let Some(first) = all.first() else { return check.clone() };
+    let messages: Vec<_> = all.iter().map(|obstacle| obstacle.message.as_str()).collect();
+    Check::stalled(first.reason, messages.join("\n"))
+}
+
+/// Returns what the stage for replay topics needs, if the queue has one.
+pub fn replay_topic_inputs(
+    object: &dyn QueueResource,
+    kafka: &QueueState<'_>,
+    may_create: bool,
+    strimzi: Option<&StrimziCluster>,
+) -> Option<Box<Inputs>> {
+    object.replay_topic()?;
+    let sources = kafka.sources.iter().filter(|topic| *topic != kafka.topic_name && is_target(object, kafka, topic));
+    Some(Box::new(Inputs {
+        dead_letter_topic: kafka.topic_name.into(),
+        sources: sources.cloned().collect(),
+        may_create,
+        strimzi: strimzi.cloned(),
+    }))
+}
+
+fn without_obstacles(kafka: &QueueState<'_>) -> Check {
     let Some(prerequisites) = kafka.prerequisites else {
         return unknown(Reason::Progressing, "Kafka has not answered the checks yet. The operator's log has the cause");
     };
@@ -40,7 +69,7 @@ pub fn check(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Check {
             "the ledger and transactions can be used, but no source topic is known yet",
         );
     }
-    Check::passed(Reason::Replayable, "Kafka permits the ledger, transactions and writes to the source topics")
+    Check::passed(Reason::Replayable, "Kafka permits the ledger, transactions and writes to the targets")
 }
 
 fn unknown(reason: Reason, message: &str) -> Check {
@@ -83,7 +112,10 @@ fn missing_acls(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Vec<Strin
     if kafka.topic.found().is_some_and(|topic| !topic.operations.read) {
         acls.push(format!("Read on topic {}", kafka.topic_name));
     }
-    let mut targets = kafka.source_denials.iter().filter(|(topic, _)| is_target(object, kafka, topic));
+    let mut targets = kafka.source_denials.iter().filter_map(|(topic, denied)| {
+        let operations = needed_on_source(object, topic, denied);
+        (is_target(object, kafka, topic) && !operations.is_empty()).then_some((topic, operations))
+    });
     for (topic, operations) in targets.by_ref().take(MAX_TOPICS) {
         acls.push(format!("{} on topic {topic}", operations.join(", ")));
     }
@@ -91,6 +123,15 @@ fn missing_acls(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Vec<Strin
         acls.push("and the like on the other source topics".into());
     }
     acls
+}
+
+/// A queue with a replay topic only reads its sources, and the replay topic has its own check.
+fn needed_on_source(object: &dyn QueueResource, topic: &str, denied: &[&'static str]) -> Vec<&'static str> {
+    match object.replay_topic() {
+        Some(replay_topic) if replay_topic.matches(topic) => Vec::new(),
+        Some(_) => denied.iter().copied().filter(|operation| *operation != "Write").collect(),
+        None => denied.to_vec(),
+    }
 }
 
 /// A group also has offsets on its framework's retry and repartition topics, which replays do not write to.

@@ -8,8 +8,8 @@ use crate::controllers::queue::common::observe::snapshot::QueueState;
 
 pub fn expired(kafka: &QueueState<'_>, backlog: &Backlog) -> Option<Warning> {
     let message = format!(
-        "Kafka deleted dead letters from {} that nobody had replayed or dismissed. Recover their messages from another system \
-         if you can, and raise the topic's retention",
+        "Kafka deleted dead letters from {} that nobody had replayed or dismissed. Their originals may still be in the \
+         source topic, so look up the failures in the consumer's log. Raise the dead-letter topic's retention",
         kafka.topic_name
     );
     backlog.expired.map(|_| Warning { reason: Reason::MessagesExpired, message })

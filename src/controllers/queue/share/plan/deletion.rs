@@ -2,9 +2,9 @@
 
 use super::{Action, Check, Health, Plan, Reason, StatusUpdate, Warning, check_cluster_id, group, topic};
 use crate::api::{DeletionPolicy, FIELD_MANAGER_FLAG, ORPHAN, ShareGroupDLQ, TopicOrigin, conditions};
+use crate::controllers::queue::common::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::share::observe::related_objects::Relation;
 use crate::controllers::queue::share::observe::snapshot::{KafkaObservation, KafkaState, ShareQueueObservation};
-use crate::controllers::queue::share::strimzi::client::KafkaTopicLookup;
 use crate::kafka::admin::{ConfigChange, Topic, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::share_groups::GroupKind;

@@ -2,8 +2,8 @@
 
 use super::{Action, Check, Checks, Reason};
 use crate::controllers::queue::common::plan::checks::reason_for;
+use crate::controllers::queue::common::strimzi::client::KafkaTopicError;
 use crate::controllers::queue::share::apply::error::ApplyError;
-use crate::controllers::queue::share::strimzi::client::KafkaTopicError;
 use crate::kafka::admin::AdminError;
 
 /// Kafka's error code for an illegal topic name, or one that differs from another only in `.` and `_`.

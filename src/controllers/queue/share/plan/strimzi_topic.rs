@@ -16,9 +16,9 @@ use super::topic::{
 };
 use super::{Action, Check, Reason, limits, losses};
 use crate::api::{CreatePolicy, ShareGroupDLQ, StrimziCluster, conditions};
+use crate::controllers::queue::common::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
+use crate::controllers::queue::common::strimzi::kafka_topic::{DesiredKafkaTopic, KafkaTopic, belongs_to, name_for};
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
-use crate::controllers::queue::share::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
-use crate::controllers::queue::share::strimzi::kafka_topic::{DesiredKafkaTopic, KafkaTopic, belongs_to, name_for};
 use crate::kafka::admin::{ConfigChange, ConfigEntry, ConfigSource, Configs, Topic, TopicLookup};
 use crate::kafka::config;
 use kube::ResourceExt;

@@ -5,11 +5,11 @@ use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::text::pluralize;
 use crate::api::{CommitOrder, Problem, ProblemSubtype, ProblemType};
 use crate::api::{Remedy, SpecField};
-use crate::preview::plan::input::target_topic;
 use crate::queue::settlement::is_internal_topic;
 
 pub(super) fn no_coordinates(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    if target_topic(input.request.spec).is_some() {
+    // Such a message returns as a new one, so automatic replay could not count its attempts.
+    if input.request.routing.fixed_target().is_some() && !input.request.is_automatic {
         return Vec::new();
     }
     let sources = input.observed.application.iter().flat_map(|application| &application.sources);

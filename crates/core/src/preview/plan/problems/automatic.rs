@@ -76,7 +76,12 @@ fn of_subtype(subtype: Subtype) -> Handling {
         | Subtype::PredatesQueue
         | Subtype::ReceivedSince
         | Subtype::Tombstones => Handling::Holds,
-        Subtype::KeyOrder | Subtype::NotCommitted | Subtype::RetryTopicsUnknown => Handling::Blocks,
+        Subtype::KeyOrder
+        | Subtype::NotCommitted
+        | Subtype::ReplayTopicInvalid
+        | Subtype::ReplayTopicMissing
+        | Subtype::ReplayTopicUnread
+        | Subtype::RetryTopicsUnknown => Handling::Blocks,
         Subtype::AllowedReaders
         | Subtype::BelowCommitInterval
         | Subtype::EditUnused

@@ -1,15 +1,18 @@
 //! Problems with the group whose progress the replay follows.
 
 use super::messages::{for_target, grant};
+use super::replay_topic;
 use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::text::counted;
 use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType, Strategy, Target, clip};
 use crate::api::{Remedy, SpecField};
 use crate::kafka::TopicPartition;
 use crate::kafka::share_groups::GroupKind;
+use crate::preview::observe::GroupInfo;
 use crate::preview::observe::dead_letter_topic_of;
 use crate::preview::plan::input::target_topic;
 use crate::queue::loss::LossCause;
+use crate::queue::routing::Routing;
 use jiff::SignedDuration;
 use std::collections::BTreeSet;
 
@@ -116,11 +119,16 @@ pub(super) fn group_not_initialized(input: &RuleInput<'_>) -> Vec<Problem> {
         return Vec::new();
     }
     let partitions = clip(&missing.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "), 300);
-    // A running consumer has a position, even though many clients commit nothing before their first record.
-    let is_consuming = info.commits_offsets() && input.targets.iter().all(|target| target.live_consumers > 0);
+    // An assigned consumer has a position, even though many clients commit nothing before their first record. One that is
+    // only subscribed may start behind the replayed messages.
+    let is_consuming = missing.iter().all(|partition| info.assigned.contains(partition));
     let message = if is_consuming {
         format!(
             "group {group} has no committed offset on {partitions}. Its running consumers will receive the messages, but one that restarts during the replay may skip them unless its auto.offset.reset is earliest"
+        )
+    } else if info.commits_offsets() && input.targets.iter().all(|target| target.live_consumers > 0) {
+        format!(
+            "group {group} has no committed offset on {partitions}, and no member is assigned there yet, so it may skip the replayed messages; wait until it has rebalanced, or restart its consumers"
         )
     } else if info.commits_offsets() {
         format!(
@@ -129,7 +137,7 @@ pub(super) fn group_not_initialized(input: &RuleInput<'_>) -> Vec<Problem> {
     } else {
         format!(
             "group {group} has no start offset on {partitions} and would skip the replayed messages; in spec.groupConfig of its ShareGroupDLQ, set share.auto.offset.reset to {}",
-            safe_offset_reset(input, &missing)
+            safe_offset_reset(input, info, &missing)
         )
     };
     vec![Problem {
@@ -147,11 +155,13 @@ pub(super) fn age_when_sent(input: &RuleInput<'_>) -> SignedDuration {
     SignedDuration::from_millis(oldest.map_or(0, |time| (input.request.now.as_millisecond() - time).max(0)))
 }
 
-/// Suggests `earliest` only for empty partitions, because it makes the group consume everything they already hold.
-fn safe_offset_reset(input: &RuleInput<'_>, partitions: &[TopicPartition]) -> String {
+/// Suggests `earliest` only if the partitions without a start offset are empty, because the group would consume all that they hold.
+fn safe_offset_reset(input: &RuleInput<'_>, group: &GroupInfo, targets: &[TopicPartition]) -> String {
+    let unstarted = group.offsets.iter().filter(|(_, offset)| offset.is_none()).map(|(partition, _)| partition);
+    let partitions: BTreeSet<_> = unstarted.chain(targets).collect();
     let log_range =
         |partition: &TopicPartition| input.observed.topics.get(&partition.topic)?.log_ranges.get(&partition.partition);
-    match partitions.iter().filter_map(log_range).map(|log_range| log_range.end - log_range.start).sum::<i64>() {
+    match partitions.into_iter().filter_map(log_range).map(|log_range| log_range.end - log_range.start).sum::<i64>() {
         0 => "earliest".into(),
         older => {
             let minutes = age_when_sent(input).as_mins() + 10;
@@ -164,17 +174,17 @@ fn safe_offset_reset(input: &RuleInput<'_>, partitions: &[TopicPartition]) -> St
 
 /// Returns the partitions that messages can be sent to: their source partitions, or every partition if they may go by key.
 fn target_partitions(input: &RuleInput<'_>) -> BTreeSet<TopicPartition> {
-    let partitions = |topic: &str| {
-        let Some(topic) = input.observed.topics.get(topic).and_then(|info| info.found()) else { return Vec::new() };
-        topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id)).collect()
-    };
+    let routing = input.request.routing;
     let by_key = input.request.spec.target.as_ref().is_some_and(|target| target.partitioning == Partitioning::Key);
-    let sources = input.observed.scan.selected_by_source.keys();
-    match target_topic(input.request.spec) {
-        Some(topic) => partitions(topic).into_iter().collect(),
-        None if by_key => sources.flat_map(|source| partitions(&source.topic)).collect(),
-        None => sources.filter(|source| partitions(&source.topic).contains(source)).cloned().collect(),
+    let by_main_source = input.observed.scan.by_main_source();
+    let mut partitions = BTreeSet::new();
+    for target in input.targets.iter().filter(|target| !replay_topic::is_unusable(input, target)) {
+        let Some(topic) = input.observed.topics.get(&target.topic).and_then(|info| info.found()) else { continue };
+        let all = topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id));
+        let keeps_partitions = routing == Routing::Source && !by_key;
+        partitions.extend(all.filter(|partition| !keeps_partitions || by_main_source.contains_key(partition)));
     }
+    partitions
 }
 
 /// Only a canary needs a settling group. Without one, AllAtOnce finishes after its last send.
@@ -217,5 +227,5 @@ pub(super) fn no_live_consumers(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         );
         for_target(input, ProblemType::NoLiveConsumers, target, message)
     };
-    idle.map(to_problem).collect()
+    idle.filter(|target| !replay_topic::is_unusable(input, target)).map(to_problem).collect()
 }

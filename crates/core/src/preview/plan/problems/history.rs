@@ -1,10 +1,13 @@
-//! Problems with messages that somebody may have handled without Redrive.
+//! Problems with messages that a user or a script may have handled without Redrive.
 
 use super::rule::{MessageProblem, RuleInput, if_any, problem};
-use crate::api::{Problem, ProblemSubtype, ProblemType, QueueKind, Remedy, SpecField, text::pluralize};
-use crate::evidence::need::may_have_been_handled;
+use crate::api::{Problem, ProblemSubtype, ProblemType, QueueKind, Remedy, SpecField, addresses, text::pluralize};
+use crate::preview::left_out::first_ranges;
 use crate::scan::newer_records::MAX_MESSAGES;
 use crate::scan::select::misses::time;
+
+/// Keeps a command within the length of a remedy's.
+const MAX_ADDRESS_BYTES: usize = 500;
 
 pub(super) fn predates_queue(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let scan = &input.observed.scan;
@@ -12,28 +15,23 @@ pub(super) fn predates_queue(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         return Vec::new();
     };
     let history = &adoption.history;
-    if !adoption.has_resent && !may_have_been_handled(history, adoption.declared_at) {
+    if !adoption.is_suspect() {
         return Vec::new();
     }
     let failed = if input.observed.has_original_timestamps { "<was|were> produced" } else { "failed" };
     let Some(found) = MessageProblem::new(ProblemType::AlreadyReplayed, &scan.before_queue, |count| {
         format!(
-            "{count} message<|s> {failed} before the queue was declared, <|the oldest >at {:.0}{}. Somebody may have handled <it|them> already",
+            "{count} message<|s> {failed} before the queue was declared, <|the oldest >at {:.0}{}. <It|They> may have been handled already",
             history.oldest_time.0,
             history.read_by()
         )
     }) else {
         return Vec::new();
     };
-    let queue = &input.request.spec.dlq_ref;
-    let kind = if queue.kind == QueueKind::ConsumerGroupDLQ { "cgdlq" } else { "sgdlq" };
     let skip = Remedy::set("leave out what was copied back to the source", [SpecField::SkipRepublished.to(true)]);
-    let dismiss = Remedy::manual(format!(
-        "if nothing that old is still needed: kubectl redrive dismiss {kind}/{} --until {} -n {}",
-        queue.name,
-        time(adoption.declared_at),
-        adoption.namespace
-    ));
+    let until = format!("--until {}", time(adoption.declared_at));
+    let dismiss =
+        Remedy::run("close <it|them all>, if nothing that old is still needed", dismiss_command(input, &until));
     vec![found.with_subtype(ProblemSubtype::PredatesQueue).with_remedy(skip).with_remedy(dismiss)]
 }
 
@@ -53,7 +51,20 @@ pub(super) fn republished(input: &RuleInput<'_>) -> Vec<Problem> {
         let message = format!(
             "{count} <message has|messages have> a later copy in the source topic. <It is|They are> left out, and stay<s|> open until you dismiss <it|them>"
         );
-        problem(ProblemType::AlreadyReplayed, count, pluralize(count, &message))
-            .with_subtype(ProblemSubtype::Republished)
+        let found = problem(ProblemType::AlreadyReplayed, count, pluralize(count, &message))
+            .with_subtype(ProblemSubtype::Republished);
+        match first_ranges(&republished.dead_letters) {
+            (ranges, true) if addresses(&ranges).len() <= MAX_ADDRESS_BYTES => {
+                let command = dismiss_command(input, &format!("--message {}", addresses(&ranges)));
+                found.with_remedy(Remedy::run("close <it|them> once you have checked the application", command))
+            }
+            _ => found,
+        }
     })
+}
+
+fn dismiss_command(input: &RuleInput<'_>, filter: &str) -> String {
+    let queue = &input.request.spec.dlq_ref;
+    let kind = if queue.kind == QueueKind::ConsumerGroupDLQ { "cgdlq" } else { "sgdlq" };
+    format!("kubectl redrive dismiss {kind}/{} {filter} -n {}", queue.name, input.request.namespace)
 }

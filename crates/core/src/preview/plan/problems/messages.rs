@@ -1,5 +1,6 @@
 //! Problems with specific messages. Each lists the affected dead letters so that a replay can skip them.
 
+use super::replay_topic;
 use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::text::{counted, pluralize};
 use crate::api::{PreviewTarget, ProblemType};
@@ -8,6 +9,7 @@ use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
 use crate::preview::plan::input::target_topic;
 use crate::queue::format::broker::MAX_CONTEXT_BYTES;
+use crate::queue::routing::Routing;
 use crate::scan::result::SuspectedReplacements;
 use crate::scan::select::misses::time;
 use crate::scan::topics::TopicInfo;
@@ -15,7 +17,10 @@ use std::collections::BTreeSet;
 
 pub(super) fn target_missing(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let mut problems = Vec::new();
-    for target in input.targets.iter().filter(|target| !target.exists && !is_describe_denied(input, &target.topic)) {
+    for target in input.targets {
+        if target.exists || is_describe_denied(input, &target.topic) || replay_topic::is_unusable(input, target) {
+            continue;
+        }
         let cause = format!("target topic {} does not exist ({})", target.topic, counted(target.messages, "message"));
         problems.push(
             for_target(input, ProblemType::TargetMissing, target, cause)
@@ -76,7 +81,7 @@ fn missing_target_acls(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<
         None => info.is_describe_denied().then_some(("describe", "Describe, DescribeConfigs and Write")),
         Some(_) if !target.authorized => Some(("write to", "Write")),
         // A missing Read ACL on a source topic is reported separately.
-        Some(_) if target_topic(input.request.spec).is_some() && !info.is_readable() => {
+        Some(_) if input.request.routing != Routing::Source && !info.is_readable() => {
             Some(("check, after an interruption, what was sent to", "Read"))
         }
         // Without the configs, it is unknown whether the topic would accept the messages.
@@ -84,7 +89,7 @@ fn missing_target_acls(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<
     }
 }
 
-fn is_describe_denied(input: &RuleInput<'_>, topic: &str) -> bool {
+pub(super) fn is_describe_denied(input: &RuleInput<'_>, topic: &str) -> bool {
     input.observed.topics.get(topic).is_some_and(TopicInfo::is_describe_denied)
 }
 
@@ -182,8 +187,7 @@ pub(super) fn unknown_source(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let observed = input.observed;
     // A missing source topic is already reported as a missing target.
     let is_reported_missing = |topic: &str| {
-        target_topic(input.request.spec).is_none()
-            && observed.topics.get(topic).is_none_or(|info| info.found().is_none())
+        input.request.routing == Routing::Source && observed.topics.get(topic).is_none_or(|info| info.found().is_none())
     };
     let are_sources_declared =
         observed.application.as_ref().is_some_and(|application| application.are_sources_declared);
@@ -195,15 +199,13 @@ pub(super) fn unknown_source(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         let is_confirmed = !are_sources_declared && is_confirmed_by_user(input, &source.topic);
         !is_read(source) && !is_reported_missing(&source.topic) && !is_confirmed
     };
-    let dead_letters = dead_letters_from(input, is_unknown);
-    let partitions: Vec<String> = observed
-        .scan
-        .selected_by_source
-        .keys()
-        .filter(|source| is_unknown(source))
-        .take(10)
-        .map(ToString::to_string)
-        .collect();
+    let by_main_source = observed.scan.by_main_source();
+    let mut dead_letters = PartitionSets::new();
+    let mut partitions = Vec::new();
+    for (source, offsets) in by_main_source.iter().filter(|(source, _)| is_unknown(source)) {
+        dead_letters.add(offsets);
+        partitions.extend((partitions.len() < 10).then(|| source.to_string()));
+    }
     let partitions = partitions.join(", ");
     let found = MessageProblem::new(ProblemType::UnknownSource, &dead_letters, |count| {
         if are_sources_declared {
@@ -249,10 +251,7 @@ pub(super) fn for_target(
     target: &PreviewTarget,
     message: String,
 ) -> MessageProblem {
-    let dead_letters = match target_topic(input.request.spec) {
-        Some(_) => input.observed.scan.selected.clone(),
-        None => dead_letters_from(input, |source| source.topic == target.topic),
-    };
+    let dead_letters = input.observed.scan.by_target(input.request.routing).remove(&target.topic).unwrap_or_default();
     MessageProblem { problem: problem(type_, dead_letters.count(), message), dead_letters }
 }
 

@@ -5,7 +5,8 @@ use crate::api::text::pluralize;
 use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType};
 use crate::api::{Remedy, SpecField};
 use crate::kafka::partitioner::KeyHash;
-use crate::preview::plan::input::{key_hash, target_topic};
+use crate::preview::plan::input::key_hash;
+use crate::queue::routing::Routing;
 
 const CLIENT_HASHES: [(KeyHash, &str); 3] =
     [(KeyHash::Murmur2, "Java and KafkaJS do"), (KeyHash::Crc32, "librdkafka does"), (KeyHash::Fnv1a, "Sarama does")];
@@ -84,9 +85,9 @@ impl<'a> Placement<'a> {
             hash_mismatches[layout.hash as usize] -= layout.moved;
         }
         let mut flows = Vec::new();
-        for (source, dead_letters) in &scan.selected_by_source {
-            let target = target_topic(spec).unwrap_or(&source.topic);
-            let Some(target_partitions) = partitions(target) else { continue };
+        for (source, dead_letters) in scan.by_main_source().iter() {
+            let target = input.observed.topics.get(&*input.request.routing.target_of(&source.topic));
+            let Some(target) = target.and_then(|info| info.found()) else { continue };
             let earlier_count = earlier_layouts.get(source.topic.as_str()).map(|layout| layout.partitions as usize);
             let earlier_count = earlier_count.filter(|count| (source.partition as usize) < *count);
             let flow = Flow {
@@ -94,11 +95,11 @@ impl<'a> Placement<'a> {
                 has_keys: scan.keys.messages.may_have_any(source),
                 source_partition: source.partition as usize,
                 source_partitions: earlier_count.or(partitions(&source.topic)),
-                target,
-                target_partitions,
+                target: &target.name,
+                target_partitions: target.partitions.len(),
             };
             // A dead letter that names a partition that its own topic lacks is reported as unsendable instead.
-            if target_topic(spec).is_some() || flow.target_has_partition() {
+            if input.request.routing != Routing::Source || flow.target_has_partition() {
                 flows.push(flow);
             }
         }

@@ -1,5 +1,6 @@
 //! Finds other groups that would also receive the replayed messages.
 
+use super::replay_topic;
 use super::rule::{RuleInput, problem};
 use crate::api::text::counted;
 use crate::api::{Problem, ProblemType, TargetGroup};
@@ -81,7 +82,8 @@ fn not_allowed(input: &RuleInput<'_>) -> Option<Problem> {
         "other groups would also receive the messages: {}. They would process them again even if they had not failed there. Consumers without a group cannot be detected",
         list(input, &groups_by_entry)
     );
-    Some(problem(ProblemType::OtherReaders, messages, cause).with_remedy(allow))
+    let remedies = replay_topic::recommendation(input).into_iter().chain([allow]);
+    Some(remedies.fold(problem(ProblemType::OtherReaders, messages, cause), Problem::with_remedy))
 }
 
 fn is_intended(input: &RuleInput<'_>, group: &str) -> bool {

@@ -47,6 +47,14 @@ pub(super) fn received_since(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 }
 
 pub(super) fn ledger_was_lost(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    if input.observed.is_ledger_lost {
+        let found = MessageProblem::new(ProblemType::AlreadyReplayed, &input.observed.scan.selected, |count| {
+            format!(
+                "the ledger is gone, so {count} message<|s> may have been replayed or dismissed already. No replay starts until you accept the loss, as the queue's Degraded condition describes"
+            )
+        });
+        return Vec::from_iter(found.map(|found| found.with_subtype(ProblemSubtype::LedgerWasLost)));
+    }
     let Some(loss) = &input.observed.history.loss else { return Vec::new() };
     let mut older = PartitionSets::new();
     for (partition, offsets) in &input.observed.scan.selected {
@@ -257,7 +265,9 @@ pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<MessageProblem
         }
         let mut topics = superseded.examples.iter().filter_map(|example| input.observed.topics.get(&example.topic));
         let cause = if topics.all(TopicInfo::is_compacted) {
-            format!("{found}. The source topic is compacted, so a replayed record would overwrite the newer value")
+            format!(
+                "{found}. The source topic is compacted, so a replayed record would overwrite the newer value, or bring back a deleted key"
+            )
         } else {
             format!("{found}. A tombstone has deleted the key since, so a replayed record would bring it back")
         };

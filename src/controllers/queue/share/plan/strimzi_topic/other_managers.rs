@@ -1,9 +1,9 @@
 //! Explains why Redrive leaves a topic alone that a KafkaTopic manages or may manage, and what the user can do instead.
 
+use crate::controllers::queue::common::strimzi::kafka_topic::{DesiredKafkaTopic, KafkaTopic};
 use crate::controllers::queue::share::observe::snapshot::KafkaState;
 use crate::controllers::queue::share::plan::topic::{deviation, enables_dlq};
 use crate::controllers::queue::share::plan::{Action, Check, Reason, format_changes};
-use crate::controllers::queue::share::strimzi::kafka_topic::{DesiredKafkaTopic, KafkaTopic};
 
 /// Drops direct changes to a topic that the Topic Operator manages, because it would revert them.
 pub fn unless_managed(kafka: &KafkaState, (check, actions): (Check, Vec<Action>)) -> (Check, Vec<Action>) {

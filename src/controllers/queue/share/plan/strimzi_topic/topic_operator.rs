@@ -2,8 +2,8 @@
 
 use crate::api::conditions::{self, ConditionStatus};
 use crate::api::{DlqReason as Reason, ShareGroupDLQ};
+use crate::controllers::queue::common::strimzi::kafka_topic::{KafkaTopic, OperatorStatus};
 use crate::controllers::queue::share::plan::Check;
-use crate::controllers::queue::share::strimzi::kafka_topic::{KafkaTopic, OperatorStatus};
 
 /// How long the Topic Operator may take to report on a change. It watches KafkaTopics and usually responds within a second,
 /// but a restart or failover takes about 30 seconds.

@@ -1,0 +1,75 @@
+//! Problems with the queue's replay topic. A message that is sent there before the group reads it may never be processed.
+
+use super::messages::{for_target, is_describe_denied};
+use super::rule::{MessageProblem, RuleInput};
+use crate::api::{PreviewTarget, ProblemSubtype, ProblemType, Remedy, ReplayTopic, SpecField};
+use crate::kafka::admin::share_groups::GroupKind;
+use crate::queue::routing::ReservedTopics;
+use crate::scan::topics::TopicInfo;
+
+pub(super) fn unusable(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    let mut problems = Vec::new();
+    for target in input.targets {
+        if let Some((type_, subtype, cause)) = obstacle(input, target) {
+            let bypass = Remedy::set("use the source topic instead", [SpecField::ToSource.to(true)]);
+            problems.push(for_target(input, type_, target, cause).with_subtype(subtype).with_remedy(bypass));
+        }
+    }
+    problems
+}
+
+/// Whether [`unusable`] reports the target, so that the general rules need not.
+pub(super) fn is_unusable(input: &RuleInput<'_>, target: &PreviewTarget) -> bool {
+    obstacle(input, target).is_some()
+}
+
+fn obstacle(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<(ProblemType, ProblemSubtype, String)> {
+    let replay_topic = input.request.routing.replay_topic()?;
+    let (name, group) = (&target.topic, input.settling_group?);
+    let reserved = ReservedTopics {
+        dead_letter_topic: &input.observed.dead_letter_topic.name,
+        ledger: input.request.ledger_topic,
+    };
+    if let Some(cause) = reserved.refusal(name, input.observed.topics.get(name).is_some_and(TopicInfo::is_dlq_enabled))
+    {
+        return Some((ProblemType::TargetMissing, ProblemSubtype::ReplayTopicInvalid, cause));
+    }
+    if is_describe_denied(input, name) {
+        return None;
+    }
+    if !target.exists {
+        let remedy = if replay_topic.create {
+            "The queue's Replayable condition says why Redrive has not created it"
+        } else {
+            "Check spec.replayTopic.name of the queue. Then create the topic, or set spec.replayTopic.create"
+        };
+        let cause = format!("the replay topic {name} does not exist. {remedy}");
+        return Some((ProblemType::TargetMissing, ProblemSubtype::ReplayTopicMissing, cause));
+    }
+    // Offsets alone may be left from a version of the application that read the topic. Only a streams group has no other evidence.
+    let is_read = match input.observed.groups.get(group).and_then(|info| info.kind) {
+        Some(GroupKind::Streams) => target.groups.iter().any(|reader| reader.group_id == group),
+        _ => target.live_consumers > 0,
+    };
+    let cause = format!(
+        "no member of group {group} reads the replay topic {name}. Subscribe its consumers to it as well as to the source, and start them"
+    );
+    (!is_read).then_some((ProblemType::GroupNotInitialised, ProblemSubtype::ReplayTopicUnread, cause))
+}
+
+/// Returns the remedy for other readers of the source topics, unless the queue has a replay topic or the user chose the target.
+pub(super) fn recommendation(input: &RuleInput<'_>) -> Option<Remedy> {
+    let request = input.request;
+    let is_chosen = request.spec.target.as_ref().is_some_and(|target| target.topic.is_some() || target.to_source);
+    if is_chosen || request.routing.replay_topic().is_some() {
+        return None;
+    }
+    let replay_topic = ReplayTopic::suggested_for(request.group);
+    let topics = match input.targets {
+        [target] => replay_topic.for_source(&target.topic),
+        _ => replay_topic.name.clone(),
+    };
+    let description =
+        format!("reach only this group, declare a replay topic and then subscribe the group to {topics} too");
+    Some(Remedy::run(description, replay_topic.patch_command(request.namespace, &request.spec.dlq_ref)))
+}

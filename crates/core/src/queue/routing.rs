@@ -1,0 +1,82 @@
+//! Decides which topic a message is sent to. Pure.
+//!
+//! A message's *main source* is the record that failed or, if that is in a replay topic, its origin. Targets, schemas, filters
+//! and key checks all go by the main source, so a message that returns from a replay topic is treated like any other.
+
+use crate::api::text::is_topic_name;
+use crate::api::{DLQReplaySpec, ReplayTopic};
+use std::borrow::Cow;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Routing<'a> {
+    #[default]
+    Source,
+    /// The user named the topic.
+    Topic(&'a str),
+    ReplayTopic(&'a ReplayTopic),
+}
+
+impl<'a> Routing<'a> {
+    pub fn new(spec: &'a DLQReplaySpec, replay_topic: Option<&'a ReplayTopic>) -> Self {
+        match (&spec.target, replay_topic) {
+            (Some(target), _) if target.topic.is_some() || target.to_source => {
+                target.topic.as_deref().map_or(Self::Source, Self::Topic)
+            }
+            (_, Some(replay_topic)) => Self::ReplayTopic(replay_topic),
+            (_, None) => Self::Source,
+        }
+    }
+
+    /// Returns the target of the messages whose main source is in `topic`.
+    pub fn target_of<'t>(self, topic: &'t str) -> Cow<'t, str>
+    where
+        'a: 't,
+    {
+        match self {
+            Self::Source => topic.into(),
+            Self::Topic(target) => target.into(),
+            Self::ReplayTopic(replay_topic) => replay_topic.for_source(topic).into(),
+        }
+    }
+
+    /// Returns the target if all messages have the same one, even those without a known source.
+    pub fn fixed_target(self) -> Option<&'a str> {
+        match self {
+            Self::Source => None,
+            Self::Topic(target) => Some(target),
+            Self::ReplayTopic(replay_topic) => replay_topic.fixed_name(),
+        }
+    }
+
+    pub fn replay_topic(self) -> Option<&'a ReplayTopic> {
+        match self {
+            Self::ReplayTopic(replay_topic) => Some(replay_topic),
+            Self::Source | Self::Topic(_) => None,
+        }
+    }
+}
+
+/// The topics that can never be a queue's replay topic.
+#[derive(Clone, Copy)]
+pub struct ReservedTopics<'a> {
+    pub dead_letter_topic: &'a str,
+    pub ledger: &'a str,
+}
+
+impl ReservedTopics<'_> {
+    /// Explains why `name` cannot be used, with the remedy. `accepts_dead_letters` says that brokers may write some to it.
+    pub fn refusal(self, name: &str, accepts_dead_letters: bool) -> Option<String> {
+        let cause = if !is_topic_name(name) {
+            "is longer than Kafka allows"
+        } else if name.starts_with("__") {
+            "has a name that Kafka reserves"
+        } else if name == self.ledger {
+            "is Redrive's ledger"
+        } else if name == self.dead_letter_topic || accepts_dead_letters {
+            "is a dead-letter topic"
+        } else {
+            return None;
+        };
+        Some(format!("the replay topic {name} {cause}. Change spec.replayTopic.name of the queue"))
+    }
+}

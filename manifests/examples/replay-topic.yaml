@@ -1,0 +1,17 @@
+# Replays reach only the group ledger, whose consumers subscribe to orders.ledger.replay as well as to orders. Applying this
+# needs the verb publish on the targettopics named "{topic}.ledger.replay".
+apiVersion: redrive.dev/v1alpha1
+kind: ShareGroupDLQ
+metadata:
+  name: ledger
+  namespace: shop
+spec:
+  kafka:
+    bootstrapServers: kafka.shop.svc:9092
+  groupId: ledger
+  topic:
+    create: Always
+  replayTopic:
+    name: "{topic}.ledger.replay"
+    create: true
+  autoReplay: {}

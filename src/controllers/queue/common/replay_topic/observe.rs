@@ -1,0 +1,83 @@
+//! Reads the state of a queue's replay topics.
+
+use super::plan::Creation;
+use crate::controllers::queue::common::observe::access::AccessCache;
+use crate::kafka::admin::share_groups::Reader;
+use crate::kafka::admin::{Admin, AdminError, BrokerError, ConfigNames, TopicLookup};
+use crate::kafka::config;
+use crate::kafka::settings::Settings;
+use futures::future::try_join_all;
+use redrive_core::replayable::denied_operations;
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Clone, Debug)]
+pub struct ReplayTopicState {
+    pub name: String,
+    pub lookup: TopicLookup,
+    pub accepts_dead_letters: bool,
+    /// The operations that a replay needs and that ACLs deny.
+    pub denied: Vec<&'static str>,
+    pub readers: Vec<Reader>,
+    /// Its sources, if the topic is missing.
+    pub sources: Vec<SourceLayout>,
+    /// The result of this reconcile's attempt to create it.
+    pub creation: Option<Creation>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct SourceLayout {
+    pub partitions: usize,
+    pub replicas: usize,
+    pub max_message_bytes: Option<i64>,
+}
+
+/// `sources` holds the source topics of each replay topic.
+pub async fn observe(
+    admin: &Admin,
+    (cache, settings): (&AccessCache, &Settings),
+    sources: BTreeMap<String, BTreeSet<String>>,
+) -> Result<Vec<ReplayTopicState>, AdminError> {
+    let mut topics = try_join_all(sources.iter().map(|(name, sources)| describe(admin, name, sources))).await?;
+    let existing = topics.iter().filter(|topic| topic.lookup.found().is_some());
+    let existing: BTreeSet<_> = existing.map(|topic| topic.name.clone()).collect();
+    if !existing.is_empty() {
+        let readers = cache.readers(admin, settings, existing).await?;
+        for topic in &mut topics {
+            topic.readers = readers.iter().filter(|reader| reader.topics.contains(&topic.name)).cloned().collect();
+        }
+    }
+    Ok(topics)
+}
+
+async fn describe(admin: &Admin, name: &str, sources: &BTreeSet<String>) -> Result<ReplayTopicState, AdminError> {
+    let lookup = admin.topic(name).await?;
+    let mut state = ReplayTopicState {
+        name: name.into(),
+        accepts_dead_letters: false,
+        denied: denied_operations(&lookup, false),
+        lookup,
+        readers: Vec::new(),
+        sources: Vec::new(),
+        creation: None,
+    };
+    if state.lookup.found().is_some() {
+        let configs = admin.topic_config(name, ConfigNames::only([config::DLQ_ENABLED])).await?;
+        state.denied = denied_operations(&state.lookup, configs.as_ref().is_err_and(BrokerError::is_not_authorized));
+        state.accepts_dead_letters = configs.is_ok_and(|configs| configs.is_true(config::DLQ_ENABLED));
+    } else if state.lookup == TopicLookup::Missing {
+        let layouts = try_join_all(sources.iter().map(|source| layout(admin, source))).await?;
+        state.sources = layouts.into_iter().flatten().collect();
+    }
+    Ok(state)
+}
+
+async fn layout(admin: &Admin, source: &str) -> Result<Option<SourceLayout>, AdminError> {
+    let (lookup, configs) =
+        tokio::try_join!(admin.topic(source), admin.topic_config(source, ConfigNames::only([config::MAX_MESSAGE])))?;
+    Ok(lookup.found().map(|topic| SourceLayout {
+        partitions: topic.partitions.len(),
+        // A partition has extra replicas while it is being reassigned.
+        replicas: topic.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(1),
+        max_message_bytes: configs.ok().and_then(|configs| configs.number(config::MAX_MESSAGE)),
+    }))
+}
