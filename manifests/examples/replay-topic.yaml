@@ -14,4 +14,7 @@ spec:
   replayTopic:
     name: "{topic}.ledger.replay"
     create: true
+  groupConfig:
+    # With the default, latest, the group could skip the first replay.
+    share.auto.offset.reset: by_duration:PT10M
   autoReplay: {}

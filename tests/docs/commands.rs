@@ -29,6 +29,7 @@ const RUN_ELSEWHERE: &[(&str, &str)] = &[
     ("docs/how-to/backup.md: ", "queue::backup"),
     ("docs/how-to/adopt.md: ", "plugin::manual"),
     ("kubectl redrive dismiss .kind.", "frameworks::history"),
+    ("text: kubectl -n shop patch sgdlq .queue. ", "plugin::replay_topic"),
     ("docs/how-to/edit.md: ", "plugin::editing"),
     ("kubectl redrive dashboard$", "dashboard"),
     ("kubectl .*ACCEPT_CLUSTER", "queue::states"),

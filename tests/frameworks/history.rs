@@ -1,7 +1,8 @@
 //! Topics and groups that others have acted on: scripts, restarts, expired offsets and recreated objects.
 
 use super::handmade::{
-    RECOVERER, commit, fail_records, replayed, spring_dead_letter, start_consumer, until_left, write_dead_letters,
+    RECOVERER, commit, fail_records, replayed, spring_dead_letter, start_consumer, until_joined, until_left,
+    write_dead_letters,
 };
 use super::{assert_blockers, problem, run_query};
 use crate::plugin::user::{User, assert_contains, suggested_command};
@@ -137,7 +138,7 @@ async fn rewind_stops_a_running_replay() {
     scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 1})).await;
     scenario.base.until_sent("slow", 1).await;
     scenario.base.patch_replay("slow", json!({"suspend": true})).await;
-    scenario.base.until_replay("slow", "the pause", |status| reason(status) == "Paused").await;
+    scenario.base.until_replay("slow", "the pause", |status| reason(status) == "Suspended").await;
     scenario.until_committed().await;
     let before = sent(&scenario).await;
 
@@ -158,13 +159,14 @@ async fn group_that_never_commits_past_a_failure_has_an_override() {
     let scenario = GroupScenario::start(name).await;
     fail_records(&scenario, RECOVERER, 1).await;
     commit(&scenario, name, name, 0).await;
+    let stuck = json!({"name": name, "group": name, "topics": [name], "protocol": "classic", "stuck": true});
+    scenario.base.clients.request("startConsumer", stuck).await;
+    until_joined(&scenario, name).await;
     scenario.apply_queue(json!({})).await;
     scenario.until_open(1).await;
     let preview = scenario.preview("blocked", json!({})).await;
     assert!(problem(&preview, "NotCommitted").message.contains("spec.allowUncommitted: true"));
     let allowed = json!({"action": "Replay", "allowUncommitted": true, "canary": {"stepTimeoutSeconds": 2}});
-    let stuck = json!({"name": name, "group": name, "topics": [name], "protocol": "classic", "stuck": true});
-    scenario.base.clients.request("startConsumer", stuck).await;
     scenario.create_replay("allowed", allowed).await;
     scenario.base.until_finished("allowed").await;
     assert_eq!(sent(&scenario).await, ["v0"]);

@@ -204,8 +204,9 @@ async fn hung_consumer_gets_one_message() {
     let scenario = failed_updates("kr-auto-hung", &["0", "1", "2", "3"]).await;
     scenario.start_consumer(json!({"default": "HOLD"})).await;
     replay_rejected(&scenario, 2).await;
-    let status = until_status(&scenario, "the wait", |status| status.overdue_time.is_some()).await;
-    assert_eq!(status.state, State::WaitingForConsumer);
+    let is_waiting =
+        |status: &AutoReplayStatus| status.state == State::WaitingForConsumer && status.overdue_time.is_some();
+    assert_eq!(until_status(&scenario, "the wait", is_waiting).await.waiting, 3);
     assert_eq!(scenario.clients.read(&scenario.name, "read_committed").await.len(), 4 + 1);
     scenario.clients.change_rules(&scenario.name, accept()).await;
     until_recovered(&scenario).await;

@@ -140,7 +140,7 @@ async fn returned_message_keeps_its_origin_and_schema() {
     let sent = scenario.clients.read(&shop.replay_topic, "read_committed").await;
     assert!(sent.iter().all(|record| record.partition == 1));
     assert_eq!(sent[1].header("redrive.origin"), sent[0].header("redrive.origin"));
-    user.run(&format!("replay {name} --to-source --yes"), 5).await;
+    user.expect_output(&format!("replay {name} --to-source --yes"), 0, &["nothing to do"]).await;
 }
 
 #[tokio::test]
@@ -191,10 +191,16 @@ async fn group_that_starts_at_the_latest_offset_misses_nothing() {
     let shop = Shop::of(Scenario::with_dead_letters(name, 4).await).await;
     shop.queue.patch(json!({"groupConfig": {"share.auto.offset.reset": "latest"}})).await;
     shop.add_replay_topic().await;
-    shop.subscribe(accept()).await;
-    let name = &shop.queue.scenario.name;
-    let attempt = format!("kubectl redrive replay {name} --yes || test $? = {BLOCKED}");
-    until("a start offset", || shop.user.shell(&attempt, 0), |output| output.contains("Done: 4 messages")).await;
+    let consumer = json!({"name": name, "group": name, "topics": [name, shop.replay_topic], "rules": accept()});
+    shop.queue.scenario.clients.request("startShareConsumer", consumer).await;
+    let condition = || shop.queue.until_condition("Replayable", "would skip what is replayed");
+    let condition = until("the subscription", condition, |text| !text.contains("does not read")).await;
+    let command = &condition[condition.find("kubectl").expect("a command")..];
+    assert_contains(&shop.blocked("").await, &["would skip the replayed messages", command]);
+    assert!(shop.user.run(&format!("show {name}"), 0).await.contains(command), "the command is not wrapped");
+    shop.user.shell(command, 0).await;
+    shop.queue.until_condition("Replayable", "True Replayable").await;
+    shop.user.run(&format!("replay {name} --yes"), 0).await;
     shop.until_accepted_once(name, 4).await;
 }
 

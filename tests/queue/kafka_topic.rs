@@ -396,7 +396,7 @@ async fn replay_topic_is_created_through_kafka_topic_and_outlives_the_queue() {
     let (_operator, _topic_operator) = (strimzi.world.operator("one").await, strimzi.topic_operator());
     let clients = strimzi.kafka.clients();
     clients.create_topic(name, 3, json!({"max.message.bytes": "2000000", "cleanup.policy": "compact"})).await;
-    clients.request("alterShareOffsets", json!({"group": name, "topic": name, "partition": 0, "offset": 0})).await;
+    clients.start_share_consumer(name, name, name, crate::support::accept()).await;
     strimzi.apply(name, json!({}), json!({"replayTopic": {"name": "{topic}.replay", "create": true}})).await;
     let topic = format!("{name}.replay");
     until("the topic", || strimzi.partitions(&topic), |partitions| *partitions == Some(3)).await;

@@ -39,9 +39,9 @@ pub(super) const USERS: [(&str, &str); 6] = [
 pub(super) async fn check(fixture: &Fixture) {
     check_replays_and_queries(fixture).await;
     check_creating_a_queue(fixture).await;
+    check_naming_a_replay_topic(fixture).await;
     check_changing_a_queue(fixture).await;
     check_changing_trusted_fields(fixture).await;
-    check_naming_a_replay_topic(fixture).await;
     check_status(fixture).await;
 }
 

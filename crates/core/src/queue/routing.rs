@@ -4,7 +4,9 @@
 //! and key checks all go by the main source, so a message that returns from a replay topic is treated like any other.
 
 use crate::api::text::is_topic_name;
-use crate::api::{DLQReplaySpec, ReplayTopic};
+use crate::api::{DLQReplaySpec, FIELD_MANAGER_FLAG, Remedy, ReplayTopic};
+use crate::kafka::config;
+use serde_json::json;
 use std::borrow::Cow;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -54,6 +56,18 @@ impl<'a> Routing<'a> {
             Self::Source | Self::Topic(_) => None,
         }
     }
+}
+
+/// Says how to keep a share group from skipping what is sent to its replay topic.
+///
+/// Kafka stores no start offset for a partition until the group has acknowledged a record there, and can set one only while the
+/// group is empty. Until then `latest` may apply again at any time. Unlike `earliest`, this value is safe for any other new topic.
+pub fn offset_reset_remedy(namespace: &str, queue: &str) -> Remedy {
+    let patch = json!({"spec": {"groupConfig": {config::OFFSET_RESET: "by_duration:PT10M"}}});
+    Remedy::run(
+        "start the group's new partitions ten minutes back",
+        format!("kubectl -n {namespace} patch sgdlq {queue} {FIELD_MANAGER_FLAG} --type=merge -p '{patch}'"),
+    )
 }
 
 /// The topics that can never be a queue's replay topic.

@@ -24,6 +24,8 @@ pub struct Inputs {
     /// The topics whose failed messages can be replayed.
     pub sources: BTreeSet<String>,
     pub may_create: bool,
+    /// Whether a share group starts a new partition at its end.
+    pub starts_at_latest: bool,
     /// Set if topics are created through this cluster's Topic Operator.
     pub strimzi: Option<StrimziCluster>,
 }
@@ -69,6 +71,9 @@ async fn observe_and_create(
     let admin = context.clusters.admin(&settings);
     let mut topics = observe::observe(&admin, (cache, &settings), plan::sources_by_topic(object, inputs)).await?;
     for topic in &mut topics {
+        if inputs.starts_at_latest {
+            topic.may_be_skipped = observe::lacks_start_offset(&admin, object.group_id(), &topic.lookup).await?;
+        }
         let Some(new) = plan::new_topic(object, topic, reserved) else { continue };
         if inputs.may_create && context.leadership.is_held() {
             topic.creation = Some(match &inputs.strimzi {

@@ -268,7 +268,8 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kaf
         backlog,
         count,
         auto_replay: StatusUpdate::Keep,
-        replay_topic_inputs: replayable::replay_topic_inputs(object, &kafka.state(), hold.is_none(), strimzi),
+        replay_topic_inputs: replayable::replay_topic_inputs(object, &kafka.state(), hold.is_none(), strimzi)
+            .map(|inputs| Box::new(replay_topic::Inputs { starts_at_latest: starts_at_latest(kafka), ..*inputs })),
         replay_topics: None,
         sources,
         group_configs,
@@ -277,6 +278,13 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &ShareQueueObservation, kaf
         has_ledger,
         requeue,
     }
+}
+
+fn starts_at_latest(kafka: &KafkaState) -> bool {
+    let configs = kafka.group_configs.as_ref();
+    configs.is_ok_and(|configs| {
+        configs.value(crate::kafka::config::OFFSET_RESET).is_none_or(|reset| reset.trim() == "latest")
+    })
 }
 
 fn check_topic_and_group(

@@ -51,6 +51,7 @@ pub fn replay_topic_inputs(
         dead_letter_topic: kafka.topic_name.into(),
         sources: sources.cloned().collect(),
         may_create,
+        starts_at_latest: false,
         strimzi: strimzi.cloned(),
     }))
 }

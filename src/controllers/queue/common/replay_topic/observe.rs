@@ -2,6 +2,7 @@
 
 use super::plan::Creation;
 use crate::controllers::queue::common::observe::access::AccessCache;
+use crate::kafka::TopicPartition;
 use crate::kafka::admin::share_groups::Reader;
 use crate::kafka::admin::{Admin, AdminError, BrokerError, ConfigNames, TopicLookup};
 use crate::kafka::config;
@@ -18,6 +19,8 @@ pub struct ReplayTopicState {
     /// The operations that a replay needs and that ACLs deny.
     pub denied: Vec<&'static str>,
     pub readers: Vec<Reader>,
+    /// Whether a share group would start behind the replayed records in some partition.
+    pub may_be_skipped: bool,
     /// Its sources, if the topic is missing.
     pub sources: Vec<SourceLayout>,
     /// The result of this reconcile's attempt to create it.
@@ -49,6 +52,14 @@ pub async fn observe(
     Ok(topics)
 }
 
+pub async fn lacks_start_offset(admin: &Admin, group: &str, lookup: &TopicLookup) -> Result<bool, AdminError> {
+    let Some(topic) = lookup.found() else { return Ok(false) };
+    let partitions: BTreeSet<_> =
+        topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id)).collect();
+    let offsets = admin.share_group_offsets(group, Some(&partitions)).await?;
+    Ok(offsets.values().filter(|offset| offset.start.is_some()).count() < partitions.len())
+}
+
 async fn describe(admin: &Admin, name: &str, sources: &BTreeSet<String>) -> Result<ReplayTopicState, AdminError> {
     let lookup = admin.topic(name).await?;
     let mut state = ReplayTopicState {
@@ -57,6 +68,7 @@ async fn describe(admin: &Admin, name: &str, sources: &BTreeSet<String>) -> Resu
         denied: denied_operations(&lookup, false),
         lookup,
         readers: Vec::new(),
+        may_be_skipped: false,
         sources: Vec::new(),
         creation: None,
     };

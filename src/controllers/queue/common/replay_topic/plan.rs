@@ -7,7 +7,7 @@ use crate::controllers::queue::common::plan::checks::Warning;
 use crate::controllers::queue::common::plan::source_ids::MAX_SOURCES;
 use crate::kafka::admin::{NewTopic, TopicLookup};
 use crate::kafka::config;
-use redrive_core::queue::routing::ReservedTopics;
+use redrive_core::queue::routing::{ReservedTopics, offset_reset_remedy};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The CRD's limits on `otherReaders`.
@@ -73,7 +73,22 @@ pub fn obstacles(
     topics: &[ReplayTopicState],
     reserved: ReservedTopics<'_>,
 ) -> Vec<Warning> {
-    topics.iter().filter_map(|topic| obstacle(object, topic, reserved)).take(MAX_OBSTACLES).collect()
+    let of_topics = topics.iter().filter_map(|topic| obstacle(object, topic, reserved)).take(MAX_OBSTACLES);
+    of_topics.chain(skipping(object, topics, reserved)).collect()
+}
+
+fn skipping(object: &dyn QueueResource, topics: &[ReplayTopicState], reserved: ReservedTopics<'_>) -> Option<Warning> {
+    let mut skipped = topics.iter().filter(|topic| topic.may_be_skipped);
+    let topic = skipped.find(|topic| reserved.refusal(&topic.name, topic.accepts_dead_letters).is_none())?;
+    let remedy = offset_reset_remedy(object.queue_namespace(), object.queue_name());
+    let message = format!(
+        "group {} starts new partitions at their end, so it would skip what is replayed to {}. To {}: {}",
+        object.group_id(),
+        topic.name,
+        remedy.description,
+        remedy.command?
+    );
+    Some(Warning { reason: Reason::ReplayTopicUnread, message })
 }
 
 fn obstacle(object: &dyn QueueResource, topic: &ReplayTopicState, reserved: ReservedTopics<'_>) -> Option<Warning> {

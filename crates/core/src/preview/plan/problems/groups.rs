@@ -12,7 +12,7 @@ use crate::preview::observe::GroupInfo;
 use crate::preview::observe::dead_letter_topic_of;
 use crate::preview::plan::input::target_topic;
 use crate::queue::loss::LossCause;
-use crate::queue::routing::Routing;
+use crate::queue::routing::{Routing, offset_reset_remedy};
 use jiff::SignedDuration;
 use std::collections::BTreeSet;
 
@@ -119,6 +119,12 @@ pub(super) fn group_not_initialized(input: &RuleInput<'_>) -> Vec<Problem> {
         return Vec::new();
     }
     let partitions = clip(&missing.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "), 300);
+    let messages = input.observed.scan.messages;
+    if input.request.routing.replay_topic().is_some() && !info.commits_offsets() && age_when_sent(input).is_zero() {
+        let cause = format!("group {group} has no start offset on {partitions} and would skip the replayed messages");
+        let remedy = offset_reset_remedy(input.request.namespace, &input.request.spec.dlq_ref.name);
+        return vec![problem(ProblemType::GroupNotInitialised, messages, cause).with_remedy(remedy)];
+    }
     // An assigned consumer has a position, even though many clients commit nothing before their first record. One that is
     // only subscribed may start behind the replayed messages.
     let is_consuming = missing.iter().all(|partition| info.assigned.contains(partition));
@@ -140,10 +146,7 @@ pub(super) fn group_not_initialized(input: &RuleInput<'_>) -> Vec<Problem> {
             safe_offset_reset(input, info, &missing)
         )
     };
-    vec![Problem {
-        blocking: !is_consuming,
-        ..problem(ProblemType::GroupNotInitialised, input.observed.scan.messages, message)
-    }]
+    vec![Problem { blocking: !is_consuming, ..problem(ProblemType::GroupNotInitialised, messages, message) }]
 }
 
 /// Returns the age of the oldest record that would be sent, which is zero unless the replay keeps original timestamps.
