@@ -35,7 +35,7 @@ async fn routed_failure_is_open_in_exactly_one_queue() {
     let status = scenario.replay("undeclared", json!({}), "MessagesReturned").await;
     assert_eq!(counts(&status), (1, 0, 1));
     let returned = &status.returned[0];
-    assert_eq!((returned.topic.as_ref(), returned.reopened, returned.message.as_str()), (Some(&fatal), true, ""));
+    assert_eq!((returned.topic.as_ref(), returned.taken_back, returned.message.as_str()), (Some(&fatal), true, ""));
     scenario.until_open(FAILED).await;
 
     // A queue that is declared afterward does not get the message too.

@@ -84,11 +84,11 @@ fn version_of(entry: &LedgerEntry) -> u32 {
     if needs_format_2 { 2 } else { 1 }
 }
 
-/// A reader of format 2 would take a reopened message for closed, and one that its group got through another topic for open.
+/// A reader of format 2 would miss that a message is open again, or that its group got it through another topic.
 fn needs_format_3(entry: &LedgerEntry) -> bool {
     match entry {
         LedgerEntry::Start(start) => start.destination.is_elsewhere && start.is_settled_by_own_group(),
-        LedgerEntry::Unconfirmed(entry) => !entry.reopened.is_empty(),
+        LedgerEntry::Unconfirmed(entry) => !entry.taken_back.is_empty(),
         LedgerEntry::Rewinds(_) | LedgerEntry::Loss(_) => true,
         _ => false,
     }

@@ -277,7 +277,7 @@ pub struct Unconfirmed {
     pub ambiguous: PartitionSets,
     /// Dead letters whose messages failed again where no queue shows them. They stand for those messages again.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
-    pub reopened: PartitionSets,
+    pub taken_back: PartitionSets,
     /// Dead letters whose messages settled or returned after the replay had stopped.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub resolved: PartitionSets,

@@ -25,7 +25,7 @@ pub enum ActionKind {
     /// A new dead letter may or may not be that of the replayed record.
     Ambiguous,
     /// The replayed record failed where no queue shows it, so the dead letter that was sent is open again.
-    Reopened,
+    TakenBack,
 }
 
 /// What one replay did with some messages.
@@ -37,7 +37,7 @@ pub struct Action {
     pub at: i64,
     /// The replay's position in the ledger, then the action's position within the replay.
     pub order: (usize, u8),
-    /// How often the message has returned if the action reopened it, and otherwise 0.
+    /// How often the message has returned if the action took it back, and otherwise 0.
     pub returns: u32,
 }
 
@@ -75,8 +75,8 @@ impl ReplayIndex {
         latest(recent.into_iter().chain(self.archived_action(partition, offset, usize::MAX)))
     }
 
-    /// Returns how often the message of this dead letter has returned if it was reopened, and otherwise 0.
-    pub fn returns_of_reopened(&self, partition: i32, offset: i64) -> u32 {
+    /// Returns how often the message of this dead letter has returned if it was taken back, and otherwise 0.
+    pub fn returns_of_taken_back(&self, partition: i32, offset: i64) -> u32 {
         self.of_dead_letter(partition, offset).map_or(0, |action| action.returns)
     }
 

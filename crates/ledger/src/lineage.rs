@@ -35,8 +35,8 @@ struct State {
     revision: u64,
     /// The number of committed moves to each topic, by their writer.
     writers: BTreeMap<String, BTreeMap<Writer, u64>>,
-    /// The dead letters that each replay reopened, by UID.
-    reopened: Arc<BTreeMap<String, PartitionSets>>,
+    /// The dead letters that each replay took back, by UID.
+    taken_back: Arc<BTreeMap<String, PartitionSets>>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -120,8 +120,8 @@ impl Lineage {
             }
             LedgerEntry::Outcome(outcome) => state.add_moves(&outcome.uid, &outcome.moves, true),
             LedgerEntry::Uncertain(uncertain) => state.add_moves(&uncertain.uid, &uncertain.moves, false),
-            LedgerEntry::Unconfirmed(entry) if !entry.reopened.is_empty() => {
-                Arc::make_mut(&mut state.reopened).insert(entry.uid.clone(), entry.reopened.clone());
+            LedgerEntry::Unconfirmed(entry) if !entry.taken_back.is_empty() => {
+                Arc::make_mut(&mut state.taken_back).insert(entry.uid.clone(), entry.taken_back.clone());
             }
             LedgerEntry::End(end) => state.archive(&end.uid),
             _ => {}
@@ -138,9 +138,9 @@ impl Lineage {
     }
 
     /// Returns whether the record failed, and the queue that replayed it has taken the message back.
-    pub fn is_reopened(&self, link: &Link) -> bool {
-        let Some(reopened) = self.state.reopened.get(&link.replay.uid) else { return false };
-        link.dead_letter().is_some_and(|(partition, offset)| reopened.contains(partition, offset))
+    pub fn is_taken_back(&self, link: &Link) -> bool {
+        let Some(taken_back) = self.state.taken_back.get(&link.replay.uid) else { return false };
+        link.dead_letter().is_some_and(|(partition, offset)| taken_back.contains(partition, offset))
     }
 
     /// Returns the replayed records at these coordinates, in every topic that has had the name.

@@ -167,7 +167,7 @@ impl ReplayHistory {
             None => self.sent_since_checkpoint(),
         };
         if let Some(entry) = &self.unconfirmed {
-            for judged in [&entry.expired, &entry.skipped, &entry.reopened, &entry.resolved] {
+            for judged in [&entry.expired, &entry.skipped, &entry.taken_back, &entry.resolved] {
                 unsettled.subtract(judged);
             }
         }
@@ -197,7 +197,7 @@ impl ReplayHistory {
         uncertain
     }
 
-    /// Returns the dead letters that were sent to `topic` or are uncertain there, and were not reopened.
+    /// Returns the dead letters that were sent to `topic` or are uncertain there, and were not taken back.
     /// `None` means their source topics.
     pub fn sent_or_uncertain_to(&self, topic: Option<&str>) -> PartitionSets {
         let mut handled = PartitionSets::new();
@@ -210,7 +210,7 @@ impl ReplayHistory {
             }
         }
         if let Some(entry) = &self.unconfirmed {
-            handled.subtract(&entry.reopened);
+            handled.subtract(&entry.taken_back);
         }
         handled
     }

@@ -252,7 +252,7 @@ impl Adviser<'_> {
             let Some(topic) = &returned.topic else { continue };
             notes.insert(match &returned.queue {
 Some(queue) => format!("What failed into {topic} belongs to {} {} now", queue.kind, queue.name),
-None if returned.reopened => format!("What failed into {topic} is back in this queue, because no queue shows the group's dead letters there"),
+None if returned.taken_back => format!("What failed into {topic} is back in this queue, because no queue shows the group's dead letters there"),
 None => format!("New dead letters are in {topic}"), });
         }
         self.advice.notes.extend(notes);

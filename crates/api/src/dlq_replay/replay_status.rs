@@ -98,7 +98,7 @@ pub fn returned_dead_letter(replay: &DLQReplay, returned: &Returned) -> (i32, i6
 
 /// Whether the replay's own queue lists the message as a returned one.
 pub fn is_open_here(replay: &DLQReplay, returned: &Returned) -> bool {
-    returned.reopened || is_in_same_queue(replay, returned)
+    returned.taken_back || is_in_same_queue(replay, returned)
 }
 
 pub fn is_in_same_queue(replay: &DLQReplay, returned: &Returned) -> bool {

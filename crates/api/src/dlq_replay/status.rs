@@ -421,7 +421,7 @@ pub struct Returned {
 
     /// No queue shows the new dead letter, so the message is open here under the one that was replayed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub reopened: bool,
+    pub taken_back: bool,
 
     /// Why it was dead-lettered again.
     pub cause: Cause,

@@ -46,12 +46,12 @@ impl Revisions {
     }
 }
 
-/// What the replays that have changed may have closed or reopened.
+/// What the replays that have changed may have closed or opened again.
 #[derive(Default)]
 pub struct LedgerChanges<'a> {
     handled_dead_letters: PartitionSets,
     handled_messages: PositionSet,
-    reopened_dead_letters: PartitionSets,
+    open_again: PartitionSets,
     /// Set if it has grown. A dead letter can be read before the ledger entry that explains it.
     lineage: Option<&'a Lineage>,
 }
@@ -69,9 +69,9 @@ impl<'a> LedgerChanges<'a> {
             if let Some(entry) = &replay.unconfirmed
                 && previous.and_then(|previous| previous.unconfirmed_at) != revision.unconfirmed_at
             {
-                changes.reopened_dead_letters.add(&entry.expired);
-                changes.reopened_dead_letters.add(&entry.skipped);
-                changes.reopened_dead_letters.add(&entry.reopened);
+                changes.open_again.add(&entry.expired);
+                changes.open_again.add(&entry.skipped);
+                changes.open_again.add(&entry.taken_back);
             }
         }
         changes
@@ -90,9 +90,9 @@ impl<'a> LedgerChanges<'a> {
     pub fn affect(&self, chunk: &Chunk) -> bool {
         let span = chunk.span;
         let handled = self.handled_dead_letters.get(&span.partition);
-        let reopened = self.reopened_dead_letters.get(&span.partition);
+        let open_again = self.open_again.get(&span.partition);
         handled.is_some_and(|handled| !handled.is_disjoint(&chunk.dead_letters))
-            || reopened.is_some_and(|reopened| !reopened.within(span.from, span.until).is_empty())
+            || open_again.is_some_and(|offsets| !offsets.within(span.from, span.until).is_empty())
             || chunk.open_sets().iter().any(|open| {
                 open.may_include(&self.handled_messages)
                     || self.lineage.is_some_and(|lineage| lineage.wrote_any(open.positions()))

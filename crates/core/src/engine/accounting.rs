@@ -65,7 +65,7 @@ impl Account {
         self.dismissed = history.dismissed();
         self.checkpointed = checkpointed_messages(history);
         self.unconfirmed = UnconfirmedMessages::recorded(history);
-        self.returned.add(&self.unconfirmed.reopened);
+        self.returned.add(&self.unconfirmed.taken_back);
         if let Some(settled) = recorded_settlement(history) {
             self.returned.add(&settled.returned);
         }

@@ -62,7 +62,7 @@ pub struct Job {
     pub redeliveries: Arc<Redeliveries>,
     /// The records that earlier replays wrote, to find the origin of a returned message.
     pub lineage: Arc<Lineage>,
-    /// What earlier replays did, to continue the attempts of a reopened message.
+    /// What earlier replays did, to continue the attempts of a message that was taken back.
     pub earlier: Arc<ReplayIndex>,
     pub directory: Arc<dyn Directory>,
 }

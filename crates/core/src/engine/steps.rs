@@ -65,7 +65,7 @@ pub(super) struct ActiveSteps {
     pub last_sample: Sample,
     pub returns: ReturnWatcher,
     /// The dead letters whose messages returned where no queue shows them.
-    pub reopened: PartitionSets,
+    pub taken_back: PartitionSets,
     pub lag_meter: LagMeter,
     pub builder: BatchBuilder,
     /// For each target partition, a lower bound on the offset of any message that is still to be sent.
@@ -131,7 +131,7 @@ impl ActiveSteps {
             earlier_settlement: Settlement::default(),
             last_sample,
             returns,
-            reopened: PartitionSets::new(),
+            taken_back: PartitionSets::new(),
             lag_meter: LagMeter::default(),
             builder,
             target_ends: BTreeMap::new(),
@@ -242,7 +242,7 @@ impl ActiveSteps {
     pub fn unconfirmed(&self, index: &SentIndex, is_ending: bool) -> UnconfirmedMessages {
         let mut found = UnconfirmedMessages {
             ambiguous: self.returns.ambiguous().clone(),
-            reopened: self.reopened.clone(),
+            taken_back: self.taken_back.clone(),
             ..UnconfirmedMessages::default()
         };
         for (watched, settlement) in [(&self.watched, &self.settlement), (&self.earlier, &self.earlier_settlement)] {

@@ -88,7 +88,7 @@ impl Redeliveries {
             return Need::Unknown(Redelivery { cause: RedeliveryCause::Resent, record, replay: None });
         }
         let replays = message
-            .reopened_by()
+            .taken_back_by()
             .map(|action| &action.replay)
             .into_iter()
             .chain(message.replayed.as_ref().map(|replayed| &replayed.replay));

@@ -66,7 +66,7 @@ pub fn classify(facts: Facts) -> State {
         return State::InDoubt;
     }
     if let Some(action) = facts.last_action
-        && action != ActionKind::Reopened
+        && action != ActionKind::TakenBack
         && !facts.has_returned_since
     {
         return state_after(action);
@@ -95,7 +95,7 @@ pub fn state_after(action: ActionKind) -> State {
         ActionKind::Expired => State::Unconfirmed(UnconfirmedCause::Expired),
         ActionKind::Skipped => State::Unconfirmed(UnconfirmedCause::Skipped),
         ActionKind::Ambiguous => State::Unconfirmed(UnconfirmedCause::Ambiguous),
-        ActionKind::Reopened => State::Pending,
+        ActionKind::TakenBack => State::Pending,
     }
 }
 
@@ -164,17 +164,17 @@ impl Message {
 
     pub fn returns(&self) -> u32 {
         let returns = self.replayed.as_ref().map_or(0, |replayed| replayed.returns);
-        self.reopened_by().map_or(returns, |action| action.returns.max(returns))
+        self.taken_back_by().map_or(returns, |action| action.returns.max(returns))
     }
 
     /// Set if the message last failed where no queue shows it, so that this dead letter stands for it again.
-    pub fn reopened_by(&self) -> Option<&Action> {
-        self.action.as_ref().filter(|action| action.kind == ActionKind::Reopened)
+    pub fn taken_back_by(&self) -> Option<&Action> {
+        self.action.as_ref().filter(|action| action.kind == ActionKind::TakenBack)
     }
 
-    /// The time of the dead letter or, if it was reopened, that of its replay.
+    /// The time of the dead letter or, if it was taken back, that of its replay.
     pub fn last_failed_at(&self) -> Millis {
-        self.reopened_by().map_or(self.dead_letter.timestamp, |action| action.at)
+        self.taken_back_by().map_or(self.dead_letter.timestamp, |action| action.at)
     }
 
     /// The replay of this group that the message returned from.

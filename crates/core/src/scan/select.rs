@@ -201,7 +201,7 @@ impl Matcher {
             (Filter::ExcludeSourceOffsets, !has_origin(&self.excluded)),
             (Filter::MaxAttempts, selection.max_attempts.is_none_or(|max| message.returns() < max.unsigned_abs())),
             (Filter::MinAttempts, selection.min_attempts.is_none_or(|min| message.returns() >= min.unsigned_abs())),
-            // A reopened dead letter is older than the failure from which the delay of its next attempt counts.
+            // A dead letter that was taken back is older than the failure from which the delay of its next attempt counts.
             (Filter::DeadLettered, selection.max_attempts.is_none() || self.matches_time(message.last_failed_at())),
             (Filter::Returned, selection.returned.is_none_or(|returned| returned == (message.returns() > 0))),
             (Filter::Unconfirmed, !selection.unconfirmed || matches!(message.state, State::Unconfirmed(_))),

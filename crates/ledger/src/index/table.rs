@@ -118,13 +118,13 @@ impl ActionTable {
             sent().for_each(|sent| self.add_part(sent, &unconfirmed.skipped, &action(ActionKind::Skipped)));
             sent().for_each(|sent| self.add_part(sent, &unconfirmed.ambiguous, &action(ActionKind::Ambiguous)));
             for (sent, ..) in replay.sent_moves().chain(replay.uncertain_moves()).filter(|(sent, ..)| counts(sent)) {
-                let reopened = Action { returns: sent.attempt, ..action(ActionKind::Reopened) };
-                self.add_part(sent, &unconfirmed.reopened, &reopened);
+                let taken_back = Action { returns: sent.attempt, ..action(ActionKind::TakenBack) };
+                self.add_part(sent, &unconfirmed.taken_back, &taken_back);
             }
         }
     }
 
-    /// An interrupted attempt to send a message a second time does not reopen it.
+    /// An interrupted attempt to send a message a second time leaves it closed.
     fn without_sent(
         &self,
         mut dead_letters: PartitionSets,

@@ -45,13 +45,13 @@ fn sends_of_older_versions_and_copies_for_other_groups_are_never_unsettled() {
 }
 
 #[test]
-fn reopened_message_keeps_its_attempts() {
+fn taken_back_message_keeps_its_attempts() {
     let mut history = sending(tracked());
     let entry =
-        LedgerEntry::Unconfirmed(Unconfirmed { uid: "u".into(), reopened: sets(0, "0-1"), ..Unconfirmed::default() });
+        LedgerEntry::Unconfirmed(Unconfirmed { uid: "u".into(), taken_back: sets(0, "0-1"), ..Unconfirmed::default() });
     assert!(codec::encode(&entry).starts_with(br#"{"v":3,"#));
     history.add(entry);
     let index = ReplayIndex::new(&history, DLQ, "g", None);
-    assert_eq!([0, 1, 2].map(|offset| index.returns_of_reopened(0, offset)), [1, 2, 0]);
+    assert_eq!([0, 1, 2].map(|offset| index.returns_of_taken_back(0, offset)), [1, 2, 0]);
     assert_eq!(history.replay("u").unwrap().sent_or_uncertain_to(None), sets(0, "2-4"));
 }

@@ -99,7 +99,7 @@ pub fn fill_lists(status: &mut DLQReplayStatus, account: &Account, outstanding: 
     let mut returns = std::mem::take(&mut status.returned);
     for entry in account.listed_returns.iter().map(|message| returned(message, account)) {
         match returns.iter_mut().find(|listed| (listed.partition, listed.offset) == (entry.partition, entry.offset)) {
-            Some(listed) => listed.reopened |= entry.reopened,
+            Some(listed) => listed.taken_back |= entry.taken_back,
             None => returns.push(entry),
         }
     }
@@ -141,7 +141,7 @@ pub fn progress(account: &Account, step_counts: Option<&StepCounts>, previous: &
     let expired = step_counts.map(|counts| counts.expired).or_else(|| final_count("expired"));
     let dismissed = signed(account.dismissed.count());
     let unconfirmed = signed(account.unconfirmed_count());
-    // A new owner reopens what the ledger does not list as settled, even if an earlier status counted it.
+    // A new owner leaves unconfirmed what the ledger does not list as settled, even if an earlier status counted it.
     let max_settled = signed(account.sent.count().saturating_sub(account.unconfirmed.all().count()));
     Progress {
         unconfirmed: (unconfirmed > 0).then_some(unconfirmed),
@@ -193,7 +193,7 @@ fn returned(returned: &Returned, account: &Account) -> api::Returned {
         in_same_queue: Some(returned.open_in == OpenIn::SameQueue),
         topic: (returned.open_in != OpenIn::SameQueue).then(|| returned.at.topic.clone()),
         queue: if let OpenIn::OtherQueue(queue) = &returned.open_in { queue.clone() } else { None },
-        reopened: account.unconfirmed.reopened.contains(returned.replayed.0, returned.replayed.1),
+        taken_back: account.unconfirmed.taken_back.contains(returned.replayed.0, returned.replayed.1),
         cause: select::cause(returned.cause),
         message: api::clip(&returned.message, api::MAX_QUOTED_CHARS),
         deliveries: returned.deliveries,
@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn reopened_message_no_longer_counts_as_settled() {
+    fn taken_back_message_no_longer_counts_as_settled() {
         let mut account = Account::default();
         account.sent = PartitionSets::from([(0, (0..3).collect())]);
         account.unconfirmed.skipped = PartitionSets::from([(0, (1..3).collect())]);

@@ -144,8 +144,8 @@ impl Run {
     async fn rebuild_steps(&self, replay: &ReplayHistory) -> Result<ActiveSteps, RunError> {
         sampler::check_topics(&self.job.queue.admin, &self.job.topic_ids()).await?;
         let mut steps = ActiveSteps::resume(&self.job, &self.account, replay).await?;
-        // The account already counts these as returned, so reading them again would not reopen them.
-        steps.reopened = self.phase.steps().map(|previous| previous.reopened.clone()).unwrap_or_default();
+        // The account already counts these as returned, so reading them again would not take them back.
+        steps.taken_back = self.phase.steps().map(|previous| previous.taken_back.clone()).unwrap_or_default();
         Ok(steps)
     }
 

@@ -48,7 +48,7 @@ impl Parser {
         let mut untraced = Vec::new();
         let mut links = Vec::new();
         for dead_letter in parsed.iter_mut().flatten().map(|parsed| &mut parsed.0) {
-            dead_letter.attempt = self.earlier.returns_of_reopened(dead_letter.partition, dead_letter.offset) + 1;
+            dead_letter.attempt = self.earlier.returns_of_taken_back(dead_letter.partition, dead_letter.offset) + 1;
             let record = Position::new(dead_letter.source.record(), dead_letter.source_id);
             let Some(link) = self.lineage.link(record) else { continue };
             if link.replay.group == self.group {

@@ -66,7 +66,7 @@ impl ActiveSteps {
                 before: &self.last_sample,
                 current: &sample,
             };
-            self.reopened.add(&self.returns.poll(poll).await?);
+            self.taken_back.add(&self.returns.poll(poll).await?);
             let hold = self.grace_period.hold(self.returns.retrying());
             self.settlement = self.watched.judge_with(&self.last_sample, &sample, &hold);
             self.earlier_settlement = self.earlier.judge_with(&self.last_sample, &sample, &hold);

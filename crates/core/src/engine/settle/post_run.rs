@@ -148,7 +148,7 @@ impl PostRunWatch {
         // The ledger is written before the status, so it may be ahead.
         outstanding.unsettled.subtract(&account.unconfirmed.all());
         outstanding.unsettled.subtract(&account.unconfirmed.resolved);
-        outstanding.unsettled.subtract(&account.unconfirmed.reopened);
+        outstanding.unsettled.subtract(&account.unconfirmed.taken_back);
         let mut awaited = history.unsettled();
         if job.start.tracks_settlement {
             awaited.add(&account.unconfirmed.all());
@@ -281,10 +281,10 @@ impl PostRunWatch {
             before,
             current,
         };
-        let mut reopened = self.returns.poll(poll).await?;
+        let mut taken_back = self.returns.poll(poll).await?;
         // An earlier watch left these to another queue, which may have replayed them and been deleted since.
-        reopened.subtract(&self.resolved_earlier);
-        self.unconfirmed.reopened.add(&reopened);
+        taken_back.subtract(&self.resolved_earlier);
+        self.unconfirmed.taken_back.add(&taken_back);
         self.unconfirmed.ambiguous.add(self.returns.ambiguous());
         self.has_read_returns = true;
         Ok(())

@@ -185,7 +185,7 @@ impl ReturnWatcher {
     }
 
     /// Reads what is new, and stops watching the messages that have or may have returned. The group's offsets pass those too, so
-    /// this must come between taking a sample and judging by it. Returns the dead letters to reopen.
+    /// this must come between taking a sample and judging by it. Returns the dead letters to take back.
     pub async fn poll(&mut self, mut poll: ReturnPoll<'_>) -> Result<PartitionSets, WatchError> {
         let job = poll.job;
         self.follow(&job.queue.admin, &poll.current.group.dead_letter_topic).await?;
@@ -208,8 +208,8 @@ impl ReturnWatcher {
             self.ambiguous.add(&poll.index.dead_letters_at(&watched.skip(&ambiguous)));
         }
         self.ambiguous_topic = self.ambiguous_topic.take().or(ambiguous_topic);
-        let reopened = poll.account.add_returned(returned);
-        Ok(if job.start.closes_messages() { reopened } else { PartitionSets::new() })
+        let taken_back = poll.account.add_returned(returned);
+        Ok(if job.start.closes_messages() { taken_back } else { PartitionSets::new() })
     }
 
     async fn read(&mut self, poll: &ReturnPoll<'_>) -> Result<Findings, WatchError> {

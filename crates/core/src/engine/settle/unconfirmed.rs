@@ -16,7 +16,7 @@ pub struct UnconfirmedMessages {
     /// Those of `skipped` that may have returned.
     pub ambiguous: PartitionSets,
     /// Returned where no queue shows them. These are open again, but not unconfirmed.
-    pub reopened: PartitionSets,
+    pub taken_back: PartitionSets,
     /// Settled or returned after the replay had stopped, and so not unconfirmed either.
     pub resolved: PartitionSets,
 }
@@ -24,8 +24,8 @@ pub struct UnconfirmedMessages {
 impl UnconfirmedMessages {
     pub fn recorded(history: &ReplayHistory) -> Self {
         let Some(entry) = &history.unconfirmed else { return Self::default() };
-        let Unconfirmed { expired, skipped, ambiguous, reopened, resolved, .. } = entry.clone();
-        Self { expired, skipped, ambiguous, reopened, resolved }
+        let Unconfirmed { expired, skipped, ambiguous, taken_back, resolved, .. } = entry.clone();
+        Self { expired, skipped, ambiguous, taken_back, resolved }
     }
 
     pub fn skipped(skipped: PartitionSets) -> Self {
@@ -57,7 +57,7 @@ impl UnconfirmedMessages {
         self.skipped.add(&other.skipped);
         self.skipped.subtract(&self.expired);
         self.ambiguous.add(&other.ambiguous);
-        self.reopened.add(&other.reopened);
+        self.taken_back.add(&other.taken_back);
         self.resolved.add(&other.resolved);
     }
 
@@ -78,13 +78,13 @@ impl UnconfirmedMessages {
     }
 
     pub fn to_entry(&self, uid: &str) -> LedgerEntry {
-        let Self { expired, skipped, ambiguous, reopened, resolved } = self.clone();
+        let Self { expired, skipped, ambiguous, taken_back, resolved } = self.clone();
         LedgerEntry::Unconfirmed(Unconfirmed {
             uid: uid.into(),
             expired,
             skipped,
             ambiguous,
-            reopened,
+            taken_back,
             resolved,
             at: now(),
         })

@@ -80,7 +80,7 @@ impl Run {
         let uid = self.job.start.uid.clone();
         let (settled, invalidation) = steps.checkpoint();
         let intent = Intent { uid, step, size, settled, invalidation, at: now(), ..Intent::default() };
-        // The next owner does not read the returns before the checkpoint, so it could not reopen their messages.
+        // The next owner does not read the returns before the checkpoint, so it could not take their messages back.
         self.record_with_unconfirmed(vec![LedgerEntry::Intent(intent)]).await
     }
 

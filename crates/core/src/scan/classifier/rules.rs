@@ -159,7 +159,7 @@ impl<'a> Rules<'a> {
 
     /// Whether the record that failed may have been written by the replay with this UID, even in a topic that is gone.
     pub fn may_have_returned_from(&self, message: &Message, uid: &str) -> bool {
-        if let Some(action) = message.reopened_by() {
+        if let Some(action) = message.taken_back_by() {
             return action.replay.uid == uid;
         }
         if !message.source_id.is_nil() {
@@ -307,7 +307,7 @@ impl<'a> Rules<'a> {
     fn is_open_elsewhere(&self, message: &Message) -> bool {
         let lineage = &self.past.lineage;
         message.returned_from().is_some_and(|replay| replay.dlq_id != self.past.dlq_id)
-            && lineage.link(message.source()).is_some_and(|link| lineage.is_reopened(&link))
+            && lineage.link(message.source()).is_some_and(|link| lineage.is_taken_back(&link))
     }
 
     /// Returns the latest action on a message at these coordinates, if the topic IDs can't tell whether it was this one.

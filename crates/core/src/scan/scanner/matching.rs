@@ -150,7 +150,7 @@ impl Remainder {
         if let Some(entry) = &replay.unconfirmed {
             unconfirmed.add(&entry.expired);
             unconfirmed.add(&entry.skipped);
-            unconfirmed.add(&entry.reopened);
+            unconfirmed.add(&entry.taken_back);
         }
         Ok(Self { uid: start.uid.clone(), unsent, unconfirmed })
     }
