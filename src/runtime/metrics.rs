@@ -52,6 +52,7 @@ pub struct Metrics {
     sent_with_edit: Counter,
     settled: Counter,
     returned: Counter,
+    reopened: Counter,
     queries: Family<QueryLabels, Counter>,
     result_bytes: Counter,
     pub schema_registries: RegistryMetrics,
@@ -71,6 +72,7 @@ impl Default for Metrics {
             sent_with_edit: register(&mut registry, "messages_sent_with_edit", "Messages sent by replays with an edit"),
             settled: register(&mut registry, "messages_settled", "Replayed messages a consumer has settled"),
             returned: register(&mut registry, "messages_returned", "Replayed messages that were dead-lettered again"),
+            reopened: register(&mut registry, "messages_reopened", "Messages whose dismissal was undone"),
             queries: register(&mut registry, "queries", "Finished DLQQueries, by query type and reason"),
             result_bytes: register(&mut registry, "query_answer_bytes", "Bytes in the results of DLQQueries"),
             schema_registries: RegistryMetrics::register(&mut registry),
@@ -111,6 +113,10 @@ impl Metrics {
 
     pub fn returned(&self, messages: u64) {
         self.returned.inc_by(messages);
+    }
+
+    pub fn reopened(&self, messages: u64) {
+        self.reopened.inc_by(messages);
     }
 
     pub fn query_finished(&self, question: &str, reason: &str, bytes: usize) {

@@ -69,7 +69,7 @@ impl Dashboard {
     }
 
     /// Returns the status line and headers. It skips the body because the event stream never ends.
-    async fn request(&self, method: &str, path: &str, form: &str) -> Vec<String> {
+    pub async fn request(&self, method: &str, path: &str, form: &str) -> Vec<String> {
         let mut lines = BufReader::new(self.send(method, path, form).await).lines();
         let mut head = Vec::new();
         while let Some(line) = lines.next_line().await.expect("a response") {

@@ -2,6 +2,7 @@
 
 use super::queue::Queue;
 use super::{C4CC839, CONSUMER_GROUP, R1A606706, Release};
+use crate::plugin::user::assert_contains;
 use crate::query::run_query;
 use crate::support::{Cluster, Scenario, WAIT_TIMEOUT, cache, until};
 use redrive::api::dlq_query::SentQuestion;
@@ -191,7 +192,25 @@ async fn output_metrics_and_events_of_a_consumer_group_are_preserved() {
 
 #[tokio::test]
 async fn released_plugin_works_with_current_operator_for_a_share_group() {
-    assert_session_matches(R1A606706, cache("released").join("kubectl-redrive"), "compat-old").await;
+    let plugin = cache("released").join("kubectl-redrive");
+    let scenario = assert_session_matches(R1A606706, plugin.clone(), "compat-old").await;
+
+    // That plugin fails on a list of DLQReplays or an answer that has a single unknown enum value.
+    let reopened = Session::new(current_plugin(), &scenario.name).run("reopen {queue} --yes").await;
+    assert!(reopened.status.success(), "{reopened:?}");
+    let released = Session::new(plugin, &scenario.name);
+    for (command, expected) in [
+        ("queues", scenario.name.as_str()),
+        ("show {queue}", "Reopened"),
+        ("log", "Reopened"),
+        ("messages {queue} --include-replayed --limit 100", "0@10"),
+        ("message {queue} 0@10", "0@10: from"),
+        ("replay {queue} --yes", "dismissed and then reopened"),
+    ] {
+        let output = released.run(command).await;
+        assert!(output.status.success(), "{command}: {output:?}");
+        assert_contains(&String::from_utf8_lossy(&output.stdout), &[expected]);
+    }
 }
 
 #[tokio::test]

@@ -15,6 +15,7 @@ mod incidents;
 mod inspecting;
 mod install;
 pub mod manual;
+mod reopening;
 mod replaying;
 mod typing;
 pub mod user;

@@ -153,3 +153,18 @@ async fn copy_in_an_applications_own_topic_may_be_a_return() {
     assert!(message(&status).contains(topic), "{}", message(&status));
     assert_eq!(status.progress.and_then(|progress| progress.unconfirmed), Some(1));
 }
+
+#[tokio::test]
+async fn reopened_messages_are_unconfirmed_again() {
+    let scenario = waiting_replay("unconfirmed-reopened").await;
+    reset_past_replayed(&scenario).await;
+    until_unconfirmed(&scenario, "Unconfirmed").await;
+    scenario.create_replay("close", json!({"action": "Dismiss", "selection": {"unconfirmed": true}})).await;
+    assert_eq!(scenario.until_finished("close").await.0, "Dismissed");
+    let undo = json!({"action": "Dismiss", "reopen": true, "selection": {"dismissedBy": "close"}});
+    scenario.create_replay("undo", undo).await;
+    let (reason, status) = scenario.until_finished("undo").await;
+    let reopening = status.preview.and_then(|preview| preview.reopening).unwrap_or_default();
+    assert_eq!((reason.as_str(), reopening.unconfirmed, reopening.closed), ("Reopened", MESSAGES, 0));
+    assert_open_without_the_replay(&scenario).await;
+}

@@ -13,6 +13,7 @@ pub enum Reason {
     Sending,
     Settling,
     Dismissing,
+    Reopening,
     DLQNotReady,
     KafkaUnreachable,
     Recovering,
@@ -25,6 +26,7 @@ pub enum Reason {
     SentWithoutCheck,
     NothingSelected,
     Dismissed,
+    Reopened,
     AlreadyReplayed,
     // Stopped by a user.
     Cancelled,
@@ -56,13 +58,14 @@ pub enum Stage {
 }
 
 impl Reason {
-    pub const ALL: [Self; 32] = [
+    pub const ALL: [Self; 34] = [
         Self::Previewing,
         Self::WaitingForDLQ,
         Self::WaitingForReplay,
         Self::Sending,
         Self::Settling,
         Self::Dismissing,
+        Self::Reopening,
         Self::DLQNotReady,
         Self::KafkaUnreachable,
         Self::Recovering,
@@ -73,6 +76,7 @@ impl Reason {
         Self::SentWithoutCheck,
         Self::NothingSelected,
         Self::Dismissed,
+        Self::Reopened,
         Self::AlreadyReplayed,
         Self::Cancelled,
         Self::MessagesReturned,
@@ -99,6 +103,7 @@ impl Reason {
             | Self::Sending
             | Self::Settling
             | Self::Dismissing
+            | Self::Reopening
             | Self::DLQNotReady
             | Self::KafkaUnreachable
             | Self::Recovering => Stage::Working,
@@ -108,6 +113,7 @@ impl Reason {
             | Self::SentWithoutCheck
             | Self::NothingSelected
             | Self::Dismissed
+            | Self::Reopened
             | Self::AlreadyReplayed => Stage::Succeeded,
             Self::Cancelled => Stage::Cancelled,
             Self::MessagesReturned
@@ -227,6 +233,7 @@ mod tests {
                 Sending,
                 Settling,
                 Dismissing,
+                Reopening,
                 DLQNotReady,
                 KafkaUnreachable,
                 Recovering,
@@ -235,7 +242,7 @@ mod tests {
         ),
         (&[AwaitingReplay, Suspended], [Unknown, False, False, False, False, False]),
         (
-            &[AllSettled, WithinTolerance, SentWithoutCheck, NothingSelected, Dismissed, AlreadyReplayed],
+            &[AllSettled, WithinTolerance, SentWithoutCheck, NothingSelected, Dismissed, Reopened, AlreadyReplayed],
             [True, True, False, True, False, False],
         ),
         (&[Cancelled], [False, False, False, True, False, False]),

@@ -51,8 +51,6 @@ use tokio::sync::watch::{Receiver, Sender};
 /// How long to wait before retrying after a Kafka error.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
-pub const STARTING_MESSAGE: &str = "preparing to send";
-pub const DISMISSING_MESSAGE: &str = "about to mark the messages as handled; nothing is sent";
 pub const RECOVERING_MESSAGE: &str = "determining what an earlier owner sent";
 
 /// The current or final status of a replay.
@@ -79,6 +77,7 @@ pub async fn run(job: Job, requests: Receiver<Requests>, snapshots: Sender<Optio
         group = job.group,
         selected = job.start.selected.count(),
         dismisses = job.start.dismisses,
+        reopens = job.start.reopens,
         resumed = job.is_started,
         "the replay is starting"
     );
@@ -135,10 +134,9 @@ impl Run {
     async fn drive(&mut self) {
         if self.job.is_started {
             self.publish(Reason::Recovering, RECOVERING_MESSAGE.into());
-        } else if self.job.start.dismisses {
-            self.publish(Reason::Dismissing, DISMISSING_MESSAGE.into());
         } else {
-            self.publish(Reason::Sending, STARTING_MESSAGE.into());
+            let (reason, message) = self.job.first_status();
+            self.publish(reason, message.into());
         }
         loop {
             let error = match self.advance().await {
@@ -283,6 +281,7 @@ impl Run {
             uncertain = account.uncertain.count(),
             skipped = account.skipped.count(),
             dismissed = account.dismissed.count(),
+            reopened = account.reopened.count(),
             "the replay has finished"
         );
     }

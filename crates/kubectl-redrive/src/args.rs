@@ -142,6 +142,8 @@ pub enum Command {
     Edit(EditArgs),
     /// Mark messages as handled without sending them
     Dismiss(DismissArgs),
+    /// Undo a dismissal, without sending anything
+    Reopen(ReopenArgs),
     /// Show a replay's progress or result
     Status(StatusArgs),
     /// Pause a replay
@@ -159,7 +161,7 @@ pub enum Command {
     },
     /// Cancel a replay; messages already sent are not recalled
     Cancel(ReplayArg),
-    /// Show the history of replays and dismissals
+    /// Show the history of replays, dismissals and reopenings
     Log {
         /// Name of the queue [default: all queues]
         #[arg(value_parser = TypedName::parse)]
@@ -273,6 +275,10 @@ pub struct StartArgs {
     /// Dismiss the previewed messages instead of sending them
     #[arg(long)]
     pub dismiss: bool,
+
+    /// Reopen the previewed messages instead of sending them
+    #[arg(long, conflicts_with = "dismiss")]
+    pub reopen: bool,
     #[command(flatten)]
     pub overrides: Overrides,
     #[command(flatten)]
@@ -304,6 +310,26 @@ pub struct DismissArgs {
     pub reason: Option<String>,
     #[command(flatten)]
     pub filters: Filters,
+    #[command(flatten)]
+    pub script: ScriptFlags,
+}
+
+#[derive(Args)]
+pub struct ReopenArgs {
+    #[command(flatten)]
+    pub queue: QueueArg,
+
+    /// Name of the dismissal to undo, as in the log [default: every dismissed message that matches the filters]
+    #[arg(value_parser = replay_name, conflicts_with = "dismissed_by")]
+    pub dismissal: Option<String>,
+
+    /// Reason to record in the log
+    #[arg(long, value_name = "TEXT")]
+    pub reason: Option<String>,
+
+    #[command(flatten)]
+    pub filters: Filters,
+
     #[command(flatten)]
     pub script: ScriptFlags,
 }

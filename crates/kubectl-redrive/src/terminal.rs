@@ -106,6 +106,7 @@ pub async fn run(cli: Cli) -> Result<Exit, Failure> {
         Command::Rest(args) => replay::rest(&session.await?, &args).await,
         Command::Edit(args) => edit::edit(&session.await?, &args).await,
         Command::Dismiss(args) => replay::dismiss(&session.await?, &args).await,
+        Command::Reopen(args) => replay::reopen(&session.await?, &args).await,
         Command::Status(args) => follow::status(&session.await?, &args).await,
         Command::Pause(replay) => control::control(&session.await?, &replay.name, Control::Pause).await,
         Command::Resume(replay) => control::control(&session.await?, &replay.name, Control::Resume).await,

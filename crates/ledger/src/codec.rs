@@ -57,7 +57,7 @@ pub fn encode(entry: &LedgerEntry) -> Vec<u8> {
         LedgerEntry::Outcome(outcome) => envelope(header, outcome),
         LedgerEntry::Uncertain(uncertain) => envelope(header, uncertain),
         LedgerEntry::Unconfirmed(unconfirmed) => envelope(header, unconfirmed),
-        LedgerEntry::Dismissed(dismissed) => envelope(header, dismissed),
+        LedgerEntry::Dismissed(entry) | LedgerEntry::Reopened(entry) => envelope(header, entry),
         LedgerEntry::Release(release) => envelope(header, release),
         LedgerEntry::End(end) => envelope(header, end),
         LedgerEntry::Owned(owned) => envelope(header, owned),
@@ -87,9 +87,11 @@ fn version_of(entry: &LedgerEntry) -> u32 {
 /// A reader of format 2 would miss that a message is open again, or that its group got it through another topic.
 fn needs_format_3(entry: &LedgerEntry) -> bool {
     match entry {
-        LedgerEntry::Start(start) => start.destination.is_elsewhere && start.is_settled_by_own_group(),
+        LedgerEntry::Start(start) => {
+            start.reopens || (start.destination.is_elsewhere && start.is_settled_by_own_group())
+        }
         LedgerEntry::Unconfirmed(entry) => !entry.taken_back.is_empty(),
-        LedgerEntry::Rewinds(_) | LedgerEntry::Loss(_) => true,
+        LedgerEntry::Reopened(_) | LedgerEntry::Rewinds(_) | LedgerEntry::Loss(_) => true,
         _ => false,
     }
 }
@@ -178,6 +180,7 @@ fn decode_kind(kind: &str, value: &[u8]) -> Result<LedgerEntry, DecodeError> {
         "uncertain" => LedgerEntry::Uncertain(body(value)?),
         "unconfirmed" => LedgerEntry::Unconfirmed(body(value)?),
         "dismissed" => LedgerEntry::Dismissed(body(value)?),
+        "reopened" => LedgerEntry::Reopened(body(value)?),
         "release" => LedgerEntry::Release(body(value)?),
         "end" => LedgerEntry::End(body(value)?),
         "owned" => LedgerEntry::Owned(body(value)?),

@@ -18,6 +18,8 @@ pub enum LedgerEntry {
     Uncertain(Uncertain),
     Unconfirmed(Unconfirmed),
     Dismissed(Dismissed),
+    /// Undoes the latest dismissal of each of these messages.
+    Reopened(Dismissed),
     Release(Release),
     End(End),
     Owned(Owned),
@@ -55,9 +57,12 @@ pub struct Start {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub automatic: bool,
     pub strategy: String,
-    /// Whether the messages are dismissed rather than sent.
+    /// Whether the messages are dismissed or reopened rather than sent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dismisses: bool,
+    /// Whether they are reopened. It is set only together with `dismisses`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reopens: bool,
     /// The dead-letter topic's name. Empty in entries from older versions.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub dead_letter_topic: String,
@@ -284,7 +289,7 @@ pub struct Unconfirmed {
     pub at: i64,
 }
 
-/// Dead letters that a user dismissed. Nothing is sent for them, and later replays don't select them by default.
+/// Dead letters that a user dismissed or reopened. Nothing is sent for them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dismissed {
     pub uid: String,
@@ -387,7 +392,9 @@ impl LedgerEntry {
             | Self::End(End { uid, .. }) => format!("{dlq}/{kind}/{uid}"),
             Self::Outcome(Outcome { uid, step, batch: number, .. })
             | Self::Uncertain(Uncertain { uid, step, number, .. }) => format!("{dlq}/{kind}/{uid}/{step}/{number}"),
-            Self::Dismissed(Dismissed { uid, number, .. }) => format!("{dlq}/{kind}/{uid}/{number}"),
+            Self::Dismissed(Dismissed { uid, number, .. }) | Self::Reopened(Dismissed { uid, number, .. }) => {
+                format!("{dlq}/{kind}/{uid}/{number}")
+            }
         }
     }
 
@@ -400,6 +407,7 @@ impl LedgerEntry {
             | Self::Outcome(Outcome { uid, .. })
             | Self::Uncertain(Uncertain { uid, .. })
             | Self::Dismissed(Dismissed { uid, .. })
+            | Self::Reopened(Dismissed { uid, .. })
             | Self::Unconfirmed(Unconfirmed { uid, .. })
             | Self::Release(Release { uid, .. })
             | Self::End(End { uid, .. }) => Some(uid),
@@ -416,6 +424,7 @@ impl LedgerEntry {
             Self::Uncertain(_) => "uncertain",
             Self::Unconfirmed(_) => "unconfirmed",
             Self::Dismissed(_) => "dismissed",
+            Self::Reopened(_) => "reopened",
             Self::Release(_) => "release",
             Self::End(_) => "end",
             Self::Owned(_) => "owned",

@@ -153,14 +153,38 @@ impl History {
         let mut all = PartitionSets::new();
         for replay in self.unsettled_replays(group) {
             let mut unsettled = replay.unsettled();
-            for other in self.candidates_for(&unsettled) {
-                if other.start_position > replay.start_position {
-                    unsettled.subtract(&other.dismissed());
+            for (dismissal, dead_letters) in self.dismissals(&unsettled) {
+                if dismissal.start_position > replay.start_position {
+                    unsettled.subtract(&dead_letters);
                 }
             }
             all.add(&unsettled);
         }
         all
+    }
+
+    /// Returns the dismissals of these dead letters, oldest first, each with those of them that were not reopened since.
+    pub fn dismissals(&self, dead_letters: &PartitionSets) -> Vec<(StartedReplay, PartitionSets)> {
+        let is_relevant = |replay: &StartedReplay| !replay.dismissed.is_empty() || !replay.reopened.is_empty();
+        let mut replays: Vec<_> = self.candidates_for(dead_letters).filter(is_relevant).collect();
+        replays.sort_by_key(|replay| replay.start_position);
+        let mut dismissals: Vec<(StartedReplay, PartitionSets)> = Vec::new();
+        for replay in replays {
+            // A reopening undoes only the latest dismissal of each dead letter.
+            let mut reopened = replay.reopened();
+            for (_, dismissed) in dismissals.iter_mut().rev() {
+                let before = dismissed.clone();
+                dismissed.subtract(&reopened);
+                reopened.subtract(&before);
+            }
+            let mut others = replay.dismissed();
+            others.subtract(dead_letters);
+            let mut dismissed = replay.dismissed();
+            dismissed.subtract(&others);
+            dismissals.push((replay, dismissed));
+        }
+        dismissals.retain(|(_, dismissed)| !dismissed.is_empty());
+        dismissals
     }
 
     /// Returns the replays of `group` whose messages still need a watch.

@@ -1,8 +1,11 @@
 //! Looks up what was last done with a dead letter or its message.
 
 mod table;
+mod trail;
 
 use self::table::{ActionTable, Scope};
+pub use self::trail::Standing;
+use self::trail::Trail;
 use super::archive::{BlockCache, BlockId};
 use super::history::{FinishedReplays, History};
 use super::position::Position;
@@ -10,6 +13,7 @@ use super::replay_history::StartedReplay;
 use super::replay_ref::ReplayRef;
 use redrive_kafka::offset_set::PartitionSets;
 use redrive_kafka::{Coordinates, TopicId};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +30,8 @@ pub enum ActionKind {
     Ambiguous,
     /// The replayed record failed where no queue shows it, so the dead letter that was sent is open again.
     TakenBack,
+    /// A user undid the dismissal before it. Lookups apply that, and return what is in effect instead.
+    Reopened,
 }
 
 /// What one replay did with some messages.
@@ -64,15 +70,36 @@ impl ReplayIndex {
             in_doubt: history.in_doubt(group),
             ..Self::default()
         };
-        let archived = |partition, offset, before| index.archived_action(partition, offset, before);
+        let archived = |partition, offset| index.archived_actions(partition, offset);
         index.recent = ActionTable::new(history.recent.values().cloned(), &index.scope, &archived);
         index
     }
 
     /// Returns the latest action on this exact dead letter.
     pub fn of_dead_letter(&self, partition: i32, offset: i64) -> Option<Action> {
-        let recent = self.recent.of_dead_letter(partition, offset).next().cloned();
-        latest(recent.into_iter().chain(self.archived_action(partition, offset, usize::MAX)))
+        self.of_message((partition, offset), &[]).action
+    }
+
+    /// Returns what is in effect for the message that has this dead letter and these records.
+    pub fn of_message(&self, dead_letter: (i32, i64), records: &[Position<'_>]) -> Standing {
+        let mut latest: Option<Action> = None;
+        self.visit(Some(dead_letter), records, |action| {
+            if latest.as_ref().is_none_or(|latest| action.order >= latest.order) {
+                latest = Some(action.clone());
+            }
+        });
+        // Every dead letter of a scan comes through here, and few have been reopened.
+        if latest.as_ref().is_some_and(|action| action.kind == ActionKind::Reopened) {
+            return Standing { action: self.trail(Some(dead_letter), records).into_latest(), is_reopened: true };
+        }
+        Standing { action: latest, is_reopened: false }
+    }
+
+    /// Like [`Self::of_message`], as it would be after a reopening.
+    pub fn after_reopening(&self, dead_letter: (i32, i64), records: &[Position<'_>]) -> Standing {
+        let mut trail = self.trail(Some(dead_letter), records);
+        trail.reopen();
+        Standing { action: trail.into_latest(), is_reopened: true }
     }
 
     /// Returns how often the message of this dead letter has returned if it was taken back, and otherwise 0.
@@ -82,25 +109,24 @@ impl ReplayIndex {
 
     /// Returns the latest action on the message of this record. Without a topic ID, a position identifies no message.
     pub fn of_record(&self, record: Position<'_>) -> Option<Action> {
-        if record.id.is_nil() {
-            return None;
-        }
-        let blocks =
-            self.finished.messages.get(record.partition()).into_iter().flat_map(|map| map.blocks_at(record.offset));
-        let archived = blocks.filter_map(|block| self.table(block).of_record(record).cloned());
-        latest(archived.chain(self.recent.of_record(record).cloned()))
+        self.trail(None, &[record]).into_latest()
     }
 
     /// Returns the actions on messages at these coordinates, in every topic that has had the name, each with that topic's ID.
     pub fn of_any_id(&self, at: &Coordinates) -> Vec<(TopicId, Action)> {
-        let mut actions = Vec::new();
-        let mut add =
-            |table: &ActionTable| actions.extend(table.of_any_id(at).map(|(id, action)| (id, action.clone())));
+        let mut by_id = BTreeMap::<TopicId, Vec<Action>>::new();
+        let mut add = |table: &ActionTable| {
+            table.of_any_id(at).for_each(|(id, action)| by_id.entry(id).or_default().push(action.clone()))
+        };
         add(&self.recent);
         for (_, map) in self.finished.messages.of_any_id(&at.topic, at.partition) {
             map.blocks_at(at.offset).for_each(|block| add(&self.table(block)));
         }
-        actions
+        let mut in_effect = Vec::new();
+        for (id, actions) in by_id {
+            in_effect.extend(Trail::new(actions).into_actions().into_iter().map(|action| (id, action)));
+        }
+        in_effect
     }
 
     /// Returns whether the replay with this UID is the action's own replay or a later one.
@@ -124,16 +150,41 @@ impl ReplayIndex {
         is_in(&self.recent) || self.tables_at(partition, offset).any(|table| is_in(&table))
     }
 
-    fn replay(&self, uid: &str) -> Option<StartedReplay> {
+    /// Returns the replay with this UID, from a block that is probably decoded already.
+    pub fn replay(&self, uid: &str) -> Option<StartedReplay> {
         let find = |table: &ActionTable| table.replays.get(uid).cloned();
         find(&self.recent).or_else(|| self.finished.archive.blocks_with(uid).find_map(|block| find(&self.table(block))))
     }
 
-    fn archived_action(&self, partition: i32, offset: i64, before: usize) -> Option<Action> {
-        let find = |table: Arc<ActionTable>| {
-            table.of_dead_letter(partition, offset).find(|action| action.order.0 < before).cloned()
-        };
-        latest(self.tables_at(partition, offset).filter_map(find))
+    fn archived_actions(&self, partition: i32, offset: i64) -> Vec<Action> {
+        let mut actions = Vec::new();
+        for table in self.tables_at(partition, offset) {
+            actions.extend(table.of_dead_letter(partition, offset).cloned());
+        }
+        actions
+    }
+
+    fn trail(&self, dead_letter: Option<(i32, i64)>, records: &[Position<'_>]) -> Trail {
+        let mut actions = Vec::new();
+        self.visit(dead_letter, records, |action| actions.push(action.clone()));
+        Trail::new(actions)
+    }
+
+    /// Visits every action on the dead letter or on the message of one of the records, in no particular order.
+    fn visit(&self, dead_letter: Option<(i32, i64)>, records: &[Position<'_>], mut visit: impl FnMut(&Action)) {
+        if let Some((partition, offset)) = dead_letter {
+            self.recent.of_dead_letter(partition, offset).for_each(&mut visit);
+            for table in self.tables_at(partition, offset) {
+                table.of_dead_letter(partition, offset).for_each(&mut visit);
+            }
+        }
+        for record in records.iter().filter(|record| !record.id.is_nil()) {
+            self.recent.of_record(*record).for_each(&mut visit);
+            let Some(map) = self.finished.messages.get(record.partition()) else { continue };
+            for block in map.blocks_at(record.offset) {
+                self.table(block).of_record(*record).for_each(&mut visit);
+            }
+        }
     }
 
     fn tables_at(&self, partition: i32, offset: i64) -> impl Iterator<Item = Arc<ActionTable>> {
@@ -145,11 +196,7 @@ impl ReplayIndex {
         self.blocks.get(block, || {
             let replays = self.finished.archive.read(block).into_iter().map(Arc::new);
             // Only a replay with an interrupted batch looks at other replays, and none of those is archived.
-            ActionTable::new(replays, &self.scope, &|_, _, _| None)
+            ActionTable::new(replays, &self.scope, &|_, _| Vec::new())
         })
     }
-}
-
-fn latest(actions: impl Iterator<Item = Action>) -> Option<Action> {
-    actions.max_by_key(|action| action.order)
 }

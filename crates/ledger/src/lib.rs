@@ -52,7 +52,7 @@ pub use entry::{
 };
 pub use error::LedgerError;
 pub use history::History;
-pub use index::{Action, ActionKind, ReplayIndex};
+pub use index::{Action, ActionKind, ReplayIndex, Standing};
 pub use lineage::{Delivery, Lineage, Link, Recipient};
 pub use moves::{Move, Origins};
 pub use position::{Origin, Partition, PartitionMap, Position, PositionSet};

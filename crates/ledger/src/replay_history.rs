@@ -26,6 +26,9 @@ pub struct ReplayHistory {
     pub unconfirmed: Option<Unconfirmed>,
     /// Sorted by number.
     pub dismissed: Vec<Dismissed>,
+    /// Sorted by number.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reopened: Vec<Dismissed>,
     /// Whether the last owner released the replay gracefully, and nothing was sent since.
     pub released: bool,
     pub end: Option<End>,
@@ -68,6 +71,10 @@ impl ReplayHistory {
             LedgerEntry::Uncertain(uncertain) => self.add_uncertain(uncertain),
             LedgerEntry::Unconfirmed(unconfirmed) => self.unconfirmed = Some(unconfirmed),
             LedgerEntry::Dismissed(dismissed) => self.add_dismissed(dismissed, position),
+            LedgerEntry::Reopened(reopened) => {
+                self.released = false;
+                insert_by_number(&mut self.reopened, reopened);
+            }
             LedgerEntry::Release(_) => self.released = true,
             LedgerEntry::End(end) => self.add_end(end),
         }
@@ -107,10 +114,7 @@ impl ReplayHistory {
     fn add_dismissed(&mut self, dismissed: Dismissed, position: usize) {
         self.released = false;
         self.last_action_position = position;
-        match self.dismissed.binary_search_by_key(&dismissed.number, |entry| entry.number) {
-            Ok(index) => self.dismissed[index] = dismissed,
-            Err(index) => self.dismissed.insert(index, dismissed),
-        }
+        insert_by_number(&mut self.dismissed, dismissed);
     }
 
     /// Returns whether this replay sent or dismissed anything after `other` started.
@@ -118,11 +122,11 @@ impl ReplayHistory {
         self.last_action_position > other.start_position
     }
 
-    /// Returns when this replay last sent or dismissed anything, or learned that a send was interrupted.
+    /// Returns when this replay last sent, dismissed or reopened anything, or learned that a send was interrupted.
     pub fn last_action_time(&self) -> Option<i64> {
         let sent = self.outcomes.last().map(|outcome| outcome.at);
         let uncertain = self.uncertain.last().map(|entry| entry.at);
-        sent.max(uncertain).max(self.dismissed.last().map(|entry| entry.at))
+        sent.max(uncertain).max(self.dismissed.last().or(self.reopened.last()).map(|entry| entry.at))
     }
 
     /// Merges the outcomes, because nothing needs the batches of a finished replay and one outcome takes far less memory.
@@ -228,11 +232,18 @@ impl ReplayHistory {
         dismissed
     }
 
-    /// Returns the source and origin positions of the messages that were sent, are uncertain or were dismissed.
+    /// Returns the dead letters whose latest dismissal this one undid.
+    pub fn reopened(&self) -> PartitionSets {
+        let mut reopened = PartitionSets::new();
+        self.reopened.iter().for_each(|entry| reopened.add(&entry.dlq_offsets()));
+        reopened
+    }
+
+    /// Returns the source and origin positions of the messages that were sent, are uncertain, or were dismissed or reopened.
     pub fn messages(&self) -> impl Iterator<Item = (Partition<'_>, &OffsetSet)> {
         let moves = self.sent_moves().chain(self.uncertain_moves());
         let moves = moves.map(|(sent, ..)| (sent.source_partition(), &sent.source_offsets, &sent.origins));
-        let dismissals = self.dismissed.iter().flat_map(|entry| &entry.dismissals);
+        let dismissals = self.dismissed.iter().chain(&self.reopened).flat_map(|entry| &entry.dismissals);
         let dismissals = dismissals.map(|entry| (entry.source_partition(), &entry.source_offsets, &entry.origins));
         moves.chain(dismissals).flat_map(|(source, offsets, origins)| {
             let origins = origins.iter().map(|origins| (origins.partition(), &origins.offsets));
@@ -247,6 +258,13 @@ impl ReplayHistory {
             unresolved.subtract(&resolved);
         }
         unresolved
+    }
+}
+
+fn insert_by_number(entries: &mut Vec<Dismissed>, entry: Dismissed) {
+    match entries.binary_search_by_key(&entry.number, |other| other.number) {
+        Ok(index) => entries[index] = entry,
+        Err(index) => entries.insert(index, entry),
     }
 }
 

@@ -11,8 +11,19 @@ use redrive_kafka::{Coordinates, Isolation, Span, TopicId};
 use std::collections::{BTreeMap, HashMap};
 
 /// The kinds of entry that can close, settle or reopen a message, and `owned`.
-const KINDS: [&str; 10] =
-    ["start", "intent", "outcome", "uncertain", "unconfirmed", "dismissed", "end", "loss", "rewinds", "owned"];
+const KINDS: [&str; 11] = [
+    "start",
+    "intent",
+    "outcome",
+    "uncertain",
+    "unconfirmed",
+    "dismissed",
+    "reopened",
+    "end",
+    "loss",
+    "rewinds",
+    "owned",
+];
 
 #[derive(Clone, Debug, Default)]
 pub struct LedgerSummary {

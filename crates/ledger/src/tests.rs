@@ -1,4 +1,5 @@
 mod archive;
+mod reopening;
 mod verdicts;
 
 use super::*;

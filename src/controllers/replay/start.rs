@@ -188,6 +188,7 @@ fn start_entry(queue: &Queue, object: &DLQReplay, spec: &DLQReplaySpec, preview:
         automatic: object.auto_replay_run().is_some(),
         strategy: format!("{:?}", object.spec.strategy),
         dismisses: spec.action == Action::Dismiss,
+        reopens: spec.reopen,
         dead_letter_topic: queue.dead_letter_topic.clone(),
         destination: destination(spec),
         at: now(),
@@ -214,6 +215,11 @@ fn reason_not_to_start(
     }
     if planned.preview.messages == 0 {
         return Some((Reason::NothingSelected, planned.preview.summary.clone()));
+    }
+    // The API server cannot check the selection of a quoted preview.
+    if spec.reopen && !spec.selects_dismissed() {
+        let message = "the quoted preview selects open messages, so nothing is reopened. Take a preview with selection.state: Dismissed";
+        return Some((Reason::SelectionChanged, message.into()));
     }
     // The remaining problems concern sending, and a dismissal sends nothing.
     if spec.action == Action::Dismiss {

@@ -323,7 +323,7 @@ pub struct ActivityAnswer {
     pub replays: Vec<Activity>,
 }
 
-/// One replay or dismissal, as recorded in the ledger.
+/// One replay, dismissal or reopening, as recorded in the ledger.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Activity {
@@ -342,6 +342,9 @@ pub struct Activity {
     pub selected: u64,
     pub sent: u64,
     pub dismissed: u64,
+    /// Present for a reopening, whose `action` is `Dismiss`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reopened: Option<u64>,
     /// The selected dead letters, truncated if there are too many ranges.
     pub offsets: Vec<PartitionRanges>,
     pub offsets_complete: bool,

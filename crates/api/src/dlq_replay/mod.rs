@@ -4,6 +4,7 @@ mod diagnosis;
 mod edit;
 mod filter_report;
 mod next_steps;
+mod operation;
 mod preview;
 mod problem;
 mod remedy;
@@ -18,6 +19,7 @@ pub use diagnosis::*;
 pub use edit::*;
 pub use filter_report::*;
 pub use next_steps::*;
+pub use operation::*;
 pub use preview::*;
 pub use problem::*;
 pub use remedy::*;
@@ -48,6 +50,8 @@ use serde::{Deserialize, Serialize};
         .message("the preview comes from an operator that ignores spec.edit, so nothing is sent; upgrade the operator, then create a new DLQReplay"),
     validation = Rule::new(selection::applied_selection_rule())
         .message("the preview comes from an operator that ignores a filter in spec.selection, so nothing is sent or dismissed; upgrade the operator, then create a new DLQReplay"),
+    validation = Rule::new("!has(self.spec.reopen) || !self.spec.reopen || !has(self.status) || !has(self.status.preview) || (has(self.status.preview.selectionVersion) && self.status.preview.selectionVersion >= 4)")
+        .message("the preview comes from an operator that ignores spec.reopen, so nothing is changed; upgrade the operator, then create a new DLQReplay"),
     validation = Rule::new("!has(self.spec.dlqRef.kind) || self.spec.dlqRef.kind == 'ShareGroupDLQ' || !has(self.status) || !has(self.status.preview) || has(self.status.preview.format)")
         .message("the preview comes from an operator that ignores dlqRef.kind, so nothing is sent or dismissed; upgrade the operator"),
     printcolumn = r#"{"name": "State", "type": "string", "jsonPath": ".status.conditions[?(@.type==\"Succeeded\")].reason"}"#,
@@ -118,6 +122,14 @@ use serde::{Deserialize, Serialize};
     .message("allowUncommitted cannot change once action is Replay or Dismiss; create a new DLQReplay")
     .field_path(".allowUncommitted")
     .reason(Reason::FieldValueForbidden))]
+#[x_kube(validation = Rule::new("oldSelf.action == 'Preview' || (has(self.reopen) && self.reopen) == (has(oldSelf.reopen) && oldSelf.reopen)")
+    .message("reopen cannot change once action is Replay or Dismiss; create a new DLQReplay")
+    .field_path(".reopen")
+    .reason(Reason::FieldValueForbidden))]
+#[x_kube(validation = Rule::new("!has(self.reopen) || !self.reopen || (self.action != 'Replay' && (has(self.selection) ? (has(self.selection.state) ? self.selection.state == 'Dismissed' : has(self.selection.dismissedBy)) : has(self.previewToken)))")
+    .message("reopen undoes dismissals: it requires action: Dismiss, and selection.state: Dismissed or selection.dismissedBy")
+    .field_path(".reopen")
+    .reason(Reason::FieldValueForbidden))]
 pub struct DLQReplaySpec {
     /// The queue in this namespace whose dead letters are replayed.
     #[x_kube(validation = Rule::new("self == oldSelf")
@@ -129,6 +141,11 @@ pub struct DLQReplaySpec {
     /// without sending them. Can change once, from Preview to Replay or Dismiss.
     #[serde(default)]
     pub action: Action,
+
+    /// With action: Dismiss, undo the dismissal of the selected messages instead. Each returns to the state that it had, and
+    /// nothing is sent. Requires selection.state: Dismissed or selection.dismissedBy. Can change while action is Preview.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reopen: bool,
 
     /// Replay or dismiss exactly the messages of an earlier preview. Copy the value from status.preview.token of a DLQReplay in
     /// this namespace. Set it together with action: Replay or Dismiss; it is immutable after that.
@@ -256,6 +273,7 @@ impl DLQReplaySpec {
         Self {
             dlq_ref: dlq.into(),
             action: Action::default(),
+            reopen: false,
             preview_token: None,
             reason: None,
             selection: None,

@@ -349,6 +349,7 @@ None => format!("New dead letters are in {topic}"), });
 
     fn when_to_continue(&self) -> &'static str {
         match reason(self.replay) {
+            _ if self.replay.spec.reopen => "Reopen the rest",
             _ if self.replay.spec.action == Action::Dismiss => "Dismiss the rest",
             _ if status::longer_step_timeout(self.replay).is_some() => "Send the rest",
             Some(Reason::DLQGone) => "Once the queue is recreated",

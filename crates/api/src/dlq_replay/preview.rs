@@ -2,6 +2,7 @@
 
 use super::{super::Time, Cause, EditPreview, FilterReport, PartitionRanges, Problem, schema};
 use crate::DeadLetterFormat;
+use crate::text::{counted, pluralize};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -123,6 +124,10 @@ pub struct Preview {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub received: Option<Received>,
 
+    /// What reopening the messages would do. Present if the selection takes only dismissed ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reopening: Option<Reopening>,
+
     /// Present if the selection has where or contains, which confirms that the operator applied them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub filters: Option<FilterReport>,
@@ -194,6 +199,36 @@ impl SettlementStrength {
                 "settled means only that no failure was seen, because not every failure is certain to show"
             }
         }
+    }
+}
+
+/// The selected messages that would not be pending after a reopening.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct Reopening {
+    /// Messages that would be unconfirmed.
+    #[schemars(range(min = 0))]
+    pub unconfirmed: i64,
+
+    /// Messages that would stay closed, because another replay or dismissal closed them too.
+    #[schemars(range(min = 0))]
+    pub closed: i64,
+}
+
+impl Reopening {
+    /// Says what to expect, in sentences without their periods.
+    pub fn notes(self) -> Vec<String> {
+        let Self { unconfirmed, closed } = self;
+        let mut notes = vec!["Nothing is sent, and automatic replay leaves reopened messages to you".to_owned()];
+        if unconfirmed > 0 {
+            let text = "<is|are> unconfirmed afterward, because the group may have processed <it|them>";
+            notes.push(pluralize(unconfirmed, &format!("{} {text}", counted(unconfirmed, "message"))));
+        }
+        if closed > 0 {
+            let text = "<stays|stay> closed, because another replay or dismissal closed <it|them> too";
+            notes.push(pluralize(closed, &format!("{} {text}", counted(closed, "message"))));
+        }
+        notes
     }
 }
 

@@ -123,6 +123,7 @@ pub enum ProblemSubtype {
     PositionsSuspect,
     PredatesQueue,
     ReceivedSince,
+    Reopened,
     RepeatsEffects,
     Republished,
     RetryTopicsUnknown,

@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 /// The version of the filters that this build applies, as in `status.preview.selectionVersion`.
-pub const SELECTION_VERSION: i32 = 3;
+pub const SELECTION_VERSION: i32 = 4;
 
 /// The fields that version 2 added. An older operator ignores them, and so would send messages that they exclude.
 const VERSION_2_FIELDS: [&str; 9] = [
@@ -28,7 +28,8 @@ pub(super) fn applied_selection_rule() -> String {
     format!(
         "self.spec.action == 'Preview' || !has(self.spec.selection) || !has(self.status) || !has(self.status.preview) \
          || (has(self.status.preview.selectionVersion) ? self.status.preview.selectionVersion : 1) \
-         >= (has(self.spec.selection.skipRepublished) ? 3 : (({uses_version_2}) ? 2 : 1))"
+         >= (has(self.spec.selection.state) || has(self.spec.selection.dismissedBy) ? 4 \
+         : (has(self.spec.selection.skipRepublished) ? 3 : (({uses_version_2}) ? 2 : 1)))"
     )
 }
 
@@ -197,6 +198,16 @@ pub struct Selection {
     #[serde(default)]
     pub include_replayed: bool,
 
+    /// Select only closed messages in this state, instead of open ones. A replay sends them again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub state: Option<ClosedState>,
+
+    /// Select only the messages that this dismissal closed, and that are still dismissed. Give its name or UID; it may already
+    /// be deleted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::ResourceName>")]
+    pub dismissed_by: Option<String>,
+
     /// Maximum number of messages to select. Within a source partition, the lowest offsets come first.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1000000000))]
@@ -211,6 +222,9 @@ impl Selection {
 
     /// The oldest [`SELECTION_VERSION`] that has all of this selection's filters.
     pub fn required_version(&self) -> i32 {
+        if self.closed_state().is_some() {
+            return 4;
+        }
         if self.skip_republished {
             return 3;
         }
@@ -220,8 +234,25 @@ impl Selection {
 
     /// Whether the selection may send messages that were sent before and have not returned.
     pub fn may_resend(&self) -> bool {
-        self.include_replayed || self.unconfirmed
+        self.includes_closed() || self.unconfirmed
     }
+
+    /// Whether the selection takes messages that were replayed or dismissed.
+    pub fn includes_closed(&self) -> bool {
+        self.include_replayed || self.closed_state().is_some()
+    }
+
+    /// The only state that the selection takes, if that is a closed one.
+    pub fn closed_state(&self) -> Option<ClosedState> {
+        self.state.or(self.dismissed_by.as_ref().map(|_| ClosedState::Dismissed))
+    }
+}
+
+/// How a message was closed.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClosedState {
+    Replayed,
+    Dismissed,
 }
 
 /// Offsets of one partition of a source topic.

@@ -314,12 +314,17 @@ pub struct Progress {
     #[schemars(range(min = 0))]
     pub dismissed: Option<i64>,
 
+    /// Messages whose dismissal was undone by reopen: true.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub reopened: Option<i64>,
+
     /// Open messages of the queue that this replay did not select, as of when it finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub other_open: Option<i64>,
 
-    /// Selected messages that have not been sent, dismissed or skipped.
+    /// Selected messages that have not been sent, dismissed, reopened or skipped.
     #[schemars(range(min = 0))]
     pub remaining: i64,
 }

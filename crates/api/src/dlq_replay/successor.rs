@@ -36,7 +36,12 @@ fn takes_from(other: &DLQReplay, earlier: &DLQReplay) -> bool {
     let has_effect = !is_finished(other) || handled(other) > 0;
     // A replay to another topic leaves the messages open.
     let has_same_goal = other.spec.action == Action::Dismiss || target_topic(other) == target_topic(earlier);
-    has_started_after(other, earlier) && has_effect && has_same_goal && selects_remainder(other, earlier)
+    let has_same_direction = other.spec.reopen == earlier.spec.reopen;
+    has_started_after(other, earlier)
+        && has_same_direction
+        && has_effect
+        && has_same_goal
+        && selects_remainder(other, earlier)
 }
 
 fn selects_remainder(other: &DLQReplay, earlier: &DLQReplay) -> bool {
@@ -62,10 +67,10 @@ fn is_unfiltered(replay: &DLQReplay) -> bool {
     Selection { remainder_of: None, ..selection } == Selection::default()
 }
 
-/// Returns how many messages the replay has sent or dismissed.
+/// Returns how many messages the replay has sent, dismissed or reopened.
 pub fn handled(replay: &DLQReplay) -> i64 {
     let progress = progress(replay);
-    progress.sent + progress.dismissed.unwrap_or(0)
+    progress.sent + progress.dismissed.or(progress.reopened).unwrap_or(0)
 }
 
 /// Returns how many messages the replay left unsent or got back. Later replays may have handled them since.

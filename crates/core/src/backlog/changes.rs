@@ -23,7 +23,7 @@ impl Revision {
     fn new(replay: &ReplayHistory) -> Self {
         Self {
             sent: replay.sent_moves().map(|(sent, ..)| sent.dlq_offsets.len()).sum(),
-            other_entries: replay.uncertain.len() + replay.dismissed.len(),
+            other_entries: replay.uncertain.len() + replay.dismissed.len() + replay.reopened.len(),
             unconfirmed_at: replay.unconfirmed.as_ref().map(|entry| entry.at),
         }
     }
@@ -52,6 +52,8 @@ pub struct LedgerChanges<'a> {
     handled_dead_letters: PartitionSets,
     handled_messages: PositionSet,
     open_again: PartitionSets,
+    /// A chunk does not know its closed messages, so a reopening may affect any.
+    has_reopening: bool,
     /// Set if it has grown. A dead letter can be read before the ledger entry that explains it.
     lineage: Option<&'a Lineage>,
 }
@@ -66,6 +68,7 @@ impl<'a> LedgerChanges<'a> {
                 continue;
             }
             changes.add_handled(&replay);
+            changes.has_reopening |= !replay.reopened.is_empty();
             if let Some(entry) = &replay.unconfirmed
                 && previous.and_then(|previous| previous.unconfirmed_at) != revision.unconfirmed_at
             {
@@ -91,7 +94,8 @@ impl<'a> LedgerChanges<'a> {
         let span = chunk.span;
         let handled = self.handled_dead_letters.get(&span.partition);
         let open_again = self.open_again.get(&span.partition);
-        handled.is_some_and(|handled| !handled.is_disjoint(&chunk.dead_letters))
+        self.has_reopening
+            || handled.is_some_and(|handled| !handled.is_disjoint(&chunk.dead_letters))
             || open_again.is_some_and(|offsets| !offsets.within(span.from, span.until).is_empty())
             || chunk.open_sets().iter().any(|open| {
                 open.may_include(&self.handled_messages)

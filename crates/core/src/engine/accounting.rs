@@ -27,6 +27,7 @@ pub struct Account {
     pub skipped: PartitionSets,
     /// Marked as handled.
     pub dismissed: PartitionSets,
+    pub reopened: PartitionSets,
     /// The final counts, if the ledger already has the end of the replay.
     pub final_counts: BTreeMap<String, u64>,
     /// The messages that had settled or returned at the ledger's last checkpoint.
@@ -63,6 +64,7 @@ impl Account {
             .for_each(|sent_move| index.add(sent_move));
         self.skipped.add(&history.skipped());
         self.dismissed = history.dismissed();
+        self.reopened = history.reopened();
         self.checkpointed = checkpointed_messages(history);
         self.unconfirmed = UnconfirmedMessages::recorded(history);
         self.returned.add(&self.unconfirmed.taken_back);
@@ -143,10 +145,10 @@ impl Account {
         offsets.count()
     }
 
-    /// The messages that still have to be sent or dismissed.
+    /// The messages that still have to be sent, dismissed or reopened.
     pub fn remaining(&self) -> PartitionSets {
         let mut remaining = self.selected.clone();
-        let handled = [&self.sent, &self.uncertain, &self.in_doubt, &self.skipped, &self.dismissed];
+        let handled = [&self.sent, &self.uncertain, &self.in_doubt, &self.skipped, &self.dismissed, &self.reopened];
         handled.into_iter().for_each(|handled| remaining.subtract(handled));
         remaining
     }

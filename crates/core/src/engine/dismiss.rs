@@ -1,4 +1,4 @@
-//! Dismisses the frozen selection: the messages are marked as handled in the ledger, and nothing is sent. Each ledger entry
+//! Dismisses or reopens the frozen selection. Both only mark the messages in the ledger, and nothing is sent. Each ledger entry
 //! is self-contained, so after a crash the next owner continues with the remaining messages.
 
 use super::send::dead_letters::{DeadLetterReader, PendingDeadLetter};
@@ -14,7 +14,29 @@ use std::collections::BTreeMap;
 /// The maximum number of dead letters in one ledger entry.
 const MAX_PER_ENTRY: usize = 20_000;
 
-/// A running dismissal.
+/// What a status says about one of the two operations.
+struct Wording {
+    working: Reason,
+    done: Reason,
+    participle: &'static str,
+    effect: &'static str,
+}
+
+const DISMISSAL: Wording = Wording {
+    working: Reason::Dismissing,
+    done: Reason::Dismissed,
+    participle: "marked as handled",
+    effect: "later previews skip <it|them> by default",
+};
+
+const REOPENING: Wording = Wording {
+    working: Reason::Reopening,
+    done: Reason::Reopened,
+    participle: "reopened",
+    effect: "<it has|each has> the state that it had before its dismissal",
+};
+
+/// A running dismissal or reopening.
 pub(super) struct ActiveDismissal {
     pub reader: DeadLetterReader,
     /// The number of the next ledger entry.
@@ -22,25 +44,25 @@ pub(super) struct ActiveDismissal {
 }
 
 impl Run {
-    /// Dismisses the next dead letters, unless the replay is cancelled or suspended.
+    /// Marks the next dead letters, unless the replay is cancelled or suspended.
     pub(super) async fn dismiss_next(&mut self) -> Result<(), RunError> {
         let requests = *self.requests.borrow_and_update();
-        let dismissed = self.account.dismissed.count();
+        let reopens = self.job.start.reopens;
+        let Wording { working, done, participle, effect } = if reopens { REOPENING } else { DISMISSAL };
+        let count = self.account.dismissed.count() + self.account.reopened.count();
         let selected = self.account.selected.count();
         if requests.cancel {
-            let message = format!(
-                "cancelled: {dismissed} of {selected} marked as handled; the others are untouched. Dismissed messages stay dismissed"
-            );
+            let message = format!("cancelled: {count} of {selected} {participle}; the others are untouched");
             self.end_with(Reason::Cancelled, message);
             return Ok(());
         }
         if requests.suspend {
-            let message = format!("suspended: {dismissed} of {selected} marked as handled");
+            let message = format!("suspended: {count} of {selected} {participle}");
             self.publish(Reason::Suspended, message);
             self.sleep(POLL_INTERVAL).await;
             return Ok(());
         }
-        self.publish(Reason::Dismissing, format!("{dismissed} of {selected} marked as handled; nothing is sent"));
+        self.publish(working, format!("{count} of {selected} {participle}; nothing is sent"));
         let Some(dismissing) = self.phase.dismissal_mut() else { return Ok(()) };
         let operation = self.progress.begin_operation("reading the dead letters");
         while dismissing.reader.read_step(MAX_PER_ENTRY).await? {
@@ -52,18 +74,21 @@ impl Run {
             return Ok(());
         }
         if pending.is_empty() {
-            let message = format!(
-                "{dismissed} <message is|messages are> marked as handled: nothing is sent, and later previews skip <it|them> by default"
-            );
-            self.end_with(Reason::Dismissed, pluralize(dismissed, &message));
+            let message = format!("{count} <message is|messages are> {participle}: nothing is sent, and {effect}");
+            self.end_with(done, pluralize(count, &message));
             return Ok(());
         }
         let number = dismissing.next_entry;
         let entry = dismissal_entry(&self.job.start.uid, number, &pending);
         let marked = entry.dlq_offsets();
         let handled = pending.len();
-        self.record(vec![LedgerEntry::Dismissed(entry)]).await?;
-        self.account.dismissed.add(&marked);
+        if reopens {
+            self.record(vec![LedgerEntry::Reopened(entry)]).await?;
+            self.account.reopened.add(&marked);
+        } else {
+            self.record(vec![LedgerEntry::Dismissed(entry)]).await?;
+            self.account.dismissed.add(&marked);
+        }
         if let Some(dismissing) = self.phase.dismissal_mut() {
             dismissing.reader.take(handled);
             dismissing.next_entry += 1;

@@ -10,6 +10,7 @@ use super::settle::offsets::SettlingKind;
 use super::settle::returns::SentIndex;
 use super::settle::sampler::SettlingGroup;
 use crate::api::RetryTopic;
+use crate::api::outcome::Reason;
 use crate::evidence::need::Redeliveries;
 use crate::kafka::TopicId;
 use crate::leadership::Leadership;
@@ -68,6 +69,17 @@ pub struct Job {
 }
 
 impl Job {
+    /// The reason and message of a job that is about to start.
+    pub fn first_status(&self) -> (Reason, &'static str) {
+        if self.start.reopens {
+            (Reason::Reopening, "about to reopen the messages; nothing is sent")
+        } else if self.start.dismisses {
+            (Reason::Dismissing, "about to mark the messages as handled; nothing is sent")
+        } else {
+            (Reason::Sending, "preparing to send")
+        }
+    }
+
     pub(super) fn settling_kind(&self) -> Option<SettlingKind> {
         self.settling_group.as_ref().map(|group| group.kind)
     }

@@ -95,6 +95,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Resu
         other_unconfirmed: observed.others.map(|others| signed(others.unconfirmed)).filter(|count| *count > 0),
         last_failure_time: last_failure_time(observed),
         received: observed.scan.earlier.received.as_ref().map(received),
+        reopening: request.spec.selects_dismissed().then_some(observed.scan.reopening),
         filters: observed.scan.matching.filters.clone().map(without_unchecked_paths),
         edit: observed.scan.edit.as_ref().map(edit::preview),
         breakdown: breakdown(&observed.scan),

@@ -67,6 +67,7 @@ fn row(replay: &StartedReplay) -> Activity {
         selected: start.selected.count(),
         sent: replay.sent().count(),
         dismissed: replay.dismissed().count(),
+        reopened: start.reopens.then(|| replay.reopened().count()),
         offsets,
         offsets_complete,
         edit: start.edit.clone().map(|Edit { by, digest, description, changed }| ActivityEdit {

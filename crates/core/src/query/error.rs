@@ -67,6 +67,7 @@ impl From<ScanError> for QueryError {
     fn from(error: ScanError) -> Self {
         match error {
             ScanError::ReplayNotFound(name) => Self::ReplayNotFound(name),
+            ScanError::DismissalNotFound(name) => Self::ReplayNotFound(name),
             ScanError::LoadSchemas(error) => Self::SchemasUnavailable(error),
             error => Self::ReadFailed(error),
         }

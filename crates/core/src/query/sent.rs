@@ -28,7 +28,7 @@ pub fn answer(
     let count = pending.count();
     let uncertain = uncertain(&replay);
     let mut unsent = pending.clone();
-    for handled in [&replay.sent(), &replay.dismissed(), &uncertain] {
+    for handled in [&replay.sent(), &replay.dismissed(), &replay.reopened(), &uncertain] {
         unsent.subtract(handled);
     }
     fit(recipient, count.min(MAX_PAGE_SIZE) as usize, |page_size| {

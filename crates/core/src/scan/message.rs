@@ -95,7 +95,7 @@ pub fn state_after(action: ActionKind) -> State {
         ActionKind::Expired => State::Unconfirmed(UnconfirmedCause::Expired),
         ActionKind::Skipped => State::Unconfirmed(UnconfirmedCause::Skipped),
         ActionKind::Ambiguous => State::Unconfirmed(UnconfirmedCause::Ambiguous),
-        ActionKind::TakenBack => State::Pending,
+        ActionKind::TakenBack | ActionKind::Reopened => State::Pending,
     }
 }
 
@@ -117,6 +117,8 @@ pub struct Message {
     pub replayed: Option<Box<Replayed>>,
     /// The action that the state comes from.
     pub action: Option<Action>,
+    /// Whether the last thing that a user did with the message was to undo its dismissal.
+    pub is_reopened: bool,
     /// Set if the message is unconfirmed because the group may have received it again.
     pub redelivery: Option<Box<Redelivery>>,
 }

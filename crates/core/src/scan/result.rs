@@ -12,7 +12,7 @@ use super::republished::Republished;
 use super::resolve::{KeyDigest, PayloadSource};
 use super::select::Filter;
 use super::select::misses::Misses;
-use crate::api::FilterReport;
+use crate::api::{FilterReport, Reopening};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::dead_letter::{Cause, DeadLetter};
@@ -136,6 +136,8 @@ pub struct ScanResult {
     /// The messages that `skipRepublished` left out, if it is set.
     pub republished: Option<Republished>,
     pub breakdown: Breakdown,
+    /// It is counted only if the selection takes only dismissed messages.
+    pub reopening: Reopening,
 }
 
 /// What the filters of the selection found.
@@ -192,6 +194,8 @@ pub struct EarlierReplays {
     /// Selected messages that were replayed or dismissed before, by the UID of the last replay that handled them.
     pub replayed_by: BTreeMap<String, PartitionSets>,
     pub received: Option<Received>,
+    /// Selected messages whose dismissal was undone.
+    pub reopened: PartitionSets,
 }
 
 /// The selected messages that another replay has delivered to the group.
@@ -306,6 +310,12 @@ impl ScanResult {
         if self.samples.len() < MAX_SAMPLES {
             self.samples.push(message.clone());
         }
+    }
+
+    /// Counts a selected message by the state that it would have after a reopening.
+    pub fn add_reopening(&mut self, state: State) {
+        self.reopening.unconfirmed += i64::from(matches!(state, State::Unconfirmed(_)));
+        self.reopening.closed += i64::from(!state.is_open());
     }
 
     /// Counts a further dead letter of a selected message.
@@ -440,6 +450,9 @@ impl EarlierReplays {
             State::Dismissed => self.dismissed += 1,
             State::Unconfirmed(_) => self.unconfirmed += 1,
             _ => self.returned += u64::from(message.returns() > 0),
+        }
+        if message.is_reopened {
+            insert(&mut self.reopened, &message.dead_letter);
         }
         if let Some(replay) = message.redelivery.as_ref().and_then(|redelivery| redelivery.replay.as_ref()) {
             let received = self.received.get_or_insert_default();

@@ -15,7 +15,7 @@ mod tests;
 pub use self::content::Audience;
 use self::content::ContentScan;
 use self::limit::{Limit, LimitPlanner};
-use self::matching::Remainder;
+use self::matching::{Remainder, find_dismissal};
 use self::reading::{Batcher, ParsedReader, read_groups};
 use super::classifier::{Classifier, Fetch, MAX_SOURCE_PARTITIONS, MAX_SOURCE_TOPICS, Originals};
 use super::identity::MessageSet;
@@ -45,6 +45,8 @@ pub struct Scanner<'a> {
     matcher: Matcher,
     content: ContentScan,
     remainder: Option<Remainder>,
+    /// The UID of the dismissal in `selection.dismissedBy`.
+    dismissal: Option<String>,
     limit: Option<Limit>,
     /// The messages that the selection excludes through any of their dead letters.
     excluded: MessageSet,
@@ -89,6 +91,10 @@ impl<'a> Scanner<'a> {
             remainder: matcher
                 .remainder_of()
                 .map(|name| Remainder::find(&past.history, scope.group, name))
+                .transpose()?,
+            dismissal: matcher
+                .dismissed_by()
+                .map(|name| find_dismissal(&past.history, scope.group, name))
                 .transpose()?,
             content: ContentScan::new(&matcher),
             matcher,
@@ -286,7 +292,7 @@ impl<'a> Scanner<'a> {
                 continue;
             }
             let DeadLetter { partition, offset, .. } = message.dead_letter;
-            let priority = priority(&message);
+            let priority = if self.was_dismissed_directly(&message) { 0 } else { priority(&message) };
             if priority > max_priority {
                 self.deferred[priority - 1].insert(partition, offset);
             } else if self.result.seen.contains(&message) {
@@ -301,9 +307,17 @@ impl<'a> Scanner<'a> {
                 }
                 let findings = self.examine(&message, &content, record, &originals, &limits);
                 self.result.add(&message, findings);
+                if self.matcher.selects_dismissed() {
+                    self.result.add_reopening(self.classifier.rules().state_after_reopening(&message, &originals));
+                }
             }
         }
         check_partitions(self.result.selected_by_source.len())
+    }
+
+    /// A reopening must name the dead letter that the dismissal named, or that one would stay closed.
+    fn was_dismissed_directly(&self, message: &Message) -> bool {
+        self.matcher.selects_dismissed() && self.classifier.rules().closed_by(&message.dead_letter).is_some()
     }
 }
 

@@ -47,6 +47,8 @@ pub enum ScanError {
         "the selection asks for the remainder of {0}, but the ledger has no replay of this queue with that name or UID. Check the name in the log of replays; one that never started has no remainder"
     )]
     ReplayNotFound(String),
+    #[error("the ledger has no dismissal {0} for this queue. Check the name in the log of replays and dismissals")]
+    DismissalNotFound(String),
     #[error("cannot read the configs of group {group}: {error}. Grant DescribeConfigs on the group")]
     ReadConfigs { group: String, error: BrokerError },
 }

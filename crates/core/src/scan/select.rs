@@ -7,7 +7,7 @@ pub mod misses;
 use self::addresses::Addresses;
 pub use self::content::{ContentMatcher, Verdict};
 use super::message::{Message, State};
-use crate::api::{self, Cause, KeyEncoding};
+use crate::api::{self, Cause, ClosedState, KeyEncoding};
 use crate::api::{Remedy, Setting, SpecField};
 use crate::kafka::offset_set::{ParseOffsetsError, PartitionSets};
 use crate::kafka::{Coordinates, Span};
@@ -51,6 +51,8 @@ pub enum Filter {
     Remainder,
     Returned,
     Unconfirmed,
+    State,
+    DismissedBy,
     Keys,
     HeaderNames,
     HeaderValues,
@@ -100,7 +102,7 @@ impl Matcher {
 
     /// Whether messages that were already replayed are selected too.
     pub fn includes_replayed(&self) -> bool {
-        self.selection.include_replayed
+        self.selection.includes_closed()
     }
 
     pub fn may_resend(&self) -> bool {
@@ -123,10 +125,17 @@ impl Matcher {
         self.selection.remainder_of.as_deref()
     }
 
+    pub fn dismissed_by(&self) -> Option<&str> {
+        self.selection.dismissed_by.as_deref()
+    }
+
+    /// Whether the selection takes only dismissed messages.
+    pub fn selects_dismissed(&self) -> bool {
+        self.selection.closed_state() == Some(ClosedState::Dismissed)
+    }
+
     pub fn matches_state(&self, state: State) -> bool {
-        state.is_selected_by_default()
-            || self.selection.include_replayed
-            || (self.selection.unconfirmed && state.is_open())
+        state.is_selected_by_default() || self.includes_replayed() || (self.selection.unconfirmed && state.is_open())
     }
 
     /// Whether the selection takes every message that a default one does.
@@ -205,6 +214,7 @@ impl Matcher {
             (Filter::DeadLettered, selection.max_attempts.is_none() || self.matches_time(message.last_failed_at())),
             (Filter::Returned, selection.returned.is_none_or(|returned| returned == (message.returns() > 0))),
             (Filter::Unconfirmed, !selection.unconfirmed || matches!(message.state, State::Unconfirmed(_))),
+            (Filter::State, selection.closed_state().is_none_or(|wanted| closed_state(message.state) == Some(wanted))),
         ])
     }
 
@@ -240,6 +250,14 @@ impl Matcher {
         let millis = |time: &api::Time| time.0.as_millisecond();
         period.from.as_ref().is_none_or(|from| millis(from) <= timestamp)
             && period.until.as_ref().is_none_or(|until| timestamp < millis(until))
+    }
+}
+
+fn closed_state(state: State) -> Option<ClosedState> {
+    match state {
+        State::Sent => Some(ClosedState::Replayed),
+        State::Dismissed => Some(ClosedState::Dismissed),
+        _ => None,
     }
 }
 

@@ -13,6 +13,7 @@ pub enum Permission<'a> {
     View,
     ReadMessages,
     Preview,
+    /// Dismiss or reopen.
     Dismiss,
     /// Replay to the source topics.
     Replay,

@@ -7,7 +7,7 @@ use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use redrive_api::dlq_query::{QueryPager, SentQuestion};
 use redrive_api::outcome::Reason;
-use redrive_api::{Action, Bounds, DLQReplay, DLQReplaySpec, Selection};
+use redrive_api::{Action, Bounds, ClosedState, DLQReplay, DLQReplaySpec, Selection};
 
 impl Cluster {
     /// Returns a preview spec for the replay's unsent and returned messages, or `None` if it never selected any.
@@ -95,6 +95,7 @@ fn remainder_selection(earlier: &DLQReplay, previewed: &DLQReplaySpec) -> Select
     // An automatic replay's limit only chose its attempt, and would leave out the messages that returned from it.
     let max_attempts = if earlier.auto_replay_run().is_some() { None } else { max_attempts };
     Selection {
+        state: earlier.spec.reopen.then_some(ClosedState::Dismissed),
         remainder_of: earlier.uid(),
         max_attempts,
         skip_superseded,
@@ -118,6 +119,7 @@ pub fn narrow_remainder(spec: &mut DLQReplaySpec, filters: Option<Selection>) ->
     }
     spec.selection = Some(Selection {
         remainder_of: inherited.remainder_of,
+        state: inherited.state.or(filters.state),
         max_attempts: filters.max_attempts.or(inherited.max_attempts),
         skip_superseded: filters.skip_superseded || inherited.skip_superseded,
         skip_republished: filters.skip_republished || inherited.skip_republished,
@@ -136,11 +138,13 @@ fn sent_nothing(replay: &DLQReplay) -> bool {
 fn whole_selection(earlier: &DLQReplay, previewed: &DLQReplaySpec) -> Result<Selection, Failure> {
     let bounds = status::preview(earlier).map(|preview| preview.bounds.as_slice()).unwrap_or_default();
     let selection = restrict_to_bounds(previewed.selection.clone().unwrap_or_default(), bounds);
-    selection
-        .ok_or_else(|| unknown_remainder(earlier, "it never started, and its limit may now select different messages"))
+    selection.ok_or_else(|| {
+        unknown_remainder(earlier, "it never started, and its filters may now select different messages")
+    })
 }
 
-/// Restricts the selection to the offsets that its preview scanned. Returns `None` if it has a limit.
+/// Restricts the selection to the offsets that its preview scanned. Returns `None` if it has a limit, or takes replayed
+/// messages, of which there may be more now.
 fn restrict_to_bounds(mut selection: Selection, bounds: &[Bounds]) -> Option<Selection> {
     let scanned: Vec<_> = bounds.iter().filter(|bounds| bounds.from < bounds.until).collect();
     let span = |bounds: &Bounds, first, last| OffsetRange { partition: bounds.partition, first, last }.ranges();
@@ -151,7 +155,8 @@ fn restrict_to_bounds(mut selection: Selection, bounds: &[Bounds]) -> Option<Sel
         let unscanned = scanned.iter().map(|bounds| span(bounds, bounds.until, i64::MAX - 1));
         selection.exclude_offsets = by_partition(selection.exclude_offsets.into_iter().chain(unscanned));
     }
-    selection.limit.is_none().then_some(Selection { include_replayed: false, ..selection })
+    (selection.limit.is_none() && selection.state != Some(ClosedState::Replayed))
+        .then_some(Selection { include_replayed: false, ..selection })
 }
 
 fn unknown_remainder(earlier: &DLQReplay, reason: &str) -> Failure {

@@ -7,7 +7,7 @@ use crate::args::Overrides;
 use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
-use redrive_api::{Action, DLQReplay, DLQReplaySpec};
+use redrive_api::{Action, DLQReplay, DLQReplaySpec, Operation};
 use serde_json::{Value, json};
 
 /// A preview that is never started is deleted after an hour.
@@ -87,16 +87,16 @@ impl Cluster {
         self.patch(preview, Action::Preview, spec, false).await
     }
 
-    /// Replays or dismisses exactly the messages of the preview that `token` identifies.
+    /// Replays, dismisses or reopens exactly the messages of the preview that `token` identifies.
     pub async fn start(
         &self,
         preview: &DLQReplay,
         token: &str,
-        action: Action,
+        operation: Operation,
         overrides: &Overrides,
     ) -> Result<DLQReplay, Failure> {
-        let spec = self.start_patch(preview, token, action, overrides)?;
-        self.patch(preview, action, spec, false).await.map_err(|failure| match failure.kind {
+        let spec = self.start_patch(preview, token, operation, overrides)?;
+        self.patch(preview, operation.action(), spec, false).await.map_err(|failure| match failure.kind {
             FailureKind::Unavailable => {
                 self.failure_with_status_hint(preview, &format!("{failure}\nThe replay may have started anyway."))
             }
@@ -109,17 +109,19 @@ impl Cluster {
         &self,
         preview: &DLQReplay,
         token: &str,
-        action: Action,
+        operation: Operation,
         overrides: &Overrides,
     ) -> Result<(), Failure> {
-        self.patch(preview, action, self.start_patch(preview, token, action, overrides)?, true).await.map(drop)
+        self.patch(preview, operation.action(), self.start_patch(preview, token, operation, overrides)?, true)
+            .await
+            .map(drop)
     }
 
     fn start_patch(
         &self,
         preview: &DLQReplay,
         token: &str,
-        action: Action,
+        operation: Operation,
         overrides: &Overrides,
     ) -> Result<Value, Failure> {
         self.ensure_not_started(preview)?;
@@ -132,7 +134,19 @@ impl Cluster {
             return Err(self.failure_with_status_hint(preview, &message));
         }
         let mut spec = overrides.patch(&preview.spec);
-        spec["action"] = json!(action);
+        spec["action"] = json!(operation.action());
+        // A CRD without this field has no selection of dismissed messages either, so it cannot turn a reopening into a dismissal.
+        if operation == Operation::Reopen {
+            if !preview.spec.selects_dismissed() {
+                return Err(Failure::new(format!(
+                    "{} selects open messages, so there is nothing to reopen.",
+                    preview.name_any()
+                )));
+            }
+            spec["reopen"] = json!(true);
+        } else if preview.spec.reopen {
+            spec["reopen"] = Value::Null;
+        }
         spec["previewToken"] = json!(token);
         if preview.labels().get(MANAGED_BY).is_some_and(|manager| manager == FIELD_MANAGER) {
             spec["ttlSecondsAfterFinished"] = Value::Null;

@@ -5,7 +5,7 @@ use super::values::{distinct, variant};
 use crate::failure::Failure;
 use clap::{Args, value_parser};
 use jiff::{Timestamp, tz::TimeZone};
-use redrive_api::{Cause, HeaderMatch, KeyEncoding, Period, Selection, Time};
+use redrive_api::{Cause, ClosedState, HeaderMatch, KeyEncoding, Period, Selection, Time};
 use redrive_payload::{Filter, FilterError, Search, SearchError};
 
 /// The limit of the API for `selection.where` and `selection.contains`.
@@ -83,6 +83,14 @@ pub struct Filters {
     /// Include replayed and dismissed messages; a replay sends them AGAIN
     #[arg(long)]
     pub include_replayed: bool,
+    /// Only closed messages in this state: replayed or dismissed. A replay sends them AGAIN
+    #[arg(long, value_parser = variant::<ClosedState>, conflicts_with = "unconfirmed")]
+    pub state: Option<ClosedState>,
+
+    /// Only the messages that this dismissal closed
+    #[arg(long, value_name = "DISMISSAL", value_parser = super::replay_name, hide_short_help = true)]
+    pub dismissed_by: Option<String>,
+
     /// Maximum number of messages. A replay or export takes the oldest; a list shows the newest (default 20)
     #[arg(long, value_name = "N", value_parser = value_parser!(i32).range(1..=1_000_000_000))]
     pub limit: Option<i32>,
@@ -116,10 +124,17 @@ impl Filters {
             key_encoding: self.key_encoding,
             headers: self.header.clone(),
             include_replayed: self.include_replayed,
+            state: self.state,
+            dismissed_by: self.dismissed_by.clone(),
             limit: self.limit,
             ..Selection::default()
         };
         Ok((selection != Selection::default()).then_some(selection))
+    }
+
+    /// Whether a flag selects messages other than the pending and the lost ones.
+    pub fn chooses_state(&self) -> bool {
+        self.include_replayed || self.unconfirmed || self.state.is_some() || self.dismissed_by.is_some()
     }
 
     fn period(&self, now: Timestamp) -> Result<Option<Period>, Failure> {

@@ -10,7 +10,7 @@ pub fn explain(error: &clap::Error, words: &[String]) -> Option<String> {
     match error.kind() {
         ErrorKind::InvalidSubcommand => Some(not_a_command(&error.get(ContextKind::InvalidSubcommand)?.to_string(), words)),
         ErrorKind::UnknownArgument => match error.get(ContextKind::InvalidArg)?.to_string().as_str() {
-            "--dry-run" => Some("Only the command create has --dry-run. The command preview shows what a replay would do, and replay, rest and dismiss change nothing until you confirm.".into()),
+            "--dry-run" => Some("Only the command create has --dry-run. The command preview shows what a replay would do, and replay, rest, dismiss and reopen change nothing until you confirm.".into()),
             "-w" | "--watch" => Some("Only the command status has --watch, for a replay. For a live view of the queues, use the command dashboard.".into()),
             _ => None,
         },

@@ -1,4 +1,4 @@
-//! Handlers for the buttons. Only `start` sends or dismisses messages, and it requires the displayed preview's token.
+//! Handlers for the buttons. Only `start` sends, dismisses or reopens messages, and it requires the displayed preview's token.
 
 use super::context::RequestContext;
 use super::params::Params;
@@ -11,7 +11,7 @@ use http::StatusCode;
 use kube::ResourceExt;
 use redrive_api::Target;
 use redrive_api::dlq_query::{MessagesQuestion, Order, Origin};
-use redrive_api::{Action, DLQReplay, DLQReplaySpec, KeyHash, Selection};
+use redrive_api::{Action, DLQReplay, DLQReplaySpec, KeyHash, Operation, Selection};
 
 /// How many of the oldest open messages are searched for lost ones. The offsets of that many fit in one selection.
 const MAX_SEARCHED_FOR_LOST: i32 = 5000;
@@ -60,7 +60,7 @@ pub async fn dismiss_lost(context: RequestContext) -> ActionResult {
         runs.map(|run| OffsetRange { partition: run[0].0, first: run[0].1, last: run[run.len() - 1].1 }.ranges());
     let selection = Selection { offsets: by_partition(ranges), ..Selection::default() };
     let spec = DLQReplaySpec { selection: Some(selection), ..context.cluster.preview_spec(&context.queue).await? };
-    show_preview(&context, spec, Action::Dismiss).await
+    show_preview(&context, spec, Operation::Dismiss).await
 }
 
 /// Previews the dismissal of the messages that, according to this preview, the group has received since they failed.
@@ -76,7 +76,7 @@ pub async fn dismiss_received(context: RequestContext) -> ActionResult {
         reason: Some(format!("Received through the replay {}", received.replay)),
         ..context.cluster.preview_spec(&replay.spec.dlq_ref).await?
     };
-    show_preview(&context, spec, Action::Dismiss).await
+    show_preview(&context, spec, Operation::Dismiss).await
 }
 
 /// Creates a new preview with this one's filters and any settings in the form.
@@ -183,14 +183,14 @@ pub async fn rest(context: RequestContext, form: String) -> ActionResult {
     if context.params.text("do") == "edit" {
         return show_edit_form(&context, DLQReplaySpec { edit: None, ..spec }).await;
     }
-    let intent = if context.params.has("do") { intent(&context.params) } else { earlier.spec.action };
-    if intent == Action::Dismiss {
+    let intent = if context.params.has("do") { intent(&context.params) } else { earlier.spec.operation() };
+    if intent != Operation::Replay {
         spec.edit = None;
     }
     show_preview(&context, spec, intent).await
 }
 
-pub fn url(replay: &DLQReplay, action: &str, intent: Action) -> String {
+pub fn url(replay: &DLQReplay, action: &str, intent: Operation) -> String {
     url_with(replay, action, with_intent(intent))
 }
 
@@ -210,17 +210,26 @@ async fn displayed_replay(context: &RequestContext) -> Result<DLQReplay, Failure
     Ok(replay)
 }
 
-/// Returns whether the preview is for a replay or a dismissal. The object does not record this, so the URL does.
-pub fn intent(params: &Params) -> Action {
-    if params.text("do") == "dismiss" { Action::Dismiss } else { Action::Replay }
+/// Returns whether the preview is for a replay, a dismissal or a reopening. The object need not record this, so the URL does.
+pub fn intent(params: &Params) -> Operation {
+    match params.text("do") {
+        "dismiss" => Operation::Dismiss,
+        "reopen" => Operation::Reopen,
+        _ => Operation::Replay,
+    }
 }
 
-fn with_intent(intent: Action) -> Params {
-    Params::default().with("do", if intent == Action::Dismiss { "dismiss" } else { "" })
+fn with_intent(intent: Operation) -> Params {
+    let name = match intent {
+        Operation::Dismiss => "dismiss",
+        Operation::Reopen => "reopen",
+        Operation::Preview | Operation::Replay => "",
+    };
+    Params::default().with("do", name)
 }
 
-pub async fn show_preview(context: &RequestContext, spec: DLQReplaySpec, intent: Action) -> ActionResult {
-    create_and_show(context, spec, with_intent(intent)).await
+pub async fn show_preview(context: &RequestContext, spec: DLQReplaySpec, intent: Operation) -> ActionResult {
+    create_and_show(context, DLQReplaySpec { reopen: intent == Operation::Reopen, ..spec }, with_intent(intent)).await
 }
 
 async fn show_edit_form(context: &RequestContext, spec: DLQReplaySpec) -> ActionResult {

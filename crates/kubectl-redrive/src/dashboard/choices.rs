@@ -5,7 +5,7 @@ use super::params::Params;
 use crate::api::status::{self, ReturnedFilter};
 use crate::views::text::{counted, number, pluralize};
 use kube::ResourceExt;
-use redrive_api::{Action, DLQReplay, NextStep, NextStepType, Tolerance};
+use redrive_api::{Action, DLQReplay, NextStep, NextStepType, Operation, Tolerance};
 
 pub struct Choice {
     /// Identifies the card across page updates.
@@ -31,7 +31,7 @@ enum Control {
 /// Returns `None` for a step that the dashboard offers elsewhere.
 pub fn render(step: &NextStep, replay: &DLQReplay, queue_path: &str) -> Option<Choice> {
     let (id, title, text, control) = card(step, replay)?;
-    let is_dismissal = matches!(control, Control::Preview("Dismiss", _));
+    let is_dismissal = matches!(control, Control::Preview("Dismiss" | "Reopen", _));
     let (label, url, is_link) = match control {
         Control::Link(filters) => (pluralize(step.messages, "Show <it|them>"), filters.url(queue_path), true),
         Control::Preview(verb, params) => {
@@ -63,12 +63,16 @@ fn card(step: &NextStep, replay: &DLQReplay) -> Option<(&'static str, &'static s
         _ => (all.with("returned", "on"), all.with("skip-returned", "on")),
     };
     let unconfirmed = all.with("unconfirmed", "on");
-    let verb = if replay.spec.action == Action::Dismiss { "Dismiss" } else { "Replay" };
+    let verb = match replay.spec.operation() {
+        Operation::Dismiss => "Dismiss",
+        Operation::Reopen => "Reopen",
+        Operation::Preview | Operation::Replay => "Replay",
+    };
     Some(match step.type_ {
         NextStepType::ShowQueue => ("queue", "Go to the queue", format!("{}.", step.description), Control::Link(all)),
         NextStepType::SendRest if replay.spec.action == Action::Dismiss => (
             "rest",
-            "Dismiss the rest",
+            if replay.spec.reopen { "Reopen the rest" } else { "Dismiss the rest" },
             format!("Continue with the remaining {messages}."),
             Control::Preview(verb, all),
         ),

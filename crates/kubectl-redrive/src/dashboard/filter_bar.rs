@@ -13,13 +13,14 @@ use jiff::Timestamp;
 use redrive_payload::Filter;
 
 /// The name, label and placeholder of each field under "More filters".
-const FIELDS: [(&str, &str, &str); 6] = [
+const FIELDS: [(&str, &str, &str); 7] = [
     ("since", "Failed since", "2h, or 2026-11-30 08:00"),
     ("until", "Failed before", "1h, or 2026-11-30 09:00"),
     ("message", "Message", "orders-1@81 or 0@3"),
     ("key", "Exact key", ""),
     ("header", "Header", "name=value"),
     ("source-partition", "Source partition", ""),
+    ("state", "Closed as", "dismissed or replayed"),
 ];
 /// The name and label of each checkbox under "More filters".
 const SWITCHES: [(&str, &str); 3] = [
@@ -39,7 +40,7 @@ pub struct FilterBar {
     /// The input, if it was rejected.
     input: String,
     /// The name, label, placeholder and value of each field.
-    fields: [(&'static str, &'static str, &'static str, String); 6],
+    fields: [(&'static str, &'static str, &'static str, String); 7],
     switches: [(&'static str, &'static str, bool); 3],
     /// Why the input was rejected.
     pub rejection: Option<Rejection>,

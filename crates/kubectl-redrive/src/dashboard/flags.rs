@@ -10,7 +10,7 @@ use jiff::{Timestamp, civil};
 use redrive_api::Selection;
 
 /// The label of the form field for each flag that an error can name. Other flags appear as their URL parameters.
-const FIELD_LABELS: [(&str, &str); 20] = [
+const FIELD_LABELS: [(&str, &str); 21] = [
     ("--edit", "Edit rule"),
     ("--set-header", "Set header"),
     ("--remove-header", "Remove header"),
@@ -22,6 +22,7 @@ const FIELD_LABELS: [(&str, &str); 20] = [
     ("--source-topic", "Source topic"),
     ("--source-partition", "Source partition"),
     ("--message", "Message"),
+    ("--state", "Closed as"),
     ("--returned", "Only returned messages"),
     ("--tolerate", "Tolerate"),
     ("--group", "Target group"),

@@ -32,6 +32,7 @@ struct Groups<'a> {
     /// A warning about unconfirmed messages, and the URL that lists them.
     unconfirmed: Option<(String, String)>,
     lists_unconfirmed: bool,
+    lists_dismissed: bool,
     /// A warning about lost messages, and the URL that previews their dismissal.
     lost: Option<(String, String)>,
     /// The count in the filter bar.
@@ -107,6 +108,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         lost: summary.lost_warning().map(|warning| (warning, format!("{path}/lost"))),
         matching: matching(&selection, &counts, open.as_ref()),
         filter_notes: view::filter_notes(answer.filters.as_ref()),
+        lists_dismissed: selection.closed_state() == Some(redrive_api::ClosedState::Dismissed),
         bulk: bulk_actions(&counts, &params, &path),
         preview_denial,
         dismiss_denial,
@@ -116,7 +118,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
 /// Returns the time that the timeline should reach back to.
 fn oldest_time(queue: &QueueView, selection: &Selection) -> Option<Timestamp> {
     let oldest = queue.backlog()?.oldest_time.as_ref().map(|time| time.0);
-    if selection.include_replayed { oldest } else { queue.oldest_open_time().or(oldest) }
+    if selection.includes_closed() { oldest } else { queue.oldest_open_time().or(oldest) }
 }
 
 async fn count(context: &RequestContext, selection: &Selection, window: &Window) -> Result<Counts, Failure> {
@@ -224,7 +226,7 @@ impl Counts {
 fn matching(selection: &Selection, counts: &Counts, open: Option<&OpenSummary>) -> String {
     match open {
         _ if !is_filtered(selection) => String::new(),
-        Some(open) if !selection.include_replayed && open.messages >= counts.answer.messages.cast_signed() => {
+        Some(open) if !selection.includes_closed() && open.messages >= counts.answer.messages.cast_signed() => {
             format!("{} of {}", counts.label(), text::number(open.messages))
         }
         _ => format!("{} matching", counts.label()),

@@ -16,11 +16,13 @@ pub struct Headline {
 }
 
 pub fn title(replay: &DLQReplay) -> String {
-    let Progress { selected, skipped, sent, returned, dismissed, .. } = status::progress(replay);
+    let Progress { selected, skipped, sent, returned, dismissed, reopened, .. } = status::progress(replay);
     let to = view::to_topics(&view::targets(replay));
     match (replay.spec.action, status::is_finished(replay)) {
         (_, false) if status::preview(replay).is_none() => "Preparing the preview".into(),
         (Action::Preview, true) => "This preview has ended".into(),
+        (Action::Dismiss, false) if replay.spec.reopen => format!("Reopening {}", view::messages(selected)),
+        (Action::Dismiss, true) if replay.spec.reopen => format!("Reopened {}", view::messages(reopened.unwrap_or(0))),
         (Action::Dismiss, false) => format!("Dismissing {}", view::messages(selected)),
         (Action::Dismiss, true) => format!("Dismissed {}", view::messages(dismissed.unwrap_or(0))),
         (_, false) => format!("Replaying {}{to}", view::messages(selected - skipped)),

@@ -36,6 +36,7 @@ struct MessagePanel<'a> {
     edit_url: String,
     preview_denial: Option<String>,
     dismiss_denial: Option<String>,
+    is_dismissed: bool,
     value: Option<ValueView>,
     /// The findings that are true for this message.
     findings: Vec<&'a Finding>,
@@ -72,7 +73,12 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         preview_url: selection_params(message).url(&format!("{path}/preview")),
         edit_url: replace::url(&path, position),
         preview_denial,
-        dismiss_denial: if details.is_closed { Some("This message is already closed.".into()) } else { dismiss_denial },
+        is_dismissed: message.state == MessageState::Dismissed,
+        dismiss_denial: if message.state == MessageState::Replayed {
+            Some("This message is already closed.".into())
+        } else {
+            dismiss_denial
+        },
         value: ValueView::new(Part::value(message), &highlights(params, &findings), params, &path),
         findings,
         headers: headers(&answer),
@@ -150,7 +156,8 @@ fn selection_params(message: &Message) -> Params {
     match message.state {
         MessageState::Open => params,
         MessageState::Uncertain => params.with("unconfirmed", "on"),
-        MessageState::Replayed | MessageState::Dismissed => params.with("include-replayed", "on"),
+        MessageState::Replayed => params.with("include-replayed", "on"),
+        MessageState::Dismissed => params.with("state", "dismissed"),
     }
 }
 

@@ -10,8 +10,8 @@ use crate::failure::Failure;
 use crate::views::messages::{MessageList, MessageRow};
 use crate::views::{payload, text};
 use askama::Template;
-use redrive_api::Selection;
 use redrive_api::dlq_query::{Content, MessagesQuestion, Order};
+use redrive_api::{ClosedState, Selection};
 
 const MAX_ROWS: i32 = 25;
 
@@ -20,6 +20,7 @@ const MAX_ROWS: i32 = 25;
 struct Messages<'a> {
     table: MessageTable<'a>,
     is_filtered: bool,
+    lists_dismissed: bool,
     notes: Vec<String>,
     newest: Option<String>,
     older: Option<String>,
@@ -50,6 +51,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let question =
         MessagesQuestion { columns: columns::names(named.iter().chain(&chosen)), ..question(&context).await? };
     let is_filtered = question.selection.is_some();
+    let lists_dismissed = question.selection.as_ref().and_then(Selection::closed_state) == Some(ClosedState::Dismissed);
     let (search, preview_denial, dismiss_denial) = tokio::try_join!(
         context.cluster.search(queue, question),
         context.missing_permission(Permission::Preview, queue),
@@ -65,10 +67,11 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     notes.extend_from_slice(&list.warnings);
     let path = context.queue_path();
     // The selected rows replace the filters, except for those that decide which states can be selected.
-    let ticked = params.only(&["include-replayed", "unconfirmed"]).with("ticked", "on");
+    let ticked = params.only(&["include-replayed", "unconfirmed", "state", "dismissed-by"]).with("ticked", "on");
     render(&Messages {
         table: MessageTable { list, named: columns::names(&named), has_checkboxes: true, params, path: &path },
         is_filtered,
+        lists_dismissed,
         notes,
         newest: params.has("before").then(|| params.without(&["before"]).url(&path)),
         older: search.cursor.map(|cursor| params.with("before", cursor).url(&path)),

@@ -12,7 +12,7 @@ use crate::views::{open, settlement, text, uncertain};
 use askama::Template;
 use jiff::SignedDuration;
 use redrive_api::dlq_query::GroupsQuestion;
-use redrive_api::{Action, DLQReplay, DLQReplaySpec, KeyHash, Partitioning, Preview, Selection, Strategy};
+use redrive_api::{DLQReplay, DLQReplaySpec, KeyHash, Operation, Partitioning, Preview, Selection, Strategy};
 
 const SAMPLE_SIZE: usize = 5;
 /// A selection of up to this many messages is listed in full.
@@ -26,9 +26,9 @@ struct PreviewPage<'a> {
     token: &'a str,
     /// The label of the start button, such as `Replay 12 messages to orders`.
     action_label: String,
-    is_dismissal: bool,
+    intent: Operation,
     problems: Vec<ProblemPanel>,
-    /// `None` for a dismissal.
+    /// `None` unless it is for a replay.
     edit: Option<EditPanel>,
     delay: Option<String>,
     /// Why the start button is disabled.
@@ -73,9 +73,9 @@ struct Received {
 pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Preview) -> Result<Page, Failure> {
     let cluster = &context.cluster;
     let spec = &replay.spec;
-    let intent = actions::intent(&context.params);
+    let intent = if spec.reopen { Operation::Reopen } else { actions::intent(&context.params) };
     let name = &spec.dlq_ref;
-    let is_dismissal = intent == Action::Dismiss;
+    let sends_nothing = intent != Operation::Replay;
     let (start_denial, preview_denial, dismiss_denial, read_denial, queue) = tokio::try_join!(
         start_denial(context, spec, intent),
         context.missing_permission(Permission::Preview, name),
@@ -83,13 +83,13 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
         context.missing_permission(Permission::ReadMessages, name),
         async { unless_forbidden(cluster.queue(name).await) }
     )?;
-    let problems = if is_dismissal { Vec::new() } else { problems::list(spec, preview) };
+    let problems = if sends_nothing { Vec::new() } else { problems::list(spec, preview) };
     let outdated = status::ensure_spec_applied(replay).err().map(|failure| failure.message);
     let can_read = read_denial.is_none();
     let target = spec.target.clone().unwrap_or_default();
-    let delay = if is_dismissal { None } else { cluster.delay_warning(name).await? };
+    let delay = if sends_nothing { None } else { cluster.delay_warning(name).await? };
     let preview_again_url = actions::url(replay, "again", intent);
-    let edit = if is_dismissal {
+    let edit = if sends_nothing {
         None
     } else {
         Some(EditPanel::new(context, replay, preview, preview_again_url.clone()).await?)
@@ -98,21 +98,21 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
         context,
         replay,
         token: &preview.token,
-        action_label: action_label(replay, &cluster.queue_of(replay).label(), preview, is_dismissal),
-        is_dismissal,
+        action_label: action_label(replay, &cluster.queue_of(replay).label(), preview, intent),
+        intent,
         disabled_reason: start_denial.or(outdated).or_else(|| disabled_reason(preview, &problems).map(String::from)),
-        commands: [cluster.command(&start_command(&context.name, preview, &problems, is_dismissal))],
+        commands: [cluster.command(&start_command(&context.name, preview, &problems, intent))],
         problems,
         delay: delay.map(|warning| cluster.with_connection_flags(&warning)),
         preview_denial,
-        properties: properties(spec, preview, is_dismissal),
+        properties: properties(spec, preview, intent),
         settings: settings(spec),
         partitioning: target.partitioning,
         key_hash: target.key_hash.unwrap_or(KeyHash::Murmur2),
-        failing_now: failing_now(preview, is_dismissal),
+        failing_now: failing_now(preview, sends_nothing),
         filter_notes: view::filter_notes(preview.filters.as_ref()),
-        received: if is_dismissal { None } else { received(replay, preview, dismiss_denial) },
-        resends_unconfirmed: !is_dismissal && spec.selection.as_ref().is_some_and(|selection| selection.unconfirmed),
+        received: if sends_nothing { None } else { received(replay, preview, dismiss_denial) },
+        resends_unconfirmed: !sends_nothing && spec.selection.as_ref().is_some_and(|selection| selection.unconfirmed),
         others: others(preview).map(|sentence| (sentence, context.queue_path_of(replay))),
         sample: sample(&context.queue_path_of(replay), spec, preview, can_read),
         newer_version: if can_read { newer_version(queue.as_ref(), preview) } else { None },
@@ -126,21 +126,22 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
 async fn start_denial(
     context: &RequestContext,
     spec: &DLQReplaySpec,
-    intent: Action,
+    intent: Operation,
 ) -> Result<Option<String>, Failure> {
     let queue = &spec.dlq_ref;
-    if intent == Action::Replay
+    if intent == Operation::Replay
         && spec.edit.is_some()
         && let Some(denial) = context.missing_permission(Permission::Edit, queue).await?
     {
         return Ok(Some(denial));
     }
-    context.missing_permission(Permission::for_action(intent, spec), queue).await
+    context.missing_permission(Permission::for_action(intent.action(), spec), queue).await
 }
 
-fn action_label(replay: &DLQReplay, queue: &str, preview: &Preview, is_dismissal: bool) -> String {
-    if is_dismissal {
-        return format!("Dismiss {} of {queue}", view::messages(preview.messages));
+fn action_label(replay: &DLQReplay, queue: &str, preview: &Preview, intent: Operation) -> String {
+    if intent != Operation::Replay {
+        let verb = if intent == Operation::Reopen { "Reopen" } else { "Dismiss" };
+        return format!("{verb} {} of {queue}", view::messages(preview.messages));
     }
     let edited = preview.edit.as_ref().map(|edit| format!(", {} edited", text::number(edit.changed)));
     // If no message can be sent, the button is disabled and names all of them.
@@ -148,8 +149,12 @@ fn action_label(replay: &DLQReplay, queue: &str, preview: &Preview, is_dismissal
     format!("Replay {sendable}{}{}", view::to_topics(&view::targets(replay)), edited.unwrap_or_default())
 }
 
-fn start_command(name: &str, preview: &Preview, problems: &[ProblemPanel], is_dismissal: bool) -> String {
-    let flags = if is_dismissal { " --dismiss".into() } else { problems::as_flags(problems) };
+fn start_command(name: &str, preview: &Preview, problems: &[ProblemPanel], intent: Operation) -> String {
+    let flags = match intent {
+        Operation::Dismiss => " --dismiss".into(),
+        Operation::Reopen => " --reopen".into(),
+        Operation::Preview | Operation::Replay => problems::as_flags(problems),
+    };
     format!("start {name} --token {}{flags}", preview.token)
 }
 
@@ -158,7 +163,7 @@ fn received(replay: &DLQReplay, preview: &Preview, denial: Option<String>) -> Op
     Some(Received {
         count: view::messages(received.messages),
         replay: received.replay.clone(),
-        dismiss_url: actions::url(replay, "received", Action::Dismiss),
+        dismiss_url: actions::url(replay, "received", Operation::Dismiss),
         denial,
     })
 }
@@ -183,12 +188,12 @@ fn newer_version(queue: Option<&QueueView>, preview: &Preview) -> Option<String>
     (newest >= preview.evaluation_time.0).then(|| newest.to_string())
 }
 
-fn failing_now(preview: &Preview, is_dismissal: bool) -> Option<String> {
+fn failing_now(preview: &Preview, sends_nothing: bool) -> Option<String> {
     if !preview.is_failing_now() {
         return None;
     }
     let gap = text::duration(preview.taken_at.0.duration_since(preview.last_failure_time.as_ref()?.0));
-    let effect = if is_dismissal {
+    let effect = if sends_nothing {
         "Later ones stay open."
     } else {
         "If the cause is not fixed, replayed messages will return."
@@ -214,12 +219,19 @@ fn disabled_reason(preview: &Preview, problems: &[ProblemPanel]) -> Option<&'sta
         .then_some("Fix the blocking problem first, then refresh the preview.")
 }
 
-fn properties(spec: &DLQReplaySpec, preview: &Preview, is_dismissal: bool) -> Vec<(&'static str, String)> {
+fn properties(spec: &DLQReplaySpec, preview: &Preview, intent: Operation) -> Vec<(&'static str, String)> {
     let mut scanned = view::selection_properties(spec, preview);
     scanned.push(("Previewed", view::ago(preview.taken_at.0)));
-    if is_dismissal {
-        let effect = "They permanently stop counting as open. They stay in Kafka until retention deletes them.";
-        return [("Effect", effect.into())].into_iter().chain(scanned).collect();
+    if intent != Operation::Replay {
+        let effect = if intent == Operation::Reopen {
+            format!(
+                "Each returns to the state that it had. {}.",
+                preview.reopening.unwrap_or_default().notes().join(". ")
+            )
+        } else {
+            "They stop counting as open. You can reopen them until retention deletes their dead letters.".into()
+        };
+        return [("Effect", effect)].into_iter().chain(scanned).collect();
     }
     let rate = i64::from(spec.messages_per_second);
     let min_duration = text::duration(SignedDuration::from_secs((preview.messages / rate.max(1)).max(1)));

@@ -75,7 +75,7 @@ impl ProblemPanel {
                 _ => panel.fixes.push(Fix::new(remedy)),
             }
         }
-        let includes_replayed = spec.selection.as_ref().is_some_and(|selection| selection.include_replayed);
+        let includes_replayed = spec.selection.as_ref().is_some_and(|selection| selection.includes_closed());
         if includes_replayed && problem.type_ == ProblemType::AlreadyReplayed && problem.subtype.is_none() {
             panel.acknowledge(None, format!("Send {} already replayed or dismissed", view::messages(problem.messages)));
         }

@@ -11,7 +11,7 @@ use crate::views::payload::{Part, position};
 use crate::views::text::is_unsafe_char;
 use askama::Template;
 use axum::response::Response;
-use redrive_api::{Action, Edit};
+use redrive_api::{Edit, Operation};
 
 #[derive(Template)]
 #[template(path = "replace.html")]
@@ -74,7 +74,7 @@ pub async fn preview(context: RequestContext, form: String) -> Result<Response, 
     let document = form.get("value").ok_or_else(|| Failure::new("The value is empty. Enter the whole new value."))?;
     let message = open_message(&context).await?;
     match context.cluster.check_new_value(&message, document, &Edit::default()).await? {
-        Checked::Valid(spec) => actions::show_preview(&context, *spec, Action::Replay).await,
+        Checked::Valid(spec) => actions::show_preview(&context, *spec, Operation::Replay).await,
         Checked::Invalid(cause) => Err(Failure::new(cause)),
     }
 }

@@ -4,6 +4,7 @@ use super::context::RequestContext;
 use super::ending::{self, Ending};
 use super::headline::{self, Headline};
 use super::page::Page;
+use super::params::Params;
 use super::progress::{self, StepRow};
 use super::view::{self, Tone};
 use super::{actions, choices, events, messages, preview};
@@ -41,6 +42,8 @@ struct ReplayPage<'a> {
     later_steps: usize,
     properties: Vec<(&'static str, String)>,
     controls: Option<Controls>,
+    /// The URL that previews the reopening of what a dismissal closed.
+    undo: Option<String>,
     /// Why the controls are disabled.
     denial: Option<String>,
     commands: Vec<String>,
@@ -85,6 +88,7 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
     let headline = if is_taken_over { Headline::taken_over() } else { Headline::new(replay, now) };
     let (steps, later_steps) = progress::steps(replay);
     let controls = controls(replay);
+    let undo = undo_url(replay, &context.queue_path_of(replay));
     let page = ReplayPage {
         context,
         replay,
@@ -103,7 +107,8 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
         later_steps,
         properties: properties(replay),
         commands: commands(context, replay, controls.as_ref()),
-        denial: controls.as_ref().and(denial),
+        denial: denial.filter(|_| controls.is_some() || undo.is_some()),
+        undo,
         controls,
     };
     Page::new(&page.title, events::url_for_replay(&context.cluster, replay), &page)
@@ -146,6 +151,12 @@ fn returned(replay: &DLQReplay, queue_path: &str, can_read: bool) -> Option<Retu
     })
 }
 
+fn undo_url(replay: &DLQReplay, queue_path: &str) -> Option<String> {
+    let has_dismissed = status::is_finished(replay) && status::progress(replay).dismissed.is_some();
+    let params = Params::default().with("dismissed-by", replay.metadata.name.as_ref()?);
+    has_dismissed.then(|| params.url(&format!("{queue_path}/preview")))
+}
+
 fn stopped_step(replay: &DLQReplay) -> Option<String> {
     if !status::is_finished(replay) || status::progress(replay).remaining == 0 {
         return None;
@@ -185,7 +196,7 @@ fn properties(replay: &DLQReplay) -> Vec<(&'static str, String)> {
 fn controls(replay: &DLQReplay) -> Option<Controls> {
     let rate = replay.spec.messages_per_second;
     (status::is_running(replay) && !replay.spec.cancel).then(|| Controls {
-        url: actions::url(replay, "steer", replay.spec.action),
+        url: actions::url(replay, "steer", replay.spec.operation()),
         unsent: number(status::progress(replay).remaining),
         slower: (rate / 2).max(1),
         faster: (rate * 2).min(MAX_RATE),

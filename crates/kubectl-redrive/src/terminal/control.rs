@@ -67,14 +67,15 @@ pub async fn find_among(
         && let Some(replay) = started.iter().find(|earlier| earlier.spec.action == Action::Replay)
     {
         // `rest` looks only at replays, so the queue's name can mean either object.
+        let noun = if dismissal.spec.reopen { "reopening" } else { "dismissal" };
         let (replay, dismissal) = (replay.name_any(), dismissal.name_any());
         let note = if latest.spec.action == Action::Dismiss {
             format!(
-                "This is the dismissal {dismissal}. For the latest replay of {name}:   {}",
+                "This is the {noun} {dismissal}. For the latest replay of {name}:   {}",
                 cluster.command(&format!("status {replay}"))
             )
         } else {
-            format!("This continues {replay}, the latest replay of {name}, and not the later dismissal {dismissal}.")
+            format!("This continues {replay}, the latest replay of {name}, and not the later {noun} {dismissal}.")
         };
         Stream::Err.show(Page::new().text(note))?;
     }

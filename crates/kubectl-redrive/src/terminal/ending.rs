@@ -85,6 +85,9 @@ pub fn add(page: &mut Page, cluster: &Cluster, aftermath: &Aftermath) {
         page.text(format!("{}.", text::sentence(sentence)));
     }
     hints::add_steps(page, cluster, &advice.steps);
+    if status::progress(replay).dismissed.is_some() {
+        hints::add(page, cluster, &[("To undo", format!("reopen {} {}", cluster.queue_of(replay), replay.name_any()))]);
+    }
     add_still_open(page, replay);
     add_open(page, cluster, replay, aftermath);
 }
@@ -131,6 +134,7 @@ fn headline(replay: &DLQReplay) -> Option<(Tone, String)> {
             )
         }
         Some(Reason::Dismissed) => (Tone::Good, summary::dismissed(&progress)),
+        Some(Reason::Reopened) => (Tone::Good, format!("{} Nothing was sent.", summary::reopened(&progress))),
         Some(Reason::MessagesReturned) if is_certain => {
             (Tone::Bad, format!("Stopped: {} of {sent} returned.{}", number(progress.returned), details(&progress)))
         }

@@ -198,7 +198,7 @@ impl Export<'_> {
     fn summary(&self) -> Page {
         let Counts { undecodable, without_payload, unsearchable, unconfirmed, .. } = self.counts;
         let filters = &self.args.filters;
-        let is_default_state = !filters.include_replayed && !filters.unconfirmed;
+        let is_default_state = !filters.chooses_state();
         let mut page = Page::new();
         match self.progress.messages() {
             0 if is_default_state && unconfirmed == 0 => {

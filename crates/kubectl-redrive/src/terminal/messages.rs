@@ -44,7 +44,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     let list = MessageList::new(&answer, queue.kind, if columns.is_empty() { &[] } else { &answer.columns });
     let mut page = Page::new();
     match shown {
-        0 if args.filters.include_replayed || args.filters.unconfirmed => page.text("No messages match."),
+        0 if args.filters.chooses_state() => page.text("No messages match."),
         0 if answer.uncertain.is_some() => page.text("No messages match, except any listed below."),
         0 => page.text("No open messages match. Add --include-replayed to show replayed and dismissed messages."),
         _ => page.table(table(&list, now, session.printer.is_wide())),
@@ -68,8 +68,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     }
     page.colored(Tone::Warning, list.decoding_problems().join("\n")).colored(Tone::Warning, list.warnings.join("\n"));
     filter_notes::add(&mut page, answer.filters.as_ref());
-    if !args.filters.include_replayed
-        && !args.filters.unconfirmed
+    if !args.filters.chooses_state()
         && let Some(uncertain) = &answer.uncertain
     {
         hints::add_unconfirmed(&mut page, &session.cluster, queue, uncertain.count.cast_signed());

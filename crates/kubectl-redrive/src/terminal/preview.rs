@@ -10,7 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::dlq_query::Message;
 use redrive_api::{
-    Action, DLQReplay, DLQReplaySpec, OnUnsendable, Preview, Problem, ProblemType, Received, Setting, addresses,
+    DLQReplay, DLQReplaySpec, OnUnsendable, Operation, Preview, Problem, ProblemType, Received, Setting, addresses,
 };
 
 /// Older previews are shown with their age, because their problems may have been fixed since.
@@ -18,7 +18,15 @@ const RECENT: SignedDuration = SignedDuration::from_secs(10);
 
 /// Renders the preview and the command that starts it.
 pub fn with_start_command(cluster: &Cluster, replay: &DLQReplay, listed: &[Message]) -> Page {
-    let mut page = describe(cluster, replay, Action::Replay, listed);
+    if replay.spec.reopen {
+        let mut page = describe(cluster, replay, Operation::Reopen, listed);
+        if let Some(preview) = startable(replay) {
+            let start = cluster.command(&format!("start {} --token {}", replay.name_any(), preview.token));
+            page.text(format!("To reopen exactly these messages:\n  {start}"));
+        }
+        return page;
+    }
+    let mut page = describe(cluster, replay, Operation::Replay, listed);
     if let Some(preview) = startable(replay)
         && !preview.problems.iter().any(Problem::needs_new_preview)
     {
@@ -39,7 +47,7 @@ pub fn startable(replay: &DLQReplay) -> Option<&Preview> {
 }
 
 /// `listed` holds the result of [`sample::read`], or nothing to leave out the keys.
-pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action, listed: &[Message]) -> Page {
+pub fn describe(cluster: &Cluster, replay: &DLQReplay, operation: Operation, listed: &[Message]) -> Page {
     let mut page = Page::new();
     filter_notes::add(&mut page, status::preview(replay).and_then(|preview| preview.filters.as_ref()));
     let Some(preview) = startable(replay) else {
@@ -63,12 +71,12 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action, listed: &
     for expression in replay.spec.selection.iter().flat_map(|selection| &selection.r#where) {
         page.verbatim(format!("Where: {expression}"));
     }
-    if action == Action::Dismiss {
-        // A dismissal sends nothing, so of the problems only this one applies.
+    if operation != Operation::Replay {
+        // Nothing is sent, so of the problems only this one applies.
         for problem in preview.problems.iter().filter(|problem| problem.type_ == ProblemType::ExclusionUnused) {
             add_problem(&mut page, cluster, &ProblemView::new(problem));
         }
-        page.text(dismissal(&replay.spec, preview));
+        page.text(if operation == Operation::Reopen { reopening(preview) } else { dismissal(&replay.spec, preview) });
     } else {
         for view in problems::of_preview(preview) {
             add_problem(&mut page, cluster, &view);
@@ -79,11 +87,11 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action, listed: &
         add_scope(&mut page, cluster, preview);
         diffs::add(&mut page, cluster, &replay.spec, preview, listed);
     }
-    if preview.edit.is_none() || action == Action::Dismiss {
-        sample::add(&mut page, preview, listed);
+    if preview.edit.is_none() || operation != Operation::Replay {
+        sample::add(&mut page, preview, operation, listed);
     }
     add_others(&mut page, cluster, replay);
-    if action == Action::Replay {
+    if operation == Operation::Replay {
         page.text(steps(&replay.spec, preview));
         page.text(preview.settlement.map(settlement::in_preview).unwrap_or_default());
     }
@@ -134,6 +142,12 @@ fn dismissal(spec: &DLQReplaySpec, preview: &Preview) -> String {
     format!("{} would be dismissed: {scope}. Later replays skip them.", counted(preview.messages, "message"))
 }
 
+fn reopening(preview: &Preview) -> String {
+    let criteria = preview.criteria.as_deref().unwrap_or_default();
+    let notes = preview.reopening.unwrap_or_default().notes().join(". ");
+    format!("{} would be reopened: {criteria}. {notes}.", counted(preview.messages, "message"))
+}
+
 pub fn add_problem(page: &mut Page, cluster: &Cluster, view: &ProblemView<'_>) {
     let (tone, label) = if view.problem.blocking { (Tone::Bad, "Blocked") } else { (Tone::Warning, "Warning") };
     page.colored(tone, format!("{label}: {}", cluster.with_connection_flags(&view.text)));
@@ -168,14 +182,15 @@ fn steps(spec: &DLQReplaySpec, preview: &Preview) -> String {
     format!("{plan}, up to {} per second.", number(spec.messages_per_second.into()))
 }
 
-pub fn confirmation_prompt(spec: &DLQReplaySpec, preview: &Preview, action: Action) -> String {
+pub fn confirmation_prompt(spec: &DLQReplaySpec, preview: &Preview, operation: Operation) -> String {
     let messages = counted(preview.messages, "message");
     let topics = preview.targets.iter().map(|target| target.topic.as_str()).collect::<Vec<_>>().join(", ");
     let has_superseded = preview.problems.iter().any(|problem| problem.type_ == ProblemType::Superseded);
     let skips_unchanged = spec.edit.as_ref().is_some_and(|edit| edit.skip_unchanged);
     let edited = preview.edit.as_ref().map(|edit| format!(", {} edited", number(edit.changed))).unwrap_or_default();
-    match (action, spec.on_unsendable == OnUnsendable::Skip || has_superseded || skips_unchanged) {
-        (Action::Dismiss, _) => format!("Dismiss {messages} of {}?", spec.dlq_ref.name),
+    match (operation, spec.on_unsendable == OnUnsendable::Skip || has_superseded || skips_unchanged) {
+        (Operation::Dismiss, _) => format!("Dismiss {messages} of {}?", spec.dlq_ref.name),
+        (Operation::Reopen, _) => format!("Reopen {messages} of {}?", spec.dlq_ref.name),
         (_, true) => format!("Send up to {messages} to {topics}{edited}?"),
         (_, false) => format!("Send {messages} to {topics}{edited}?"),
     }

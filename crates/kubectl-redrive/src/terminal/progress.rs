@@ -72,6 +72,7 @@ fn bar(step: &Step) -> String {
 fn counts(replay: &DLQReplay) -> String {
     let progress = status::progress(replay);
     match replay.spec.action {
+        Action::Dismiss if replay.spec.reopen => summary::reopened(&progress),
         Action::Dismiss => summary::dismissed(&progress),
         Action::Replay => format!("{}.", summary::counts(&progress)),
         Action::Preview => "The preview is not ready yet.".into(),
@@ -104,7 +105,7 @@ fn status_note(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
         return Some(format!("The {request} request is saved, but the operator has not confirmed it yet."));
     }
     match (status::reason(replay), status::cause(replay)) {
-        (Some(Previewing | AwaitingReplay | Dismissing | Suspended), _) | (_, "") => None,
+        (Some(Previewing | AwaitingReplay | Dismissing | Reopening | Suspended), _) | (_, "") => None,
         (_, message) => Some(text::sentence(&cluster.with_connection_flags(message))),
     }
 }

@@ -2,7 +2,9 @@
 
 use super::{Exit, Session, control, filter_notes, follow, preview, sample};
 use crate::api::{Cluster, OPERATOR_TIMEOUT, narrow_remainder, status};
-use crate::args::{DismissArgs, Filters, Overrides, ReplayArgs, RestArgs, ScriptFlags, StartArgs, TypedName};
+use crate::args::{
+    DismissArgs, Filters, Overrides, ReopenArgs, ReplayArgs, RestArgs, ScriptFlags, StartArgs, TypedName,
+};
 use crate::failure::{Failure, FailureKind};
 use crate::signals::Interrupt;
 use crate::terminal::{self, LiveView, Page, Stream, Tone};
@@ -10,7 +12,7 @@ use crate::views::text::{counted, sentence};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
-use redrive_api::{Action, DLQReplay, DLQReplaySpec, DlqRef};
+use redrive_api::{Action, ClosedState, DLQReplay, DLQReplaySpec, DlqRef, Operation};
 use std::time::{Duration, Instant};
 
 /// How often to check that the operator is alive while waiting for a preview.
@@ -29,7 +31,8 @@ pub async fn preview(session: &Session, args: &ReplayArgs) -> Result<Exit, Failu
     }
     let Some(ready) = ready.transpose()? else { return report_aborted() };
     warn_about_delay(cluster, &ready).await?;
-    let listed = if session.printer.is_text() { sample::read(cluster, &ready).await? } else { Vec::new() };
+    let listed =
+        if session.printer.is_text() { sample::read(cluster, &ready, Operation::Replay).await? } else { Vec::new() };
     let shown = if session.printer.is_text() {
         filter_notes::with_nearest_paths(cluster, &ready).await?
     } else {
@@ -44,13 +47,13 @@ pub async fn preview(session: &Session, args: &ReplayArgs) -> Result<Exit, Failu
 }
 
 pub async fn replay(session: &Session, args: &ReplayArgs, script: ScriptFlags) -> Result<Exit, Failure> {
-    preview_and_start(session, build_spec(&session.cluster, args).await?, Action::Replay, script, None).await
+    preview_and_start(session, build_spec(&session.cluster, args).await?, Operation::Replay, script, None).await
 }
 
 /// Shows a preview that this command has created, and replays it if the user agrees.
 pub async fn confirm_and_replay(session: &Session, created: DLQReplay, script: ScriptFlags) -> Result<Exit, Failure> {
     let overrides = &Overrides::default();
-    Launch { session, action: Action::Replay, script, token: None, overrides, owns_preview: true, rest_of: None }
+    Launch { session, operation: Operation::Replay, script, token: None, overrides, owns_preview: true, rest_of: None }
         .run(created)
         .await
 }
@@ -58,7 +61,19 @@ pub async fn confirm_and_replay(session: &Session, created: DLQReplay, script: S
 pub async fn dismiss(session: &Session, args: &DismissArgs) -> Result<Exit, Failure> {
     let mut spec = selection_spec(&session.cluster, &args.queue.name, &args.filters).await?;
     Overrides { reason: args.reason.clone(), ..Overrides::default() }.apply(&mut spec);
-    preview_and_start(session, spec, Action::Dismiss, args.script, None).await
+    preview_and_start(session, spec, Operation::Dismiss, args.script, None).await
+}
+
+pub async fn reopen(session: &Session, args: &ReopenArgs) -> Result<Exit, Failure> {
+    if args.filters.unconfirmed || args.filters.state == Some(ClosedState::Replayed) {
+        return Err(Failure::new("Only dismissed messages can be reopened. Remove --state and --unconfirmed."));
+    }
+    let dismissed_by = args.dismissal.clone().or(args.filters.dismissed_by.clone());
+    let filters = Filters { state: Some(ClosedState::Dismissed), dismissed_by, ..args.filters.clone() };
+    let mut spec = selection_spec(&session.cluster, &args.queue.name, &filters).await?;
+    spec.reopen = true;
+    Overrides { reason: args.reason.clone(), ..Overrides::default() }.apply(&mut spec);
+    preview_and_start(session, spec, Operation::Reopen, args.script, None).await
 }
 
 pub async fn rest(session: &Session, args: &RestArgs) -> Result<Exit, Failure> {
@@ -84,7 +99,7 @@ pub async fn rest(session: &Session, args: &RestArgs) -> Result<Exit, Failure> {
     spec.edit = args.edit.to_edit()?.or(spec.edit);
     args.steps.apply(&mut spec);
     args.overrides.apply(&mut spec);
-    preview_and_start(session, spec, earlier.spec.action, args.script, Some(origin)).await
+    preview_and_start(session, spec, earlier.spec.operation(), args.script, Some(origin)).await
 }
 
 /// Warns about the messages that a user may expect `rest` to send, but that need an explicit flag.
@@ -109,7 +124,7 @@ fn left_out_of_rest(cluster: &Cluster, earlier: &DLQReplay, filters: &Filters) -
         );
     }
     let selection = earlier.spec.selection.clone().unwrap_or_default();
-    if selection.may_resend() && !filters.include_replayed && !filters.unconfirmed {
+    if selection.may_resend() && !filters.chooses_state() && !earlier.spec.reopen {
         let flag = if selection.unconfirmed { "--unconfirmed" } else { "--include-replayed" };
         let rest = cluster.command(&format!("rest {name} {flag}"));
         let warning = format!(
@@ -134,9 +149,16 @@ pub async fn start(session: &Session, args: &StartArgs) -> Result<Exit, Failure>
     let existing = session.cluster.replay(&args.name).await?;
     status::ensure_readers_are_groups(&args.overrides.allow_reader, &existing)?;
     let updated = session.cluster.apply_overrides(&existing, &args.overrides).await?;
+    let operation = if args.dismiss {
+        Operation::Dismiss
+    } else if args.reopen || existing.spec.reopen {
+        Operation::Reopen
+    } else {
+        Operation::Replay
+    };
     let launch = Launch {
         session,
-        action: if args.dismiss { Action::Dismiss } else { Action::Replay },
+        operation,
         script: ScriptFlags { yes: args.script.yes || args.token.is_some(), ..args.script },
         token: args.token.as_deref(),
         overrides: &args.overrides,
@@ -163,19 +185,19 @@ async fn build_spec(cluster: &Cluster, args: &ReplayArgs) -> Result<DLQReplaySpe
 async fn preview_and_start(
     session: &Session,
     spec: DLQReplaySpec,
-    action: Action,
+    operation: Operation,
     script: ScriptFlags,
     rest_of: Option<RestOrigin<'_>>,
 ) -> Result<Exit, Failure> {
     let created = session.cluster.create_preview(spec).await?;
-    Launch { session, action, script, token: None, overrides: &Overrides::default(), owns_preview: true, rest_of }
+    Launch { session, operation, script, token: None, overrides: &Overrides::default(), owns_preview: true, rest_of }
         .run(created)
         .await
 }
 
 struct Launch<'a> {
     session: &'a Session,
-    action: Action,
+    operation: Operation,
     script: ScriptFlags,
     /// The token of a preview that the user has already reviewed.
     token: Option<&'a str>,
@@ -227,7 +249,7 @@ impl Launch<'_> {
     async fn confirm(&self, object: DLQReplay) -> Result<Confirmation, Failure> {
         let Session { cluster, printer, .. } = self.session;
         // The problems of an older preview may be fixed by now, and the operator checks again before it sends.
-        let stop_if_blocked = !status::is_previewed(&object) && self.action == Action::Replay;
+        let stop_if_blocked = !status::is_previewed(&object) && self.operation == Operation::Replay;
         let mut ready = await_preview(cluster, object).await?;
         if self.owns_preview {
             // The user cannot remove the entries that `rest` inherits.
@@ -249,26 +271,26 @@ impl Launch<'_> {
             return printer.print_object(&page, earlier).map(|()| Confirmation::NotStartable(Exit::Success));
         }
         // Keys are payload data, so they stay out of the logs of unattended runs.
-        let listed = if self.script.yes { Vec::new() } else { sample::read(cluster, &ready).await? };
+        let listed = if self.script.yes { Vec::new() } else { sample::read(cluster, &ready, self.operation).await? };
         let described =
             if self.script.yes { ready.clone() } else { filter_notes::with_nearest_paths(cluster, &ready).await? };
-        let mut page = preview::describe(cluster, &described, self.action, &listed);
+        let mut page = preview::describe(cluster, &described, self.operation, &listed);
         let Some(shown) = preview::startable(&ready).filter(|shown| !(stop_if_blocked && status::is_blocked(shown)))
         else {
             return printer.print_object(&page, &ready).map(|()| Confirmation::NotStartable(Exit::for_replay(&ready)));
         };
-        if self.action == Action::Replay && status::is_blocked(shown) {
+        if self.operation == Operation::Replay && status::is_blocked(shown) {
             page.text("The operator checks again at the start. If the replay is still blocked, nothing is sent.");
         }
-        if self.action == Action::Replay {
+        if self.operation == Operation::Replay {
             warn_about_delay(cluster, &ready).await?;
         }
         // A user who is prompted must see the preview, even if stdout is redirected.
         let stream = if self.script.yes || Stream::Out.is_terminal() { printer.stream() } else { Stream::Err };
         stream.show(&page)?;
         let token = self.token.unwrap_or(&shown.token).to_owned();
-        cluster.dry_run_start(&ready, &token, self.action, self.overrides).await?;
-        let question = preview::confirmation_prompt(&ready.spec, shown, self.action);
+        cluster.dry_run_start(&ready, &token, self.operation, self.overrides).await?;
+        let question = preview::confirmation_prompt(&ready.spec, shown, self.operation);
         if !self.script.yes && !terminal::confirm(stream, &question).await? {
             return Ok(Confirmation::Declined);
         }
@@ -278,7 +300,7 @@ impl Launch<'_> {
 
     async fn start(&self, preview: &DLQReplay, token: &str, interrupt: &Interrupt) -> Result<Exit, Failure> {
         // Ctrl-C does not interrupt this request, or the user would not know whether the replay has started.
-        let started = self.session.cluster.start(preview, token, self.action, self.overrides).await?;
+        let started = self.session.cluster.start(preview, token, self.operation, self.overrides).await?;
         if self.script.no_wait {
             follow::print_result(self.session, &started).await.map(|_| Exit::Success)
         } else {

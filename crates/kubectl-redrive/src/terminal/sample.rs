@@ -1,4 +1,4 @@
-//! Lists the messages of a small preview, so that the user sees which ones a command is about to affect.
+//! Lists the messages of a preview, so that the user sees which ones a command is about to affect.
 
 use super::or_dash;
 use crate::api::{Cluster, status};
@@ -7,25 +7,32 @@ use crate::failure::{Failure, unless_forbidden};
 use crate::terminal::{Column::*, Page, Stream, Table};
 use crate::views::causes;
 use crate::views::payload::Part;
+use crate::views::text::number;
 use redrive_api::dlq_query::{Message, MessagesQuestion};
-use redrive_api::{DLQReplay, Preview, SampleMessage, Selection};
+use redrive_api::{DLQReplay, Operation, Preview, SampleMessage, Selection};
 
 const MAX_LISTED: i64 = 10;
+const FEW: usize = 5;
 
-fn listed(preview: &Preview) -> &[SampleMessage] {
-    if preview.messages <= MAX_LISTED { &preview.sample } else { &[] }
+/// A replay starts with a small step, but a dismissal or a reopening takes all messages at once, so it always shows a few.
+fn listed(preview: &Preview, operation: Operation) -> &[SampleMessage] {
+    match operation {
+        _ if preview.messages <= MAX_LISTED => &preview.sample,
+        Operation::Dismiss | Operation::Reopen => &preview.sample[..preview.sample.len().min(FEW)],
+        Operation::Preview | Operation::Replay => &[],
+    }
 }
 
 /// Reads the listed messages for their keys and values, or the samples of an edit for their diffs. A status never contains
 /// either. Returns none if they cannot be read.
-pub async fn read(cluster: &Cluster, replay: &DLQReplay) -> Result<Vec<Message>, Failure> {
+pub async fn read(cluster: &Cluster, replay: &DLQReplay, operation: Operation) -> Result<Vec<Message>, Failure> {
     if status::is_finished(replay) {
         return Ok(Vec::new());
     }
     let messages = if replay.spec.edit.is_some() {
         cluster.edit_samples(replay).await
     } else {
-        read_listed(cluster, replay).await
+        read_listed(cluster, replay, operation).await
     };
     match unless_forbidden(messages) {
         Ok(messages) => Ok(messages.unwrap_or_default()),
@@ -35,8 +42,8 @@ pub async fn read(cluster: &Cluster, replay: &DLQReplay) -> Result<Vec<Message>,
     }
 }
 
-async fn read_listed(cluster: &Cluster, replay: &DLQReplay) -> Result<Vec<Message>, Failure> {
-    let samples = status::preview(replay).map(listed).unwrap_or_default();
+async fn read_listed(cluster: &Cluster, replay: &DLQReplay, operation: Operation) -> Result<Vec<Message>, Failure> {
+    let samples = status::preview(replay).map(|preview| listed(preview, operation)).unwrap_or_default();
     if samples.is_empty() {
         return Ok(Vec::new());
     }
@@ -50,8 +57,8 @@ async fn read_listed(cluster: &Cluster, replay: &DLQReplay) -> Result<Vec<Messag
     Ok(cluster.query(&replay.spec.dlq_ref, question).await?.messages)
 }
 
-pub fn add(page: &mut Page, preview: &Preview, messages: &[Message]) {
-    let samples = listed(preview);
+pub fn add(page: &mut Page, preview: &Preview, operation: Operation, messages: &[Message]) {
+    let samples = listed(preview, operation);
     if samples.is_empty() {
         return;
     }
@@ -70,4 +77,7 @@ pub fn add(page: &mut Page, preview: &Preview, messages: &[Message]) {
     let cause = Optional(if preview.format.is_some() { "EXCEPTION" } else { "CAUSE" });
     let columns = [Name("MESSAGE"), Name("FROM"), cause, key, value];
     page.table(Table::new(columns, samples.iter().map(row), false));
+    if let more @ 1.. = preview.messages - samples.len() as i64 {
+        page.text(format!("and {} more", number(more)));
+    }
 }

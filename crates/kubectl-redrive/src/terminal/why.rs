@@ -125,7 +125,7 @@ impl Suggestions<'_> {
     fn add(&self, page: &mut Page, filter: &str, can_be_fixed: bool) {
         page.blank_line().verbatim(format!("Look at them:   {}", self.build("messages", filter, &[])));
         // These filters select messages that were already sent.
-        if can_be_fixed && !self.has_any_filter(&["include-replayed", "unconfirmed"]) {
+        if can_be_fixed && !self.has_any_filter(&["include-replayed", "unconfirmed", "state", "dismissed-by"]) {
             page.verbatim(format!("After a fix:    {}", self.build("replay", filter, &[])));
         }
     }

@@ -6,7 +6,7 @@ use crate::api::status;
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::dlq_query::Activity;
-use redrive_api::{Action, DLQReplay};
+use redrive_api::{DLQReplay, Operation};
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
@@ -43,7 +43,7 @@ impl ActivityRow {
             by: status::requested_by(replay).map(String::from),
             reason: spec.reason.clone(),
             description: describe(
-                spec.action,
+                spec.operation(),
                 status::progress(replay).selected,
                 &targets(replay),
                 spec.edit.is_some(),
@@ -68,7 +68,12 @@ impl ActivityRow {
             started: Some(entry.started_at.0),
             by: status::recorded_requester(entry).map(String::from),
             reason: entry.reason.clone(),
-            description: describe(entry.action, entry.selected.cast_signed(), &entry.targets, entry.edit.is_some()),
+            description: describe(
+                Operation::new(entry.action, entry.reopened.is_some()),
+                entry.selected.cast_signed(),
+                &entry.targets,
+                entry.edit.is_some(),
+            ),
             outcome: replay.map_or_else(|| summary::brief_from_ledger(entry), summary::brief),
             tone: Tone::for_reason(replay.map_or(recorded_reason, status::reason)),
             edit: entry.edit.as_ref().map(edit::recorded),
@@ -84,10 +89,11 @@ pub fn arrange<T>(items: &mut Vec<T>, row: fn(&T) -> &ActivityRow) {
     items.sort_by_key(|item| Reverse(row(item).started));
 }
 
-fn describe(action: Action, selected: i64, targets: &[String], has_edit: bool) -> String {
+fn describe(operation: Operation, selected: i64, targets: &[String], has_edit: bool) -> String {
     let messages = counted(selected, "message");
-    match action {
-        Action::Dismiss => format!("Dismissal of {messages}"),
+    match operation {
+        Operation::Dismiss => format!("Dismissal of {messages}"),
+        Operation::Reopen => format!("Reopening of {messages}"),
         _ if has_edit => format!("Edited replay of {messages}{}", to_topics(targets)),
         _ => format!("Replay of {messages}{}", to_topics(targets)),
     }

@@ -166,6 +166,7 @@ fn held(hold: &Hold) -> ParkedMessages {
         }
         "TooLarge" => "<it exceeds|they exceed> the topic's max.message.bytes",
         "LedgerWasLost" => "<it|they> failed before the ledger was lost, and may have been handled already",
+        "Reopened" => "<it was|they were> dismissed and reopened, and may have been handled already",
         "PredatesQueue" => "<it|they> failed before the queue was declared, and may have been handled already",
         "HeadersLost" => "<it|they> would be sent without <its|their> headers",
         "AbortedOriginal" => "<its|their> transaction was aborted",

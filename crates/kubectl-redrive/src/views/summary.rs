@@ -26,6 +26,10 @@ pub fn dismissed(progress: &Progress) -> String {
     format!("{} of {} dismissed.", number(progress.dismissed.unwrap_or(0)), number(progress.selected))
 }
 
+pub fn reopened(progress: &Progress) -> String {
+    format!("{} of {} reopened.", number(progress.reopened.unwrap_or(0)), number(progress.selected))
+}
+
 /// Summarizes a replay in a few words, for a table cell.
 pub fn brief(replay: &DLQReplay) -> String {
     match conditions::find(conditions(replay), conditions::SUCCEEDED) {
@@ -41,8 +45,9 @@ pub fn brief(replay: &DLQReplay) -> String {
 /// Like [`brief`], for a ledger entry.
 pub fn brief_from_ledger(activity: &Activity) -> String {
     let [selected, sent, dismissed] = [activity.selected, activity.sent, activity.dismissed].map(u64::cast_signed);
+    let reopened = activity.reopened.map(u64::cast_signed);
     let Some(end) = &activity.end else {
-        return format!("not ended, {} of {}", number(sent + dismissed), number(selected));
+        return format!("not ended, {} of {}", number(sent + dismissed + reopened.unwrap_or(0)), number(selected));
     };
     let returned = end.counts.get("returned").map_or(0, |count| count.cast_signed());
     // The ledger holds the counts from when the replay stopped, so more messages may have returned since.
@@ -53,7 +58,15 @@ pub fn brief_from_ledger(activity: &Activity) -> String {
     let unconfirmed = end.counts.get("unconfirmed").map(|count| count.cast_signed());
     describe(
         &end.reason,
-        &Progress { selected, sent, returned, unconfirmed, dismissed: Some(dismissed), ..Progress::default() },
+        &Progress {
+            selected,
+            sent,
+            returned,
+            unconfirmed,
+            dismissed: Some(dismissed),
+            reopened,
+            ..Progress::default()
+        },
     )
 }
 
@@ -90,6 +103,7 @@ fn describe(reason: &str, progress: &Progress) -> String {
             format!("{} settled, {} skipped", number(progress.sent), number(progress.selected - progress.sent))
         }
         Ok(Reason::Dismissed) => format!("{} dismissed", number(progress.dismissed.unwrap_or_default())),
+        Ok(Reason::Reopened) => format!("{} reopened", number(progress.reopened.unwrap_or_default())),
         Ok(reason) if progress.sent == 0 => reason_label(reason).into(),
         Ok(reason) => format!("{}, {fraction} sent", reason_label(reason)),
         Err(_) => format!("{reason}, {fraction} sent"),
@@ -103,6 +117,8 @@ pub fn reason_label(reason: Reason) -> &'static str {
         Reason::WaitingForReplay => "waiting for another replay",
         Reason::KafkaUnreachable => "waiting for Kafka",
         Reason::Dismissing => "dismissing",
+        Reason::Reopening => "reopening",
+        Reason::Reopened => "reopened",
         Reason::Recovering => "recovering",
         Reason::AwaitingReplay => "not started",
         Reason::Suspended => "paused",

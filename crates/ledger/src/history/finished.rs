@@ -23,7 +23,7 @@ impl FinishedReplays {
     /// Returns false if the replay is too large to archive.
     pub fn add(&mut self, start: &Start, replay: &ReplayHistory) -> bool {
         let Some(block) = self.archive.add(replay, &[&start.uid, &start.name]) else { return false };
-        let dead_letters = [&start.selected, &start.redundant, &replay.sent(), &replay.dismissed()];
+        let dead_letters = [&start.selected, &start.redundant, &replay.sent(), &replay.dismissed(), &replay.reopened()];
         for (partition, offsets) in dead_letters.into_iter().flatten() {
             self.dead_letters.entry(*partition).or_default().add(block, offsets);
         }

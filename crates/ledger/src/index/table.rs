@@ -1,6 +1,8 @@
 //! Indexes the actions of some replays by dead letter and by message.
 
-use super::{Action, ActionKind, latest};
+use super::trail::Trail;
+use super::{Action, ActionKind};
+use crate::entry::Dismissed;
 use crate::moves::Move;
 use crate::position::{Partition, PartitionMap, Position};
 use crate::replay_history::{ReplayHistory, StartedReplay, may_have_sent_to};
@@ -19,8 +21,8 @@ pub struct Scope {
     pub target: Option<String>,
 }
 
-/// Given a dead letter's partition and offset, returns the latest action of the archived replays that started before a position.
-pub type ArchivedAction<'a> = dyn Fn(i32, i64, usize) -> Option<Action> + 'a;
+/// Given a dead letter's partition and offset, returns the actions of the archived replays.
+pub type ArchivedActions<'a> = dyn Fn(i32, i64) -> Vec<Action> + 'a;
 
 #[derive(Debug, Default)]
 pub struct ActionTable {
@@ -64,7 +66,7 @@ impl ActionTable {
     pub fn new(
         replays: impl Iterator<Item = Arc<ReplayHistory>>,
         scope: &Scope,
-        archived: &ArchivedAction<'_>,
+        archived: &ArchivedActions<'_>,
     ) -> Self {
         let mut replays: Vec<_> = replays.filter_map(StartedReplay::new).collect();
         replays.sort_by_key(|replay| replay.start_position);
@@ -75,7 +77,7 @@ impl ActionTable {
         table
     }
 
-    fn add(&mut self, replay: &StartedReplay, scope: &Scope, archived: &ArchivedAction<'_>) {
+    fn add(&mut self, replay: &StartedReplay, scope: &Scope, archived: &ArchivedActions<'_>) {
         let target = scope.target.as_deref();
         let start = replay.start();
         self.replays.insert(start.uid.clone(), replay.clone());
@@ -97,7 +99,8 @@ impl ActionTable {
         let sent = || replay.sent_moves().map(|(sent, ..)| sent).filter(|sent| counts(sent));
 
         sent().for_each(|sent| self.add_move(sent, &action(ActionKind::Sent)));
-        self.add_dismissals(replay, &action(ActionKind::Dismissed));
+        self.add_dismissals(&replay.dismissed, &action(ActionKind::Dismissed));
+        self.add_dismissals(&replay.reopened, &action(ActionKind::Reopened));
         // These are otherwise closed through their message.
         if start.group != scope.group && target.is_none() {
             let kind = if start.dismisses { ActionKind::Dismissed } else { ActionKind::Sent };
@@ -129,13 +132,14 @@ impl ActionTable {
         &self,
         mut dead_letters: PartitionSets,
         replay: &ReplayHistory,
-        archived: &ArchivedAction<'_>,
+        archived: &ArchivedActions<'_>,
     ) -> PartitionSets {
         for (partition, offsets) in &mut dead_letters {
             let is_sent = |offset| {
-                let own = self.of_dead_letter(*partition, offset).next().cloned();
-                let last = latest(own.into_iter().chain(archived(*partition, offset, replay.start_position)));
-                last.is_some_and(|last| last.kind == ActionKind::Sent)
+                let mut actions = archived(*partition, offset);
+                actions.retain(|action| action.order.0 < replay.start_position);
+                actions.extend(self.of_dead_letter(*partition, offset).cloned());
+                Trail::new(actions).into_latest().is_some_and(|last| last.kind == ActionKind::Sent)
             };
             *offsets = offsets.iter().filter(|offset| !is_sent(*offset)).collect();
         }
@@ -168,9 +172,9 @@ impl ActionTable {
         }
     }
 
-    fn add_dismissals(&mut self, replay: &ReplayHistory, action: &Action) {
-        self.add_dead_letters(&replay.dismissed(), action);
-        for dismissal in replay.dismissed.iter().flat_map(|entry| &entry.dismissals) {
+    fn add_dismissals(&mut self, entries: &[Dismissed], action: &Action) {
+        entries.iter().for_each(|entry| self.add_dead_letters(&entry.dlq_offsets(), action));
+        for dismissal in entries.iter().flat_map(|entry| &entry.dismissals) {
             self.add_positions(dismissal.source_partition(), &dismissal.source_offsets, action);
             if let Some(origins) = &dismissal.origins {
                 self.add_positions(origins.partition(), &origins.offsets, action);
@@ -197,9 +201,10 @@ impl ActionTable {
         self.by_dead_letter.get(&partition).into_iter().flat_map(move |actions| actions.at(offset))
     }
 
-    /// Returns the latest action on the message of this record.
-    pub fn of_record(&self, record: Position<'_>) -> Option<&Action> {
-        self.by_position.get(record.partition())?.at(record.offset).next()
+    /// Returns the actions on the message of this record, the latest first.
+    pub fn of_record(&self, record: Position<'_>) -> impl Iterator<Item = &Action> + use<'_> {
+        let offset = record.offset;
+        self.by_position.get(record.partition()).into_iter().flat_map(move |actions| actions.at(offset))
     }
 
     /// Returns the actions on messages at these coordinates, in every topic that has had the name, each with that topic's ID.

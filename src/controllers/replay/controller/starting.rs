@@ -97,13 +97,8 @@ impl Controller {
         }
         let since = crate::api::Time(report::whole_second(Timestamp::now()));
         status.owner = Some(crate::api::Owner { identity: self.context.leadership.identity().into(), since });
-        let (reason, message) = if has_started(object) {
-            (Reason::Recovering, engine::RECOVERING_MESSAGE)
-        } else if job.start.dismisses {
-            (Reason::Dismissing, engine::DISMISSING_MESSAGE)
-        } else {
-            (Reason::Sending, engine::STARTING_MESSAGE)
-        };
+        let (reason, message) =
+            if has_started(object) { (Reason::Recovering, engine::RECOVERING_MESSAGE) } else { job.first_status() };
         let object = self.write(object, status, reason, message).await?;
         if let Some(edit) = job.start.edit.as_ref().filter(|_| !job.is_started) {
             self.report_edit(&object, edit);

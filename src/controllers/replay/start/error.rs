@@ -39,7 +39,10 @@ impl StartError {
     pub fn is_terminal(&self) -> bool {
         matches!(
             self,
-            Self::InvalidEdit(_) | Self::Scan(ScanError::TooManySources { .. } | ScanError::ReplayNotFound(_))
+            Self::InvalidEdit(_)
+                | Self::Scan(
+                    ScanError::TooManySources { .. } | ScanError::ReplayNotFound(_) | ScanError::DismissalNotFound(_)
+                )
         )
     }
 

@@ -55,8 +55,8 @@ pub async fn new_job(
     let is_dismissal = spec.action == Action::Dismiss;
     let settling_group = if is_dismissal { None } else { planned.settling_group };
     // With another target, or when replayed messages are sent again, a redundant dead letter may still be open.
-    let includes_replayed = spec.selection.as_ref().is_some_and(|selection| selection.include_replayed);
-    let closes_redundant = is_dismissal || (target.is_none() && !includes_replayed);
+    let includes_replayed = spec.selection.as_ref().is_some_and(|selection| selection.includes_closed());
+    let closes_redundant = (is_dismissal && !spec.reopen) || (target.is_none() && !includes_replayed);
     let start = Start {
         selected: observed.scan.selected.clone(),
         skipped: planned.skipped,

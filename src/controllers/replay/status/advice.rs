@@ -72,6 +72,10 @@ fn sentences(replay: &DLQReplay, advice: &Advice) -> Vec<String> {
         let alternative = without_plugin(replay, step).unwrap_or_default();
         sentences.push(format!("{}{mark}: {}{alternative}", step.description, command(replay, &step.command)));
     }
+    if replay_status::is_finished(replay) && progress.dismissed.is_some() {
+        let reopen = format!("reopen {} {}", queue_argument(replay), replay.name_any());
+        sentences.push(format!("To undo: {}", command(replay, &reopen)));
+    }
     if let Some(later) = replay.status.as_ref().and_then(|status| status.continued_by.as_ref()) {
         sentences.push(format!("DLQReplay {later} has since taken over the messages that this one left"));
     }
@@ -95,6 +99,7 @@ fn without_plugin(replay: &DLQReplay, step: &NextStep) -> Option<String> {
         NextStepType::Resume => format!(
             ", or kubectl patch dlqreplay {name} -n {namespace} {FIELD_MANAGER_FLAG} --type merge -p \"spec: {{suspend: false}}\""
         ),
+        NextStepType::SendRest if replay.spec.reopen => return None,
         NextStepType::SendRest if is_in_ledger => {
             let timeout = replay_status::longer_step_timeout(replay)
                 .map(|seconds| format!(", and canary.stepTimeoutSeconds set to {seconds}"))

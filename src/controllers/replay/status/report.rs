@@ -155,6 +155,7 @@ pub fn progress(account: &Account, step_counts: Option<&StepCounts>, previous: &
         returned: signed(account.returned().max(final_count("returned").unwrap_or(0))).max(previous.returned),
         skipped: signed(account.skipped.count()),
         dismissed: (dismissed > 0).then_some(dismissed),
+        reopened: Some(signed(account.reopened.count())).filter(|count| *count > 0),
         in_doubt: signed(account.in_doubt.count()),
         remaining: signed(account.remaining().count()),
     }

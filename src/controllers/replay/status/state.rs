@@ -90,10 +90,17 @@ pub fn start_instructions(object: &DLQReplay, preview: &Preview) -> String {
     let namespace = object.namespace().unwrap_or_default();
     let name = object.name_any();
     let token = &preview.token;
-    let patch = start_patch(token);
+    let patch = start_patch(token, if object.spec.reopen { "Dismiss" } else { "Replay" });
     let command =
         format!("kubectl -n {namespace} patch dlqreplay {name} {FIELD_MANAGER_FLAG} --type json -p \"{patch}\"");
     let plugin_command = format!("kubectl redrive start {name} -n {namespace} --token {token}");
+    if let Some(reopening) = preview.reopening.filter(|_| object.spec.reopen) {
+        let notes = reopening.notes().join(". ");
+        let scope = preview.scope.as_deref().unwrap_or_default();
+        return format!(
+            "{scope}. {notes}. To reopen exactly these messages, run `{plugin_command}` or, without the plugin: {command}"
+        );
+    }
     let start = format!("To replay exactly these messages, run `{plugin_command}` or, without the plugin: {command}");
     let blocking = preview.problems.iter().filter(|problem| problem.blocking);
     let types: Vec<String> = blocking.map(|problem| problem.name()).collect();
@@ -111,11 +118,11 @@ pub fn start_instructions(object: &DLQReplay, preview: &Preview) -> String {
 /// A JSON Patch that starts the replay only if its own preview has `token`. In a merge patch, a missing space or an empty token
 /// would drop the token and start the replay anyway; here any such mistake fails the test. It is written as YAML because JSON
 /// needs inner quotes, which Windows shells strip.
-fn start_patch(token: &str) -> String {
+fn start_patch(token: &str, action: &str) -> String {
     let operations = [
         "{op: copy, from: /status/preview/token, path: /spec/previewToken}".to_owned(),
         format!("{{op: test, path: /spec/previewToken, value: {token}}}"),
-        "{op: replace, path: /spec/action, value: Replay}".to_owned(),
+        format!("{{op: replace, path: /spec/action, value: {action}}}"),
     ];
     format!("[{}]", operations.join(", "))
 }

@@ -227,6 +227,7 @@ pub fn record_progress(context: &Context, before: &DLQReplayStatus, after: &DLQR
     }
     context.metrics.settled(increase(before.settled, after.settled));
     context.metrics.returned(increase(before.returned, after.returned));
+    context.metrics.reopened(increase(before.reopened.unwrap_or(0), after.reopened.unwrap_or(0)));
 }
 
 /// Reports a rejected status in an Event and the log, since the status itself cannot show it.

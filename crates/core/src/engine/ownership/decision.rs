@@ -62,7 +62,8 @@ pub fn decide(history: &History, run: RunState<'_>) -> Decision {
         return Decision::KeepEnding;
     }
     if run.start.dismisses {
-        let next_entry = replay.dismissed.iter().map(|entry| entry.number + 1).max().unwrap_or(0);
+        let next_entry =
+            replay.dismissed.iter().chain(&replay.reopened).map(|entry| entry.number + 1).max().unwrap_or(0);
         return Decision::ContinueDismissal { next_entry };
     }
     if let Some(other) = find_superseding(history, &replay, &run) {
@@ -89,15 +90,15 @@ fn decide_new(history: &History, run: &RunState<'_>) -> Decision {
             return Decision::Reject { reason, message };
         }
     }
-    for other in history.candidates_for(&run.start.selected) {
-        if !run.include_replayed && has_handled_any(&other, run.start, &run.start.selected) {
-            let start = other.start();
-            let message = format!(
-                "{}/{} has replayed or dismissed some of the messages since the preview; nothing is sent",
-                start.namespace, start.name
-            );
-            return Decision::Reject { reason: Reason::SelectionChanged, message };
-        }
+    if !run.include_replayed
+        && let Some(other) = handlers(history, run.start, &run.start.selected).next()
+    {
+        let start = other.start();
+        let message = format!(
+            "{}/{} has replayed or dismissed some of the messages since the preview; nothing is sent",
+            start.namespace, start.name
+        );
+        return Decision::Reject { reason: Reason::SelectionChanged, message };
     }
     if run.cancel {
         return Decision::Reject {
@@ -111,7 +112,7 @@ fn decide_new(history: &History, run: &RunState<'_>) -> Decision {
 /// The outcome of a DLQReplay that was recreated after it ran. It is `AlreadyReplayed` only if the first run left nothing to send.
 fn recreated_replay_outcome(first_run: &ReplayHistory, start: &Start) -> (Reason, String) {
     let mut remaining = start.selected.clone();
-    for handled in [first_run.sent(), first_run.uncertain_offsets(), first_run.dismissed()] {
+    for handled in [first_run.sent(), first_run.uncertain_offsets(), first_run.dismissed(), first_run.reopened()] {
         remaining.subtract(&handled);
     }
     let handled_none = remaining.count() == start.selected.count();
@@ -130,17 +131,16 @@ fn recreated_replay_outcome(first_run: &ReplayHistory, start: &Start) -> (Reason
 
 /// Finds another replay that has sent or dismissed any of the remaining messages since `replay` started.
 fn find_superseding(history: &History, replay: &ReplayHistory, run: &RunState<'_>) -> Option<StartedReplay> {
-    history.candidates_for(&run.remaining).find(|other| {
-        other.start().uid != run.start.uid
-            && other.has_acted_since(replay)
-            && has_handled_any(other, run.start, &run.remaining)
-    })
+    handlers(history, run.start, &run.remaining)
+        .find(|other| other.start().uid != run.start.uid && other.has_acted_since(replay))
 }
 
-/// Whether `other` has dismissed any of `dlq_offsets`, or sent any of them to the destination of `start`.
-fn has_handled_any(other: &ReplayHistory, start: &Start, dlq_offsets: &PartitionSets) -> bool {
-    let handled = [other.sent_or_uncertain_to(start.destination.topic.as_deref()), other.dismissed()];
-    handled.iter().any(|handled| overlaps(dlq_offsets, handled))
+/// The replays that have sent any of `dlq_offsets` to the destination of `start`, and the dismissals that still apply to any.
+fn handlers(history: &History, start: &Start, dlq_offsets: &PartitionSets) -> impl Iterator<Item = StartedReplay> {
+    let topic = start.destination.topic.as_deref();
+    let candidates = history.candidates_for(dlq_offsets);
+    let senders = candidates.filter(move |other| overlaps(dlq_offsets, &other.sent_or_uncertain_to(topic)));
+    senders.chain(history.dismissals(dlq_offsets).into_iter().map(|(dismissal, _)| dismissal))
 }
 
 fn overlaps(a: &PartitionSets, b: &PartitionSets) -> bool {

@@ -1,7 +1,7 @@
 //! Describes the selection and target in words. The API server silently drops a field that a template left empty, so this
 //! text is how a user confirms what was understood.
 
-use crate::api::{Action, DLQReplaySpec, PreviewTarget, QueueKind, Selection, clip};
+use crate::api::{ClosedState, DLQReplaySpec, Operation, PreviewTarget, QueueKind, Selection, clip};
 use crate::scan::result::ScanResult;
 use std::fmt::Display;
 
@@ -22,7 +22,11 @@ pub fn criteria(spec: &DLQReplaySpec, earlier: Option<&str>, scan: &ScanResult) 
 
 /// Adds the target to the `criteria`. The dashboards of released plugins split the result at ", back to ".
 pub fn selection(spec: &DLQReplaySpec, criteria: &str, scan: &ScanResult, targets: &[PreviewTarget]) -> String {
-    let target = if spec.action == Action::Dismiss { "to be dismissed".into() } else { describe_target(scan, targets) };
+    let target = match spec.operation() {
+        _ if spec.reopen => "to be reopened".into(),
+        Operation::Dismiss => "to be dismissed".into(),
+        _ => describe_target(scan, targets),
+    };
     format!("{criteria}, {}", clip(&target, MAX_CHARS))
 }
 
@@ -46,6 +50,7 @@ fn describe_filters(selection: &Selection, kind: QueueKind) -> String {
             if returned { "that returned from a replay" } else { "that did not return from a replay" }.into()
         }),
         selection.unconfirmed.then(|| "that are unconfirmed".into()),
+        closed(selection),
         selection.skip_superseded.then(|| "without a newer record of their key in their partition".into()),
         any_of("with cause", &selection.causes),
         any_of("from topic", &selection.source_topics),
@@ -68,13 +73,21 @@ fn describe_filters(selection: &Selection, kind: QueueKind) -> String {
     let parts = parts.into_iter().flatten().collect::<Vec<_>>().join(" and ");
     let mut text =
         if parts.is_empty() { "every dead letter of the group".into() } else { format!("dead letters {parts}") };
-    if selection.include_replayed {
+    if selection.include_replayed && selection.closed_state().is_none() {
         text += ", including those already replayed or dismissed";
     }
     if let Some(limit) = selection.limit {
         text += &format!(", limited to the oldest {limit}");
     }
     text
+}
+
+fn closed(selection: &Selection) -> Option<String> {
+    Some(match (selection.closed_state()?, &selection.dismissed_by) {
+        (_, Some(dismissal)) => format!("that {dismissal} dismissed"),
+        (ClosedState::Dismissed, None) => "that were dismissed".into(),
+        (ClosedState::Replayed, None) => "that were already replayed".into(),
+    })
 }
 
 fn attempts(selection: &Selection) -> Option<String> {

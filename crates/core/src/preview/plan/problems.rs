@@ -63,6 +63,7 @@ const MESSAGE_WARNINGS: &[fn(&RuleInput<'_>) -> Vec<MessageProblem>] = &[
     warnings::ledger_was_lost,
     warnings::received_since,
     history::predates_queue,
+    history::reopened,
     applications::null_copies,
     warnings::headers_lost,
     positions::positions_differ,

@@ -97,7 +97,7 @@ impl Candidates {
         let in_span = |span: Span| {
             let offsets =
                 || open.get(&span.partition).map(|open| open.within(span.from, span.until)).unwrap_or_default();
-            (span, (!selection.include_replayed).then(offsets))
+            (span, (!selection.includes_closed()).then(offsets))
         };
         Self(spans.into_iter().map(in_span).collect())
     }

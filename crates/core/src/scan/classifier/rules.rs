@@ -7,7 +7,7 @@ use crate::evidence::need::Need;
 use crate::evidence::original::PositionClaim;
 use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::{Cause, DeadLetter};
-use crate::ledger::{Action, Link, Position};
+use crate::ledger::{Action, Link, Position, Standing};
 use crate::scan::message::{Facts, Message, Replayed, State, classify, state_after};
 use crate::scan::past::Past;
 use crate::scan::resolve::{self, Evidence, Fingerprint, MAX_CLOCK_SKEW, PayloadSource, Resolution};
@@ -87,16 +87,30 @@ impl<'a> Rules<'a> {
             embedded,
             replayed,
             action: None,
+            is_reopened: false,
             redelivery: None,
         }
     }
 
     /// Sets the state. The message's origin must be final.
     pub fn decide(&self, message: &mut Message, originals: &Originals, fetch: Fetch) {
+        self.decide_from(self.standing(message), message, originals, fetch);
+    }
+
+    /// The state that a dismissed message would have if it were reopened.
+    pub fn state_after_reopening(&self, message: &Message, originals: &Originals) -> State {
+        let DeadLetter { partition, offset, .. } = message.dead_letter;
+        let standing = self.past.index.after_reopening((partition, offset), &[message.source(), message.origin()]);
+        let mut reopened = message.clone();
+        self.decide_from(standing, &mut reopened, originals, Fetch::All);
+        reopened.state
+    }
+
+    fn decide_from(&self, standing: Standing, message: &mut Message, originals: &Originals, fetch: Fetch) {
+        let Standing { action, is_reopened } = standing;
         let dead_letter = &message.dead_letter;
         let DeadLetter { partition, offset, .. } = *dead_letter;
         let index = &self.past.index;
-        let action = self.last_action(message);
         let is_unavailable = message.resolution.payload == PayloadSource::Unavailable;
         let source = dead_letter.source.record();
         let collision = self.collision(message);
@@ -115,6 +129,7 @@ impl<'a> Rules<'a> {
             is_payload_gone: is_unavailable && (message.resolution.replaced || !self.may_hide(source)),
         };
         message.state = classify(facts);
+        message.is_reopened = is_reopened;
         message.is_payload_gone = facts.is_payload_gone;
         message.action = if facts.has_returned_since { None } else { action };
         if message.state == State::Pending {
@@ -275,19 +290,14 @@ impl<'a> Rules<'a> {
         })
     }
 
-    fn last_action(&self, message: &Message) -> Option<Action> {
+    fn standing(&self, message: &Message) -> Standing {
         let dead_letter = &message.dead_letter;
         if let Some(action) = self.closed_by(dead_letter) {
-            return Some(action);
+            return Standing { action: Some(action), is_reopened: false };
         }
-        let index = &self.past.index;
-        let on_origin = message.replayed.as_ref().and_then(|replayed| index.of_record(replayed.origin.position()));
-        let actions = [
-            index.of_dead_letter(dead_letter.partition, dead_letter.offset),
-            index.of_record(message.source()),
-            on_origin,
-        ];
-        actions.into_iter().flatten().max_by_key(|action| action.order)
+        let records = [message.source(), message.origin()];
+        let records = if message.replayed.is_some() { &records[..] } else { &records[..1] };
+        self.past.index.of_message((dead_letter.partition, dead_letter.offset), records)
     }
 
     /// A failure on one topic says nothing about a message that was sent to another, but it does follow a dismissal.

@@ -76,6 +76,7 @@ impl Scanner<'_> {
         let rules = self.classifier.rules();
         let is_in_remainder = self.remainder.as_ref().is_none_or(|remainder| remainder.contains(message, rules));
         let miss = if is_in_remainder { self.matcher.message_miss(message) } else { Some(Filter::Remainder) };
+        let miss = miss.or_else(|| self.dismissal_miss(message));
         if let Some(filter) = miss.or(record.and_then(|record| record.miss)) {
             self.result.matching.misses.add(filter, &message.dead_letter);
             return false;
@@ -91,6 +92,11 @@ impl Scanner<'_> {
         }
         let is_held = !self.matcher.may_resend() && message.returns() == 0 && self.held.contains(message);
         !is_held && !self.excluded.contains(message)
+    }
+
+    fn dismissal_miss(&self, message: &Message) -> Option<Filter> {
+        let uid = self.dismissal.as_ref()?;
+        message.action.as_ref().is_none_or(|action| action.replay.uid != *uid).then_some(Filter::DismissedBy)
     }
 
     /// Skips what is not a message or may be in flight, either now or at the time of the preview that this scan verifies.
@@ -129,10 +135,16 @@ impl Scanner<'_> {
     }
 }
 
+/// Returns the UID of the dismissal that `selection.dismissedBy` names.
+pub fn find_dismissal(history: &History, group: &str, name: &str) -> Result<String, ScanError> {
+    let dismissal = history.find(group, name).filter(|found| found.start().dismisses && !found.start().reopens);
+    dismissal.map(|found| found.start().uid.clone()).ok_or_else(|| ScanError::DismissalNotFound(name.to_owned()))
+}
+
 /// Applies `selection.remainderOf`: the messages that an earlier replay did not get through.
 pub struct Remainder {
     uid: String,
-    /// The dead letters that the replay selected and neither sent nor dismissed.
+    /// The dead letters that the replay selected and did not get to.
     unsent: PartitionSets,
     /// Those that it sent without confirmation. Only a selection that asks for unconfirmed messages takes them.
     unconfirmed: PartitionSets,
@@ -144,7 +156,7 @@ impl Remainder {
         let start = replay.start();
         let mut unconfirmed = replay.uncertain_offsets();
         let mut unsent = start.selected.clone();
-        for handled in [&replay.sent(), &replay.dismissed(), &unconfirmed] {
+        for handled in [&replay.sent(), &replay.dismissed(), &replay.reopened(), &unconfirmed] {
             unsent.subtract(handled);
         }
         if let Some(entry) = &replay.unconfirmed {

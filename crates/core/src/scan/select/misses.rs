@@ -68,6 +68,8 @@ impl Misses {
             Filter::Remainder => ("the remainder filter", ": that replay sent them or did not select them".into()),
             Filter::Returned => ("the filter on returned messages", String::new()),
             Filter::Unconfirmed => ("the filter on unconfirmed messages", ": they are not unconfirmed".into()),
+            Filter::State => ("the state filter", ": they are in another state".into()),
+            Filter::DismissedBy => ("the dismissal filter", ": that dismissal is not what closed them last".into()),
             Filter::ExcludeOffsets => ("the list of offsets to leave out", String::new()),
             Filter::Causes => ("the cause filter", format!(": their cause is {examples}")),
             Filter::MessageContains => ("the error search", error(" (case-sensitive)")),

@@ -75,6 +75,7 @@ fn of_subtype(subtype: Subtype) -> Handling {
         | Subtype::PositionsSuspect
         | Subtype::PredatesQueue
         | Subtype::ReceivedSince
+        | Subtype::Reopened
         | Subtype::Tombstones => Handling::Holds,
         Subtype::KeyOrder | Subtype::NotCommitted | Subtype::RetryTopicsUnknown => Handling::Blocks,
         Subtype::AllowedReaders
