@@ -325,6 +325,9 @@ spec:
                 maxLength: 1024
                 minLength: 1
                 type: string
+              reopen:
+                description: "With action: Dismiss, undo the dismissal of the selected messages instead. Each returns to the state that it had, and nothing is sent. Requires selection.state: Dismissed or selection.dismissedBy. Can change while action is Preview."
+                type: boolean
               selection:
                 description: >-
                   Filters that a message must all match. If omitted, selects every message of the
@@ -381,6 +384,14 @@ spec:
                       rule: "!has(self.from) || !has(self.until) || self.from < self.until"
                     - message: from and until must be before the year 9999; omit until for an open-ended range
                       rule: "[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))"
+                  dismissedBy:
+                    description: >-
+                      Select only the messages that this dismissal closed, and that are still
+                      dismissed. Give its name or UID; it may already be deleted.
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    type: string
                   errorContains:
                     description: >-
                       Text to find in the broker's error message (the __dlq.errors.message header),
@@ -663,6 +674,14 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: set
+                  state:
+                    description: >-
+                      Select only closed messages in this state, instead of open ones. A replay sends
+                      them again.
+                    enum:
+                    - Replayed
+                    - Dismissed
+                    type: string
                   unconfirmed:
                     description: >-
                       Select only unconfirmed messages, which may or may not have been processed.
@@ -876,6 +895,16 @@ spec:
               rule: >-
                 oldSelf.action == 'Preview' || (has(self.allowUncommitted) &&
                 self.allowUncommitted) == (has(oldSelf.allowUncommitted) && oldSelf.allowUncommitted)
+            - fieldPath: .reopen
+              message: reopen cannot change once action is Replay or Dismiss; create a new DLQReplay
+              reason: FieldValueForbidden
+              rule: >-
+                oldSelf.action == 'Preview' || (has(self.reopen) && self.reopen) ==
+                (has(oldSelf.reopen) && oldSelf.reopen)
+            - fieldPath: .reopen
+              message: "reopen undoes dismissals: it requires action: Dismiss, and selection.state: Dismissed or selection.dismissedBy"
+              reason: FieldValueForbidden
+              rule: "!has(self.reopen) || !self.reopen || (self.action != 'Replay' && (has(self.selection) ? (has(self.selection.state) ? self.selection.state == 'Dismissed' : has(self.selection.dismissedBy)) : has(self.previewToken)))"
           status:
             default:
               observedGeneration: -1
@@ -1755,6 +1784,29 @@ spec:
                     - messages
                     - replay
                     type: object
+                  reopening:
+                    description: >-
+                      What reopening the messages would do. Present if the selection takes only
+                      dismissed ones.
+                    properties:
+                      closed:
+                        description: >-
+                          Messages that would stay closed, because another replay or dismissal closed
+                          them too.
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 0
+                        type: integer
+                      unconfirmed:
+                        description: Messages that would be unconfirmed.
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 0
+                        type: integer
+                    required:
+                    - closed
+                    - unconfirmed
+                    type: object
                   sample:
                     description: A sample of at most 20 selected messages.
                     items:
@@ -2137,7 +2189,13 @@ spec:
                     minimum: 0
                     type: integer
                   remaining:
-                    description: Selected messages that have not been sent, dismissed or skipped.
+                    description: Selected messages that have not been sent, dismissed, reopened or skipped.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
+                  reopened:
+                    description: "Messages whose dismissal was undone by reopen: true."
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
@@ -2279,7 +2337,7 @@ spec:
                       required:
                       - name
                       type: object
-                    reopened:
+                    takenBack:
                       description: >-
                         No queue shows the new dead letter, so the message is open here under the one
                         that was replayed.
@@ -2644,7 +2702,11 @@ spec:
         - message: >-
             the preview comes from an operator that ignores a filter in spec.selection, so
             nothing is sent or dismissed; upgrade the operator, then create a new DLQReplay
-          rule: "self.spec.action == 'Preview' || !has(self.spec.selection) || !has(self.status) || !has(self.status.preview) || (has(self.status.preview.selectionVersion) ? self.status.preview.selectionVersion : 1) >= (has(self.spec.selection.skipRepublished) ? 3 : ((has(self.spec.selection.sourceOffsets) || has(self.spec.selection.excludeSourceOffsets) || has(self.spec.selection.remainderOf) || has(self.spec.selection.returned) || has(self.spec.selection.unconfirmed) || has(self.spec.selection.skipSuperseded) || has(self.spec.selection.where) || has(self.spec.selection.contains) || has(self.spec.selection.minAttempts)) ? 2 : 1))"
+          rule: "self.spec.action == 'Preview' || !has(self.spec.selection) || !has(self.status) || !has(self.status.preview) || (has(self.status.preview.selectionVersion) ? self.status.preview.selectionVersion : 1) >= (has(self.spec.selection.state) || has(self.spec.selection.dismissedBy) ? 4 : (has(self.spec.selection.skipRepublished) ? 3 : ((has(self.spec.selection.sourceOffsets) || has(self.spec.selection.excludeSourceOffsets) || has(self.spec.selection.remainderOf) || has(self.spec.selection.returned) || has(self.spec.selection.unconfirmed) || has(self.spec.selection.skipSuperseded) || has(self.spec.selection.where) || has(self.spec.selection.contains) || has(self.spec.selection.minAttempts)) ? 2 : 1)))"
+        - message: >-
+            the preview comes from an operator that ignores spec.reopen, so nothing is
+            changed; upgrade the operator, then create a new DLQReplay
+          rule: "!has(self.spec.reopen) || !self.spec.reopen || !has(self.status) || !has(self.status.preview) || (has(self.status.preview.selectionVersion) && self.status.preview.selectionVersion >= 4)"
         - message: >-
             the preview comes from an operator that ignores dlqRef.kind, so nothing is sent
             or dismissed; upgrade the operator

@@ -200,6 +200,14 @@ spec:
                           rule: "!has(self.from) || !has(self.until) || self.from < self.until"
                         - message: from and until must be before the year 9999; omit until for an open-ended range
                           rule: "[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))"
+                      dismissedBy:
+                        description: >-
+                          Select only the messages that this dismissal closed, and that are still
+                          dismissed. Give its name or UID; it may already be deleted.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
                       errorContains:
                         description: >-
                           Text to find in the broker's error message (the __dlq.errors.message header),
@@ -482,6 +490,14 @@ spec:
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: set
+                      state:
+                        description: >-
+                          Select only closed messages in this state, instead of open ones. A replay sends
+                          them again.
+                        enum:
+                        - Replayed
+                        - Dismissed
+                        type: string
                       unconfirmed:
                         description: >-
                           Select only unconfirmed messages, which may or may not have been processed.
@@ -575,6 +591,14 @@ spec:
                           rule: "!has(self.from) || !has(self.until) || self.from < self.until"
                         - message: from and until must be before the year 9999; omit until for an open-ended range
                           rule: "[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))"
+                      dismissedBy:
+                        description: >-
+                          Select only the messages that this dismissal closed, and that are still
+                          dismissed. Give its name or UID; it may already be deleted.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
                       errorContains:
                         description: >-
                           Text to find in the broker's error message (the __dlq.errors.message header),
@@ -857,6 +881,14 @@ spec:
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: set
+                      state:
+                        description: >-
+                          Select only closed messages in this state, instead of open ones. A replay sends
+                          them again.
+                        enum:
+                        - Replayed
+                        - Dismissed
+                        type: string
                       unconfirmed:
                         description: >-
                           Select only unconfirmed messages, which may or may not have been processed.
@@ -879,7 +911,7 @@ spec:
                       rule: "!has(self.limit)"
                 type: object
               message:
-                description: Get one complete message and its replay history.
+                description: Get one complete message and its history.
                 properties:
                   columns:
                     description: "Fields to return in addition to the whole message. Example: [.orderId, .total.currency]."
@@ -1089,6 +1121,14 @@ spec:
                           rule: "!has(self.from) || !has(self.until) || self.from < self.until"
                         - message: from and until must be before the year 9999; omit until for an open-ended range
                           rule: "[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))"
+                      dismissedBy:
+                        description: >-
+                          Select only the messages that this dismissal closed, and that are still
+                          dismissed. Give its name or UID; it may already be deleted.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
                       errorContains:
                         description: >-
                           Text to find in the broker's error message (the __dlq.errors.message header),
@@ -1371,6 +1411,14 @@ spec:
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: set
+                      state:
+                        description: >-
+                          Select only closed messages in this state, instead of open ones. A replay sends
+                          them again.
+                        enum:
+                        - Replayed
+                        - Dismissed
+                        type: string
                       unconfirmed:
                         description: >-
                           Select only unconfirmed messages, which may or may not have been processed.
@@ -1472,6 +1520,14 @@ spec:
                           rule: "!has(self.from) || !has(self.until) || self.from < self.until"
                         - message: from and until must be before the year 9999; omit until for an open-ended range
                           rule: "[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))"
+                      dismissedBy:
+                        description: >-
+                          Select only the messages that this dismissal closed, and that are still
+                          dismissed. Give its name or UID; it may already be deleted.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
                       errorContains:
                         description: >-
                           Text to find in the broker's error message (the __dlq.errors.message header),
@@ -1754,6 +1810,14 @@ spec:
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: set
+                      state:
+                        description: >-
+                          Select only closed messages in this state, instead of open ones. A replay sends
+                          them again.
+                        enum:
+                        - Replayed
+                        - Dismissed
+                        type: string
                       unconfirmed:
                         description: >-
                           Select only unconfirmed messages, which may or may not have been processed.

@@ -227,6 +227,17 @@ spec:
                             automatic replay filters only by causes, sourceTopics, sourcePartitions,
                             errorContains, minDeliveries
                           rule: "false"
+                      dismissedBy:
+                        description: Not allowed in automatic replay.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
                       errorContains:
                         description: >-
                           Text to find in the broker's error message (the __dlq.errors.message header),
@@ -571,6 +582,17 @@ spec:
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: set
+                      state:
+                        description: Not allowed in automatic replay.
+                        enum:
+                        - Replayed
+                        - Dismissed
+                        type: string
+                        x-kubernetes-validations:
+                        - message: >-
+                            automatic replay filters only by causes, sourceTopics, sourcePartitions,
+                            errorContains, minDeliveries
+                          rule: "false"
                       unconfirmed:
                         description: Not allowed in automatic replay.
                         type: boolean
