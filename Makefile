@@ -80,11 +80,11 @@ test-version: rust-tools kafka
 # Each benchmark runs in its own process, so that its brokers stop before the next one starts. BENCH selects benchmarks
 # (docs/performance.md); the one-hour soak runs only when it is named. By default they measure the binaries that the image ships,
 # which take ten minutes or more to build. REDRIVE_OPERATOR and REDRIVE_PLUGIN select other binaries.
-BENCH ?= sending transactions concurrent takeover previewing partitions applications reordering querying explaining filtering editing painting declaring regression
+BENCH ?= sending transactions concurrent takeover previewing partitions applications reordering querying explaining filtering finding editing painting declaring regression
 bench: export REDRIVE_OPERATOR ?= $(target)/image/redrive
 bench: export REDRIVE_PLUGIN ?= $(target)/image/kubectl-redrive
 bench: rust-tools test-environment
-	@$(if $(filter filtering,$(BENCH)),$(fetch) kcat)
+	@$(if $(filter filtering finding,$(BENCH)),$(fetch) kcat)
 	@$(if $(and $(filter-out regression,$(BENCH)),$(filter $(target)/image/%,$(REDRIVE_OPERATOR) $(REDRIVE_PLUGIN))),cargo build --locked --profile image --workspace --bins)
 	@for name in $(filter-out regression,$(BENCH)); do cargo test --release --workspace --test redrive -- bench::$$name --ignored --nocapture --test-threads=1; done
 	@$(if $(filter regression,$(BENCH)),$(MAKE) released; env -u REDRIVE_OPERATOR cargo test --workspace --test redrive -- bench::regression --ignored --nocapture)

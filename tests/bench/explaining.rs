@@ -53,7 +53,7 @@ async fn fill(scenario: &Scenario, count: usize) {
         for (id, position) in ids.zip(&positions) {
             ends[id % PARTITIONS] = position.offset + 1;
             if has_cause(id) {
-                dead_letters.push(dead_letter(scenario, position.to.partition, position.offset, 1));
+                dead_letters.push(dead_letter(&scenario.name, position.to.partition, position.offset, 1));
             }
         }
         sender = next_sender.transact(dead_letters, |_| Vec::new()).await.expect("the dead letters are sent").0;

@@ -7,6 +7,7 @@ mod declaring;
 mod editing;
 mod explaining;
 mod filtering;
+mod finding;
 mod painting;
 mod querying;
 mod queues;
@@ -86,10 +87,22 @@ async fn fill_with(
     source_partitions: i32,
     dlq_partitions: i32,
 ) {
-    let mut sender = Sender::take_over(&scenario.kafka.settings(), "filling").await.expect("a producer");
+    fill_queue(scenario.kafka, &scenario.name, count, value, source_partitions, dlq_partitions).await;
+}
+
+/// Like [`fill_with`], for the queue whose group and source topic have this name.
+async fn fill_queue(
+    kafka: &Kafka,
+    name: &str,
+    count: usize,
+    value: impl Fn(usize) -> Bytes,
+    source_partitions: i32,
+    dlq_partitions: i32,
+) {
+    let mut sender = Sender::take_over(&kafka.settings(), "filling").await.expect("a producer");
     let values: Vec<_> = (0..FILL_BATCH_SIZE).map(value).collect();
     let partitions: Vec<_> =
-        (0..source_partitions).map(|partition| Arc::new(TopicPartition::new(&scenario.name, partition))).collect();
+        (0..source_partitions).map(|partition| Arc::new(TopicPartition::new(name, partition))).collect();
     for _ in 0..count.div_ceil(FILL_BATCH_SIZE) {
         let record =
             |i: usize| OutgoingRecord::new(partitions[i % partitions.len()].clone(), None, Some(values[i].clone()));
@@ -99,24 +112,24 @@ async fn fill_with(
             .expect("the records are sent");
         let dead_letters = positions
             .iter()
-            .map(|position| dead_letter(scenario, position.to.partition, position.offset, dlq_partitions))
+            .map(|position| dead_letter(name, position.to.partition, position.offset, dlq_partitions))
             .collect();
         sender = next_sender.transact(dead_letters, |_| Vec::new()).await.expect("the dead letters are sent").0;
     }
 }
 
 /// Builds a dead letter in the broker's format.
-fn dead_letter(scenario: &Scenario, partition: i32, offset: i64, partitions: i32) -> OutgoingRecord {
+fn dead_letter(name: &str, partition: i32, offset: i64, partitions: i32) -> OutgoingRecord {
     let headers = [
-        ("__dlq.errors.topic", scenario.name.clone()),
+        ("__dlq.errors.topic", name.to_owned()),
         ("__dlq.errors.partition", partition.to_string()),
         ("__dlq.errors.offset", offset.to_string()),
-        ("__dlq.errors.group", scenario.name.clone()),
+        ("__dlq.errors.group", name.to_owned()),
         ("__dlq.errors.delivery.count", "1".into()),
         ("__dlq.errors.message", "Offset rejected by client.".into()),
     ];
     let headers = headers.iter().map(|(key, value)| Header::new(key, Some(value.as_bytes()))).collect();
-    let to = TopicPartition::new(scenario.dead_letter_topic(), partition % partitions);
+    let to = TopicPartition::new(format!("dlq.{name}"), partition % partitions);
     OutgoingRecord { headers, ..OutgoingRecord::new(to.into(), None, None) }
 }
 

@@ -34,7 +34,7 @@ async fn random_failures() {
     }
     for batch in sources.chunks(FILL_BATCH_SIZE) {
         let dead_letters =
-            batch.iter().map(|(partition, offset)| dead_letter(&scenario, *partition, *offset, 1)).collect();
+            batch.iter().map(|(partition, offset)| dead_letter(&scenario.name, *partition, *offset, 1)).collect();
         sender = sender.transact(dead_letters, |_| Vec::new()).await.expect("the dead letters are sent").0;
     }
 

@@ -13,6 +13,8 @@ mod released_api_1a606706;
 mod requests;
 mod stored;
 
+pub use self::plugin::current_plugin;
+
 use redrive::api::QueueKind;
 use serde_json::Value;
 

@@ -155,6 +155,19 @@ async function unconfirmedMessageCanBeDismissedAfterCrash() {
   await user.sees("None of the messages that were left is open anymore");
 }
 
+async function dismissedMessageIsFoundAndReopened() {
+  await user.open("/");
+  await user.type("Find a message", "order-3003", "Enter");
+  await user.sees('"Test tenant"', "Searched 1 of 1 queue");
+  await user.audit("found");
+  await user.page.locator(".found a").click();
+  await user.sees(/Dismissed.*Test tenant/, '"order": 3003');
+  await user.press("Reopen this message");
+  await user.sees("Nothing is reopened yet", "automatic replay leaves reopened messages to you");
+  await user.press("Reopen 1 message");
+  await user.sees("Reopened 1 message");
+}
+
 flow(
   dismissesOnlySelectedMessages,
   reportsUnknownFilterAndDeletedPreview,
@@ -165,5 +178,6 @@ flow(
   suspectSourceCanBeTrusted,
   listIsNotLiveWithoutOperator,
   unconfirmedMessageCanBeDismissedAfterCrash,
+  dismissedMessageIsFoundAndReopened,
   checkPageOffersReport,
 );

@@ -80,7 +80,7 @@ async function stoppedReplayKeepsOnlyChoicesThatApply() {
 
 async function returnedMessageIsFoundByItsSource() {
   await user.open(`${QUEUE}?open=${NAME}-0@45`);
-  await user.sees(`Source ${NAME}-0@45 Dead letter`, /First failed\. .* It returned\. .* Failed again/);
+  await user.sees(`Source ${NAME}-0@45 Dead letter`, /First failed, .* It returned\. .* Failed again/);
   await user.press("More filters");
   await user.check("Only returned messages");
   await user.press("Apply filters");

@@ -46,6 +46,8 @@ async fn roles_limit_commands_and_denials_name_the_missing_role() {
     )
     .await;
     user.expect_output("messages kr-roles --as previewer", 0, &["k2 v2"]).await;
+    let unsearched = ["kr-roles: Could not be searched.", "redrive-previewer", "the search was incomplete"];
+    user.expect_output("find k2 --as viewer", 1, &unsearched).await;
     let denied = user.run_on_terminal("replay kr-roles --as previewer").wait_for_exit(1).await;
     assert!(contains_phrase(&denied, "Ask for the role redrive-replayer") && !denied.contains("[y/N]"));
     let preview = user.run("preview kr-roles --as previewer", 0).await;

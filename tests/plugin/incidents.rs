@@ -36,7 +36,7 @@ async fn malformed_messages_are_tolerated_and_dismissed() {
     user.expect_output(
         "message kr-poison kr-poison-0@35",
         0,
-        &["0@41 (returned): from kr-poison-0@35, replayed as kr-poison-0@", "ago) First failed."],
+        &["0@41 (returned): from kr-poison-0@35, replayed as kr-poison-0@", "ago) First failed, on delivery"],
     )
     .await;
     user.expect_output(&format!("status {first}"), 2, &["has since taken over all but 1"]).await;

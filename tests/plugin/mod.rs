@@ -11,6 +11,7 @@ mod endings;
 mod explaining;
 mod exporting;
 mod filtering;
+mod finding;
 mod incidents;
 mod inspecting;
 mod install;

@@ -29,7 +29,7 @@ async fn assert_dismissal_is_undone(name: &str, kind: QueueKind, auto_replay: se
     let undo = suggested_command(&dismissed, "reopen");
     let expected = ["12 messages would be reopened", "automatic replay leaves reopened", "12 of 12 reopened"];
     user.expect_output(&format!("{undo} --reason oops --yes"), 0, &expected).await;
-    let holds = async || queue.object().await["status"]["autoReplay"]["holds"][0].take();
+    let holds = async || queue.object().await["status"]["autoReplay"]["holds"][0].clone();
     until("the hold", holds, |hold| hold["problem"] == "Reopened" && hold["messages"] == 12).await;
     queue.until_backlog("notReplayed", 12).await;
     assert_eq!(replayed_keys(&queue).await, ["k0"]);

@@ -63,11 +63,12 @@ async fn replay_does_not_depend_on_an_identical_earlier_preview() {
     scenario.start_consumer(reject()).await;
     let stopped = user.run("replay kr-twin --first-step 1 --yes", 2).await;
     assert_contains(&stopped, &["0@4 rejected"]);
-    user.expect_output("message kr-twin 0@0", 0, &["If it returned, it has a newer dead letter."]).await;
+    user.expect_output("message kr-twin 0@0", 0, &["It returned.", "Failed again, on delivery 1 (dead letter 0@4)."])
+        .await;
     user.shell("kubectl delete dlqreplay earlier", 0).await;
     scenario.clients.change_rules(&scenario.name, accept()).await;
     user.expect_output(&format!("{} --yes", suggested_command(&stopped, "rest")), 0, &["Done: 4 messages."]).await;
-    user.expect_output("message kr-twin 0@4", 0, &["That replay finished without a failure."]).await;
+    user.expect_output("message kr-twin 0@4", 0, &["It was processed."]).await;
 }
 
 #[tokio::test]

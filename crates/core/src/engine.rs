@@ -251,6 +251,8 @@ impl Run {
         if ending.needs_ledger_entry {
             let unsettled = self.unsettled();
             let group = self.phase.steps().map(|steps| &steps.last_sample.group);
+            let report = self.phase.steps().and_then(|steps| steps.returns.report(&self.job));
+            let is_certain = self.outstanding().is_some_and(|outstanding| outstanding.is_certain());
             let end = End {
                 uid: self.job.start.uid.clone(),
                 reason: reason.to_string(),
@@ -259,6 +261,7 @@ impl Run {
                 returned: self.account.returned_offsets().clone(),
                 active_epoch: group.filter(|group| !group.empty && !unsettled.is_empty()).map(|group| group.epoch),
                 unsettled,
+                saw_all_failures: report.is_some_and(|report| report.sees_all_failures()) && is_certain,
                 at: now(),
             };
             self.record_with_unconfirmed(vec![LedgerEntry::End(end)]).await?;

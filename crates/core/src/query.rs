@@ -5,6 +5,7 @@
 //! - Every other query starts from a `snapshot` of the queue and returns a `page`.
 //! - `ordered_scan` yields the selected dead letters in time order, starting at a `cursor`.
 //! - `rows` reads and decodes the records of a page, and `view` turns each into a row. `edit` adds diffs and drafts.
+//! - `history` follows a message through its dead letters and the ledger.
 
 mod activity;
 mod cursor;
@@ -13,6 +14,7 @@ mod edit;
 mod error;
 mod export;
 mod groups;
+mod history;
 mod message;
 mod messages;
 mod ordered_scan;

@@ -6,6 +6,7 @@ pub mod connect;
 mod create;
 pub mod credentials;
 mod edit;
+mod find;
 #[cfg(test)]
 pub mod fixtures;
 mod kubectl;
@@ -25,6 +26,7 @@ mod watch;
 
 pub use cluster::{Cluster, OPERATOR_TIMEOUT, Object, Scope, call, object_json, qualified_name};
 pub use edit::{Checked, MAX_DOCUMENT_BYTES, MessageToEdit};
+pub use find::{Coverage, Search, SearchPage};
 pub use leftovers::is_countable;
 pub use live::{Liveness, ping_queues};
 pub use lookup::QueueList;

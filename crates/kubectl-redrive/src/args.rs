@@ -39,6 +39,7 @@ Examples:
   kubectl redrive -A
   kubectl redrive why payments -n shop
   kubectl redrive messages payments -n shop
+  kubectl redrive find 4711 -A
   kubectl redrive replay payments -n shop --reason 'fixed in 2.4.1'
 
 Exit codes: 0 success, 1 usage or access error, 2 messages returned to the queue,
@@ -55,13 +56,13 @@ Examples:
 pub struct Cli {
     #[command(flatten)]
     pub connection: ConnectionFlags,
-    /// Use all namespaces (queues, log and report only)
+    /// Use all namespaces (queues, find, log and report only)
     #[arg(short = 'A', long, global = true)]
     pub all_namespaces: bool,
     /// Output format: json, yaml, wide or name; for export, jsonl or csv
     #[arg(short, long, global = true, value_name = "FORMAT", hide_possible_values = true)]
     pub output: Option<Output>,
-    /// Print only the rows of a list to stdout (queues, messages and log only)
+    /// Print only the rows of a list to stdout (queues, messages, find and log only)
     #[arg(long, global = true, hide_short_help = true)]
     pub no_headers: bool,
     #[command(subcommand)]
@@ -118,7 +119,9 @@ pub enum Command {
     Why(WhyArgs),
     /// List a queue's open messages, newest first
     Messages(MessagesArgs),
-    /// Show a message's headers, payload and earlier replays
+    /// Search every queue for a failed message, open or closed, and show where it is now
+    Find(FindArgs),
+    /// Show a message's headers, payload and history
     Message(MessageArgs),
     /// Write whole messages to stdout as JSON Lines or CSV, oldest first
     #[command(after_help = EXPORT_HELP)]
@@ -216,6 +219,16 @@ pub struct MessagesArgs {
     pub before: Option<String>,
     #[command(flatten)]
     pub columns: ColumnsFlag,
+    #[command(flatten)]
+    pub filters: Filters,
+}
+
+#[derive(Args)]
+pub struct FindArgs {
+    /// Text in the value, key or a header, such as an order number
+    #[arg(value_parser = filters::search_text, allow_negative_numbers = true)]
+    pub text: Option<String>,
+
     #[command(flatten)]
     pub filters: Filters,
 }

@@ -19,6 +19,7 @@ mod events;
 mod explanations;
 mod export;
 mod filter_bar;
+mod find;
 mod findings;
 mod flags;
 mod groups;

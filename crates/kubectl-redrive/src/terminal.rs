@@ -9,6 +9,7 @@ mod edit;
 mod ending;
 mod export;
 mod filter_notes;
+mod find;
 mod follow;
 mod hints;
 mod log;
@@ -98,6 +99,7 @@ pub async fn run(cli: Cli) -> Result<Exit, Failure> {
         Command::Show(queue) => show::show(&session.await?, &queue.name).await,
         Command::Why(args) => why::why(&session.await?, &args).await,
         Command::Messages(args) => messages::list(&session.await?, &args).await,
+        Command::Find(args) => find::find(&session.await?, &args).await,
         Command::Message(args) => message::show(&session.await?, &args).await,
         Command::Export(args) => export::export(&session.await?, &args).await,
         Command::Preview(args) => replay::preview(&session.await?, &args).await,
@@ -126,13 +128,13 @@ pub async fn run(cli: Cli) -> Result<Exit, Failure> {
 fn validate_global_flags(command: &Command, all_namespaces: bool, printer: Printer) -> Result<(), Failure> {
     use Command::*;
     let Printer { output, no_headers } = printer;
-    if no_headers && !matches!(command, Queues | Messages(_) | Log { .. }) {
-        return Err(Failure::new("Only the commands queues, messages and log support --no-headers."));
+    if no_headers && !matches!(command, Queues | Messages(_) | Find(_) | Log { .. }) {
+        return Err(Failure::new("Only the commands queues, messages, find and log support --no-headers."));
     }
-    if all_namespaces && !matches!(command, Queues | Log { queue: None, .. } | Report { .. } | Dashboard(_)) {
+    if all_namespaces && !matches!(command, Queues | Find(_) | Log { queue: None, .. } | Report { .. } | Dashboard(_)) {
         return Err(Failure::new("This command does not support -A. Specify the namespace with -n."));
     }
-    if output == Some(Output::Name) && matches!(command, Why(_) | Check { .. } | Version { .. }) {
+    if output == Some(Output::Name) && matches!(command, Why(_) | Find(_) | Check { .. } | Version { .. }) {
         return Err(Failure::new("This command does not support -o name. Use -o json or -o yaml."));
     }
     match (command, output) {

@@ -7,6 +7,8 @@ pub mod auto_replay;
 pub mod causes;
 pub mod check;
 pub mod edit;
+pub mod find;
+pub mod history;
 pub mod json_lines;
 pub mod message;
 pub mod messages;

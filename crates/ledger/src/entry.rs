@@ -286,6 +286,9 @@ pub struct Unconfirmed {
     /// Dead letters whose messages settled or returned after the replay had stopped.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub resolved: PartitionSets,
+    /// Those of `resolved` that settled while every failure would have been seen.
+    #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
+    pub processed: PartitionSets,
     pub at: i64,
 }
 
@@ -357,6 +360,9 @@ pub struct End {
     /// The settling group's epoch, if messages were unsettled and it had members. It is 0 for a consumer group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub active_epoch: Option<i32>,
+    /// Whether every failure would have been seen, so that the messages that had settled by then were processed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub saw_all_failures: bool,
     pub at: i64,
 }
 

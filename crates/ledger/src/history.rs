@@ -6,7 +6,7 @@ pub(super) use self::finished::FinishedReplays;
 use super::archive::{BlockId, Checkpoint};
 use super::entry::{Claim, LedgerEntry};
 use super::replay_history::{ReplayHistory, StartedReplay, merged};
-use crate::{Loss, Rewinds};
+use crate::{Loss, Position, Rewinds};
 use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::PartitionSets;
 use std::collections::{BTreeMap, BTreeSet};
@@ -107,6 +107,17 @@ impl History {
     /// Returns every replay that selected or handled any of these dead letters, and possibly others.
     pub fn candidates_for(&self, dead_letters: &PartitionSets) -> impl Iterator<Item = StartedReplay> + use<'_> {
         self.recent_and(self.finished.blocks_at_any(dead_letters).into_iter())
+    }
+
+    /// Returns every replay that handled these dead letters or the message with this origin, and possibly others, oldest first.
+    pub fn candidates_for_message(&self, dead_letters: &PartitionSets, origin: Position<'_>) -> Vec<StartedReplay> {
+        let mut blocks = self.finished.blocks_at_any(dead_letters);
+        if let Some(map) = self.finished.messages.get(origin.partition()) {
+            blocks.extend(map.blocks_at(origin.offset));
+        }
+        let mut replays: Vec<_> = self.recent_and(blocks.into_iter()).collect();
+        replays.sort_by_key(|replay| replay.start_position);
+        replays
     }
 
     pub fn checkpoint(&self) -> Checkpoint {

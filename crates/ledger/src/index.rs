@@ -83,7 +83,7 @@ impl ReplayIndex {
     /// Returns what is in effect for the message that has this dead letter and these records.
     pub fn of_message(&self, dead_letter: (i32, i64), records: &[Position<'_>]) -> Standing {
         let mut latest: Option<Action> = None;
-        self.visit(Some(dead_letter), records, |action| {
+        self.visit(Some(dead_letter), records, 1, |action| {
             if latest.as_ref().is_none_or(|latest| action.order >= latest.order) {
                 latest = Some(action.clone());
             }
@@ -166,23 +166,29 @@ impl ReplayIndex {
 
     fn trail(&self, dead_letter: Option<(i32, i64)>, records: &[Position<'_>]) -> Trail {
         let mut actions = Vec::new();
-        self.visit(dead_letter, records, |action| actions.push(action.clone()));
+        self.visit(dead_letter, records, usize::MAX, |action| actions.push(action.clone()));
         Trail::new(actions)
     }
 
-    /// Visits every action on the dead letter or on the message of one of the records, in no particular order.
-    fn visit(&self, dead_letter: Option<(i32, i64)>, records: &[Position<'_>], mut visit: impl FnMut(&Action)) {
+    /// Visits the latest `count` actions that each table has on the dead letter, and on the message of each record.
+    fn visit(
+        &self,
+        dead_letter: Option<(i32, i64)>,
+        records: &[Position<'_>],
+        count: usize,
+        mut visit: impl FnMut(&Action),
+    ) {
         if let Some((partition, offset)) = dead_letter {
-            self.recent.of_dead_letter(partition, offset).for_each(&mut visit);
+            self.recent.of_dead_letter(partition, offset).take(count).for_each(&mut visit);
             for table in self.tables_at(partition, offset) {
-                table.of_dead_letter(partition, offset).for_each(&mut visit);
+                table.of_dead_letter(partition, offset).take(count).for_each(&mut visit);
             }
         }
         for record in records.iter().filter(|record| !record.id.is_nil()) {
-            self.recent.of_record(*record).for_each(&mut visit);
+            self.recent.of_record(*record).take(count).for_each(&mut visit);
             let Some(map) = self.finished.messages.get(record.partition()) else { continue };
             for block in map.blocks_at(record.offset) {
-                self.table(block).of_record(*record).for_each(&mut visit);
+                self.table(block).of_record(*record).take(count).for_each(&mut visit);
             }
         }
     }

@@ -42,6 +42,7 @@ mod summary;
 #[cfg(test)]
 mod tests;
 mod topic;
+mod verdict;
 
 pub use archive::Checkpoint;
 pub use cache::HistoryCache;
@@ -61,6 +62,7 @@ pub use replay_ref::ReplayRef;
 pub use rewinds::{Rewind, Rewinds};
 pub use summary::LedgerSummary;
 pub use topic::{Completeness, Ledger, LedgerSpec, MAX_ENTRY_BYTES};
+pub use verdict::Verdict;
 
 use redrive_kafka::admin::Append;
 use redrive_kafka::sender::OutgoingRecord;

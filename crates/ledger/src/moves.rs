@@ -1,6 +1,6 @@
 //! The ledger's record of which dead letter was sent to which offset, and which message it stands for.
 
-use super::position::Partition;
+use super::position::{Partition, Position};
 use redrive_kafka::offset_set::OffsetSet;
 use redrive_kafka::{TopicId, TopicPartition};
 use serde::{Deserialize, Serialize};
@@ -101,6 +101,12 @@ impl Move {
         }
         let rank = self.dlq_order.iter().position(|other| u64::from(*other) == index)?;
         self.target_offsets.nth(rank as u64)
+    }
+
+    /// Returns the offset of the dead letter that was sent for the message with this origin.
+    pub fn dead_letter_of(&self, origin: Position<'_>) -> Option<i64> {
+        let origins = self.origins.as_ref().filter(|origins| origins.partition() == origin.partition())?;
+        self.dead_letter_sent_to(self.target_offsets.nth(origins.offsets.rank_of(origin.offset)?)?)
     }
 
     /// Pairs each dead-letter offset with its target offset, in the order of sending.

@@ -39,6 +39,8 @@ pub struct Search {
     raw: Option<RawSearch>,
     /// The bytes that the text stands for, if it is hex.
     bytes: Option<Vec<u8>>,
+    /// Whether the text is an ID or a word that the raw search finds in any verbatim value that displays it.
+    is_word: bool,
 }
 
 /// A match and its surroundings. `…` marks a cut, and a match outside the value starts with `key: ` or the header's name.
@@ -62,7 +64,9 @@ impl Search {
         let uncut = Some(text.trim_matches('…')).filter(|uncut| !uncut.is_empty()).unwrap_or(text);
         let displayed = RegexBuilder::new(&pattern(uncut)).case_insensitive(true).build();
         let raw = (length <= MAX_RAW_CHARS).then(|| RawSearch::new(text)).transpose();
+        let is_word = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte));
         Ok(Self {
+            is_word: is_word && length <= MAX_RAW_CHARS,
             displayed: displayed.map_err(|_| SearchError::TooLong)?,
             raw: raw.map_err(|_| SearchError::TooLong)?,
             bytes: parse_hex(uncut),
@@ -70,7 +74,14 @@ impl Search {
     }
 
     pub fn is_match(&self, message: &DecodedMessage<'_>) -> bool {
-        self.is_in_raw_bytes(message) || self.find_displayed(message).is_some()
+        if self.is_in_raw_bytes(message) {
+            return true;
+        }
+        // Decoding the value would take most of the time of a search for an ID.
+        if self.is_word && message.is_value_verbatim() {
+            return self.find_outside_value(message).is_some();
+        }
+        self.find_displayed(message).is_some()
     }
 
     /// Returns an empty match at the start of the value if the text occurs only in an encoded form, such as base64.
@@ -86,8 +97,11 @@ impl Search {
     }
 
     fn find_displayed(&self, message: &DecodedMessage<'_>) -> Option<Excerpt> {
-        self.find_in_part("", message.value(), message.raw_value())
-            .or_else(|| self.find_in_part("key: ", message.key(), message.raw_key()))
+        self.find_in_part("", message.value(), message.raw_value()).or_else(|| self.find_outside_value(message))
+    }
+
+    fn find_outside_value(&self, message: &DecodedMessage<'_>) -> Option<Excerpt> {
+        self.find_in_part("key: ", message.key(), message.raw_key())
             .or_else(|| producer_headers(message).find_map(|(name, value)| self.find_in_header(name, value)))
     }
 
@@ -238,6 +252,17 @@ mod tests {
     /// A message whose bytes contain nothing of what it displays, as with Avro.
     fn binary_message(value: Value) -> DecodedMessage<'static> {
         DecodedMessage::new(None, Some(b"\x02"), []).with_decoded(Part::Value, Decoded::new(Format::Avro, Ok(value)))
+    }
+
+    proptest! {
+        #[test]
+        fn skipping_the_decoder_changes_no_result(
+            value in r#"\{"[a-c]{1,2}": ?("([a-c1-3 .@-]|\\n|\\u000a|\\u0061|\u{200b}){0,6}"|[1-3]e[1-3]|1\.10)\}?"#,
+            text in "[a-cA-Cnu0-3.@-]{1,3}",
+        ) {
+            let message = DecodedMessage::new(Some(b"n1"), Some(value.as_bytes()), []);
+            prop_assert_eq!(search(&text).is_match(&message), search(&text).find(&message).is_some());
+        }
     }
 
     #[test]

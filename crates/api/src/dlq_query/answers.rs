@@ -1,6 +1,6 @@
 //! The content of `status.answer` for each kind of query.
 
-use super::{ActivityEdit, Content, Decoded, Draft, EditDiff};
+use super::{ActivityEdit, Content, Decoded, Draft, EditDiff, HistoryEntry};
 use crate::{Cause, FilterReport, PartitionRanges, Time};
 use serde::{Deserialize, Serialize};
 use std::{cmp::Reverse, collections::BTreeMap, fmt};
@@ -93,6 +93,9 @@ pub struct Message {
     /// How the group may have received the message again. Older clients know no further causes, so theirs is `Ambiguous`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redelivery: Option<RedeliveryCause>,
+    /// The send or the dismissal that closed the message. Only a list has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub closed_by: Option<Box<HistoryEntry>>,
     pub origin: Origin,
     /// `None` if the key is null or no longer available.
     pub key: Option<Content>,
@@ -186,8 +189,15 @@ pub struct MessageAnswer {
     /// The application's stack trace. An export omits it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trace: Option<Content>,
-    /// The replays and dismissals of the message, oldest first.
+    /// The replays and dismissals of this dead letter and of those that led to it, oldest first.
     pub attempts: Vec<Attempt>,
+    /// Everything that has happened to the message, through any of its dead letters, in order. An export omits it, and so
+    /// does an older operator.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub history: Vec<HistoryEntry>,
+    /// The history may lack entries, because it is very long or the search for a later failure ran out of time.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub history_incomplete: bool,
     /// Present if the query asked for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub draft: Option<Draft>,

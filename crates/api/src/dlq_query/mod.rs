@@ -7,6 +7,7 @@ mod deprecated;
 mod discover;
 mod edit;
 mod export;
+mod history;
 mod pager;
 mod questions;
 mod seal;
@@ -20,6 +21,7 @@ pub use deprecated::*;
 pub use discover::*;
 pub use edit::*;
 pub use export::*;
+pub use history::*;
 pub use pager::{PagerError, QueryPager, Question};
 pub use questions::*;
 pub use seal::{AnswerKey, Recipient, SealError};
@@ -65,7 +67,7 @@ pub struct DLQQuerySpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub messages: Option<MessagesQuestion>,
 
-    /// Get one complete message and its replay history.
+    /// Get one complete message and its history.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<MessageQuestion>,
 

@@ -18,7 +18,7 @@ pub enum PagerError {
     Open(#[from] SealError),
     #[error("cannot parse the answer; check that the versions match with kubectl redrive version: {0}")]
     Read(#[from] serde_json::Error),
-    #[error("the operator is too old to filter by field or by displayed text; upgrade it")]
+    #[error("the operator is too old to filter by field, by displayed text or by state; upgrade it")]
     FilterIgnored,
 }
 
@@ -137,7 +137,9 @@ impl Question for MessagesQuestion {
     }
 
     fn is_filter_ignored(&self, page: &Self::Answer) -> bool {
-        page.filters.is_none() && self.selection.as_ref().is_some_and(Selection::has_payload_filters)
+        let Some(selection) = &self.selection else { return false };
+        let has_open = page.messages.iter().any(|message| message.state == MessageState::Open);
+        (page.filters.is_none() && selection.has_payload_filters()) || (has_open && selection.closed_state().is_some())
     }
 }
 

@@ -176,6 +176,11 @@ pub struct SettlementReport {
 }
 
 impl SettlementReport {
+    /// Whether a message that has settled was certainly processed.
+    pub fn sees_all_failures(&self) -> bool {
+        self.strength != Some(SettlementStrength::NoFailureSeen)
+    }
+
     /// Says what settlement shows, as a clause.
     pub fn explanation(&self) -> Option<String> {
         match &self.blind_spot {

@@ -28,3 +28,10 @@ pub struct Outstanding {
     /// See [`idle_epoch`](super::settle::unconfirmed::idle_epoch).
     pub idle_epoch: Option<i32>,
 }
+
+impl Outstanding {
+    /// Whether the group's offsets can be trusted for the messages that count as settled.
+    pub(super) fn is_certain(&self) -> bool {
+        self.doubt.is_none() && !self.group_was_empty
+    }
+}

@@ -50,6 +50,10 @@ fn sort_key(replay: &StartedReplay) -> (Reverse<i64>, String) {
     (Reverse(replay.start().at), replay.start().uid.clone())
 }
 
+pub fn edit(Edit { by, digest, description, changed }: Edit) -> ActivityEdit {
+    ActivityEdit { by, digest, description, changed }
+}
+
 fn row(replay: &StartedReplay) -> Activity {
     let start = replay.start();
     let targets: BTreeSet<_> = replay.sent_moves().map(|(entry, ..)| &entry.target.topic).collect();
@@ -70,12 +74,7 @@ fn row(replay: &StartedReplay) -> Activity {
         reopened: start.reopens.then(|| replay.reopened().count()),
         offsets,
         offsets_complete,
-        edit: start.edit.clone().map(|Edit { by, digest, description, changed }| ActivityEdit {
-            by,
-            digest,
-            description,
-            changed,
-        }),
+        edit: start.edit.clone().map(edit),
         end: replay.end.clone().map(|End { at, reason, message, counts, .. }| ActivityEnd {
             at: time(at),
             reason,

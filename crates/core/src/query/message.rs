@@ -1,7 +1,8 @@
-//! Answers `spec.message`: one complete message, in parts if it is large, and its replay history.
+//! Answers `spec.message`: one complete message, in parts if it is large, and its history.
 
 use super::edit;
 use super::error::QueryError;
+use super::history;
 use super::page::{Page, fit};
 use super::returned::{dead_letter_sent_to, moves};
 use super::snapshot::Snapshot;
@@ -43,7 +44,11 @@ pub async fn answer(
         full_message.draft = Some(edit::draft(&resolved, &decoding, snapshot.edit_key.public(), snapshot.queue_name()));
     }
     if request.cursor.is_none() {
-        full_message.attempts = attempts(snapshot, &mut scanner, &resolved).await?;
+        let (attempts, dead_letters) = attempts(snapshot, &mut scanner, &resolved).await?;
+        let history = history::read(snapshot, &mut scanner, &resolved.message, dead_letters).await?;
+        full_message.attempts = attempts;
+        full_message.history = history.entries;
+        full_message.history_incomplete = !history.is_complete;
     }
     let size = full_message.contents().map(|content| content.size).sum();
     let from = request.cursor.as_deref().map_or(Ok(0), |cursor| parse_cursor(cursor, size))?;
@@ -82,24 +87,26 @@ fn take_part(mut answer: MessageAnswer, mut skip: usize, mut bytes_left: usize) 
 }
 
 /// Traces a message back through its returns. The ledger maps a replayed record to the dead letter that it was sent for,
-/// and that dead letter names the previous record.
+/// and that dead letter names the previous record. Also returns the dead letters on the way.
 async fn attempts(
     snapshot: &Snapshot<'_>,
     scanner: &mut IncrementalScanner<'_>,
     resolved: &ResolvedMessage<Record>,
-) -> Result<Vec<Attempt>, QueryError> {
+) -> Result<(Vec<Attempt>, PartitionSets), QueryError> {
     let dead_letter = &resolved.message.dead_letter;
     let mut attempts = attempts_at(snapshot, &snapshot.coordinates(dead_letter.partition, dead_letter.offset), None);
+    let mut dead_letters = PartitionSets::from_pairs([(dead_letter.partition, dead_letter.offset)]);
     let mut current = Some(resolved.message.clone());
     for _ in 0..MAX_RETURNS {
         let Some(message) = current else { break };
         let Some(previous) = previous_dead_letter(snapshot, &message) else { break };
         attempts
             .splice(..0, attempts_at(snapshot, &previous, Some(&record_location(message.dead_letter.source.record()))));
+        dead_letters.insert(previous.partition, previous.offset);
         current = scanner.resolve(&[previous], |_| ()).await?.pop().flatten().map(|resolved| resolved.message);
     }
     attempts.sort_by_key(|attempt| attempt.at.0);
-    Ok(attempts)
+    Ok((attempts, dead_letters))
 }
 
 fn previous_dead_letter(snapshot: &Snapshot<'_>, message: &Message) -> Option<Coordinates> {

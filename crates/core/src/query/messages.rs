@@ -2,6 +2,7 @@
 
 use super::edit;
 use super::error::QueryError;
+use super::history;
 use super::ordered_scan::OrderedScan;
 use super::page::Page;
 use super::rows::Rows;
@@ -31,7 +32,8 @@ pub async fn answer(
         let limit = request.limit.unwrap_or(DEFAULT_LIMIT) as usize;
         Rows::read(snapshot, scan, limit, replay.as_ref(), |resolved, decoding| {
             let edit = editor.as_ref().map(|editor| edit::diff(editor, resolved, decoding));
-            Ok(Message { edit, ..view.row(resolved, decoding)? })
+            let closed_by = history::closed_by(&snapshot.past, &resolved.message).map(Box::new);
+            Ok(Message { edit, closed_by, ..view.row(resolved, decoding)? })
         })
         .await
     };

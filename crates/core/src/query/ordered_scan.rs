@@ -132,6 +132,10 @@ impl<'a> OrderedScan<'a> {
         }
     }
 
+    pub fn is_finished(&self) -> bool {
+        self.cursor.remaining() == 0
+    }
+
     pub fn position(&self) -> Position {
         Position {
             cursor: self.cursor.text(),

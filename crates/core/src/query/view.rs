@@ -67,6 +67,8 @@ impl View {
             headers: resolved.record.iter().flat_map(|record| record.headers.iter()).map(header).collect(),
             trace: resolved.error.trace.clone(),
             attempts: Vec::new(),
+            history: Vec::new(),
+            history_incomplete: false,
             draft: None,
             states_unknown: false,
         })
@@ -158,6 +160,7 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
         state: state(message.state),
         unconfirmed: if let State::Unconfirmed(cause) = message.state { Some(cause) } else { None },
         redelivery: message.redelivery.as_ref().map(|redelivery| redelivery.cause),
+        closed_by: None,
         origin: match message.resolution.payload {
             PayloadSource::Original => Origin::Source,
             PayloadSource::Embedded => Origin::Copy,

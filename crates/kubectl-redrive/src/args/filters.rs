@@ -153,7 +153,7 @@ fn expression(text: &str) -> Result<String, FilterError> {
     Filter::parse(text).map(|filter| filter.to_string())
 }
 
-fn search_text(text: &str) -> Result<String, SearchError> {
+pub(super) fn search_text(text: &str) -> Result<String, SearchError> {
     Search::new(text).map(|_| text.to_owned())
 }
 

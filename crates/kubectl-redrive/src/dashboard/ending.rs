@@ -163,6 +163,7 @@ async fn next_steps(
 impl OtherOpen {
     fn at_end(replay: &DLQReplay, queue: &QueueId) -> Self {
         let (headline, note) = match status::progress(replay).other_open {
+            _ if replay.spec.reopen => ("Reopened messages wait for you in the queue.".into(), ""),
             Some(count) => (open::others(count), "This is the count from when it ended."),
             None => ("Other messages may be open.".into(), "They were not counted when it ended."),
         };

@@ -109,7 +109,7 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
         settings: settings(spec),
         partitioning: target.partitioning,
         key_hash: target.key_hash.unwrap_or(KeyHash::Murmur2),
-        failing_now: failing_now(preview, sends_nothing),
+        failing_now: failing_now(preview, sends_nothing).filter(|_| intent != Operation::Reopen),
         filter_notes: view::filter_notes(preview.filters.as_ref()),
         received: if sends_nothing { None } else { received(replay, preview, dismiss_denial) },
         resends_unconfirmed: !sends_nothing && spec.selection.as_ref().is_some_and(|selection| selection.unconfirmed),

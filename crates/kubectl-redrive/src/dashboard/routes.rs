@@ -3,8 +3,8 @@
 use super::auth::{self, Auth};
 use super::page::{self, Layout};
 use super::{
-    actions, activity, assets, check, edit, ending, events, export, findings, groups, message, messages, operator,
-    preview, queue, queues, replace, replay, security,
+    actions, activity, assets, check, edit, ending, events, export, find, findings, groups, message, messages,
+    operator, preview, queue, queues, replace, replay, security,
 };
 use crate::api::MAX_DOCUMENT_BYTES;
 use crate::failure::FailureKind;
@@ -41,6 +41,8 @@ pub fn router(auth: Arc<Auth>) -> Router {
 fn pages() -> Router<Arc<Auth>> {
     Router::new()
         .route("/", get(queues::page))
+        .route("/find", get(find::page))
+        .route("/find/results", get(find::fragment))
         .route("/queues/{namespace}/{name}", get(queue::page))
         .route("/queues/{namespace}/{name}/groups", get(groups::fragment))
         .route("/queues/{namespace}/{name}/findings", get(findings::fragment))

@@ -88,6 +88,10 @@ pub fn add(page: &mut Page, cluster: &Cluster, aftermath: &Aftermath) {
     if status::progress(replay).dismissed.is_some() {
         hints::add(page, cluster, &[("To undo", format!("reopen {} {}", cluster.queue_of(replay), replay.name_any()))]);
     }
+    if status::progress(replay).reopened.is_some() {
+        // A count of the other open messages would read as if the queue were empty.
+        return hints::add(page, cluster, &[("See what is open now", format!("show {}", cluster.queue_of(replay)))]);
+    }
     add_still_open(page, replay);
     add_open(page, cluster, replay, aftermath);
 }

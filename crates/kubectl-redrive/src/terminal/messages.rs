@@ -5,10 +5,10 @@ use crate::api::Cluster;
 use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Table, Tone};
-use crate::views::application;
 use crate::views::messages::MessageList;
 use crate::views::payload::{self, position};
 use crate::views::text::{age, number, shell_quote, without_unknown_times};
+use crate::views::{application, history};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{GroupsQuestion, MessagesQuestion, QueryPager};
 use redrive_api::{DlqRef, Selection};
@@ -47,7 +47,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         0 if args.filters.chooses_state() => page.text("No messages match."),
         0 if answer.uncertain.is_some() => page.text("No messages match, except any listed below."),
         0 => page.text("No open messages match. Add --include-replayed to show replayed and dismissed messages."),
-        _ => page.table(table(&list, now, session.printer.is_wide())),
+        _ => page.table(table(&list, args.filters.state.is_some(), now, session.printer.is_wide())),
     };
     if let Some(selection) = selection.as_ref().filter(|_| shown == 0 && is_complete && session.printer.is_text()) {
         page.colored(Tone::Warning, header_hint(&session.cluster, queue, selection).await.unwrap_or_default());
@@ -97,7 +97,8 @@ async fn count(session: &Session, queue: &DlqRef, selection: Option<Selection>) 
     Ok(pager.answer.map(|answer| answer.messages))
 }
 
-fn table(list: &MessageList<'_>, now: Timestamp, is_wide: bool) -> Table {
+/// With `explains_state`, the STATE column says how each message was closed.
+fn table(list: &MessageList<'_>, explains_state: bool, now: Timestamp, is_wide: bool) -> Table {
     let rows = &list.rows;
     let state = Name("STATE").only_if(rows.iter().any(|row| row.label.state.is_some()));
     // The user needs the first source to recognize a message that has a new dead letter.
@@ -105,7 +106,11 @@ fn table(list: &MessageList<'_>, now: Timestamp, is_wide: bool) -> Table {
     let failure = if list.has_causes { Optional("CAUSE") } else { Text("EXCEPTION").only_if(list.has_exceptions) };
     let cells = rows.iter().map(|row| {
         let label = &row.label;
-        let state = label.state.unwrap_or("open").into();
+        let state = if explains_state {
+            history::current_state(row.message, now)
+        } else {
+            label.state.unwrap_or("open").into()
+        };
         [
             label.position.clone(),
             age(row.first_failed, now),
@@ -165,7 +170,7 @@ mod tests {
     fn returned_message_has_its_position_and_its_first_source() {
         let answer = fixtures::returned_message_list();
         let list = MessageList::new(&answer, QueueKind::ShareGroupDLQ, &[]);
-        let text = Page::new().table(table(&list, Timestamp::UNIX_EPOCH, false)).plain();
+        let text = Page::new().table(table(&list, false, Timestamp::UNIX_EPOCH, false)).plain();
         let row: Vec<_> = text.lines().skip(1).flat_map(str::split_whitespace).collect();
         assert_eq!(row, ["0@7", "0s", "rejected", "returned", "orders-1@5", "(null)", "(null)"]);
     }

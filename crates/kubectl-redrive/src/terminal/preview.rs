@@ -124,7 +124,7 @@ pub fn add_others(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
         let list = cluster.command(&format!("messages {queue} --unconfirmed"));
         page.text(format!("Unconfirmed among them: {}.   {list}", number(unconfirmed)));
     }
-    if let Some(last) = preview.last_failure_time.as_ref().filter(|_| preview.is_failing_now()) {
+    if let Some(last) = preview.last_failure_time.as_ref().filter(|_| preview.is_failing_now() && !replay.spec.reopen) {
         let last = ago(last.0, preview.taken_at.0);
         page.colored(
             Tone::Warning,

@@ -1,12 +1,11 @@
 //! One message in full: why it failed, where its payload comes from, and what has happened to it.
 
+use super::history::{self, HistoryEvent};
 use super::messages::MessageLabel;
 use super::open::STATES_UNKNOWN;
-use super::text::{by_user, valid_time};
 use super::{application, causes, uncertain};
 use crate::api::QueueView;
-use jiff::Timestamp;
-use redrive_api::dlq_query::{Attempt, Message, MessageAnswer, MessageState, Origin};
+use redrive_api::dlq_query::{Message, MessageAnswer, MessageState, Origin};
 use redrive_api::{Cause, CopyFidelity, QueueKind};
 
 pub struct MessageDetails {
@@ -31,11 +30,6 @@ pub struct MessageDetails {
     pub history: Vec<HistoryEvent>,
 }
 
-pub struct HistoryEvent {
-    pub time: Option<Timestamp>,
-    pub text: String,
-}
-
 impl MessageDetails {
     /// `queue` adds detail about an application's dead letter. It is `None` if the user may not get it.
     pub fn new(answer: &MessageAnswer, kind: QueueKind, queue: Option<&QueueView>) -> Self {
@@ -57,7 +51,7 @@ impl MessageDetails {
             unconfirmed: (message.state == MessageState::Uncertain).then(|| uncertain::cause(message, kind)),
             origin: if is_copy && has_exception { application::copy_note(fidelity) } else { origin(message.origin) },
             is_original: message.origin == Origin::Source || (is_copy && fidelity == Some(CopyFidelity::Exact)),
-            history: history(answer, kind, is_source_known.then_some(&source.topic)),
+            history: history::events(answer, kind, is_source_known.then_some(&source.topic)),
         }
     }
 }
@@ -110,56 +104,10 @@ fn notes(answer: &MessageAnswer, has_exception: bool, is_source_known: bool) -> 
     if answer.attempts.iter().any(|attempt| attempt.edited && !attempt.came_back) {
         notes.push("The value shown is the one from before the edit.".into());
     }
+    if answer.history_incomplete {
+        notes.push("The history may be incomplete, because it or the queue is very long.".into());
+    }
     notes
-}
-
-fn history(answer: &MessageAnswer, kind: QueueKind, topic: Option<&String>) -> Vec<HistoryEvent> {
-    let message = &answer.message;
-    let own_time = &message.dead_lettered_at;
-    let (produced, failed) = if message.original_timestamp {
-        (Some(own_time), None)
-    } else {
-        (answer.produced_at.as_ref(), valid_time(own_time))
-    };
-    let mut events = Vec::new();
-    // A replayed record has the time of its replay, which the attempts show.
-    if let Some(time) = produced.filter(|_| message.returns == 0).map(valid_time) {
-        let topic = topic.map(|topic| format!(" to {topic}")).unwrap_or_default();
-        let caveat = if time.is_none() { " The timestamp is out of range." } else { "" };
-        events.push(HistoryEvent { time, text: format!("Produced{topic}.{caveat}") });
-    }
-    if let Some(time) = &message.first_failed_at {
-        let text = if message.original_timestamp { "First produced." } else { "First failed." };
-        events.push(HistoryEvent { time: valid_time(time), text: text.into() });
-    }
-    let (earlier, later): (Vec<_>, Vec<_>) = answer.attempts.iter().partition(|attempt| attempt.came_back);
-    events.extend(earlier.into_iter().map(|attempt| attempt_event(attempt, kind)));
-    let again = if message.returns > 0 { " again" } else { "" };
-    let delivery = message.deliveries.map(|count| format!(", on delivery {count}")).unwrap_or_default();
-    events.push(HistoryEvent { time: failed, text: format!("Failed{again}{delivery}.") });
-    events.extend(later.into_iter().map(|attempt| attempt_event(attempt, kind)));
-    events
-}
-
-fn attempt_event(attempt: &Attempt, kind: QueueKind) -> HistoryEvent {
-    let verb = if attempt.cut_off { "Interrupted while sending" } else { "Sent" };
-    let action = attempt.target.as_ref().map_or("Dismissed".into(), |target| format!("{verb} to {}", target.topic));
-    let edit = if attempt.edited { " with an edit" } else { "" };
-    let by = by_user(attempt.by.as_deref());
-    let reason = attempt.reason.as_ref().map(|reason| format!(", \"{reason}\"")).unwrap_or_default();
-    let outcome = match (attempt.came_back, attempt.cut_off) {
-        (true, _) => " It returned.",
-        (false, true) if kind == QueueKind::ConsumerGroupDLQ => {
-            " Most consumers read uncommitted records, so it probably arrived."
-        }
-        (false, true) => " Consumers with read_committed did not receive that record.",
-        (false, false) if attempt.all_settled => " That replay finished without a failure.",
-        (false, false) if attempt.target.is_some() => " If it returned, it has a newer dead letter.",
-        (false, false) => "",
-    };
-    // The ledger's time is that of the replay's start, which can be long before this message was sent.
-    let text = format!("{action}{edit}{by} ({}, started then{reason}).{outcome}", attempt.replay);
-    HistoryEvent { time: Some(attempt.at.0), text }
 }
 
 #[cfg(test)]

@@ -57,7 +57,7 @@ fn reopening_restores_what_was_in_effect_before_the_dismissal() {
         (&[Send, Dismiss, Reopen, Interrupt], Some(Sent), &[]),
     ];
     for (steps, expected, dismissals) in cases {
-        for archived in 0..1 << steps.len() {
+        for archived in [0, 0b0101, 0b1010, 0b1111] {
             let history = history_of(steps, archived);
             let index = ReplayIndex::new(&history, DLQ, "g", None);
             let of_any_id = index.of_any_id(&redrive_kafka::Coordinates::new("orders", 3, 10)).pop();

@@ -55,3 +55,31 @@ fn taken_back_message_keeps_its_attempts() {
     assert_eq!([0, 1, 2].map(|offset| index.returns_of_taken_back(0, offset)), [1, 2, 0]);
     assert_eq!(history.replay("u").unwrap().sent_or_uncertain_to(None), sets(0, "2-4"));
 }
+
+#[test]
+fn only_a_recorded_settlement_without_a_blind_spot_is_processed() {
+    use Verdict::*;
+    let verdicts = |history: &History| [0, 1, 2, 3, 4].map(|offset| history.started("u").unwrap().verdict(0, offset));
+    assert_eq!(verdicts(&sending(tracked())), [NoFailureSeen, Unsettled, Unsettled, Unsettled, Unsettled]);
+    let end = End { uid: "u".into(), returned: sets(0, "1"), unsettled: sets(0, "2-4"), at: 5, ..End::default() };
+    let late = super::Unconfirmed {
+        uid: "u".into(),
+        resolved: sets(0, "2-3"),
+        processed: sets(0, "2"),
+        skipped: sets(0, "4"),
+        at: 9,
+        ..super::Unconfirmed::default()
+    };
+    let older = [Unknown, Returned, Unknown, Unknown, Unconfirmed];
+    for (start, saw_all_failures, expected) in [
+        (tracked(), true, [Processed { at: 5 }, Returned, Processed { at: 9 }, Unknown, Unconfirmed]),
+        (tracked(), false, [NoFailureSeen, Returned, Processed { at: 9 }, Unknown, Unconfirmed]),
+        (start("u", "g"), true, older),
+        (Start { settling_group: "other".into(), ..tracked() }, true, older),
+    ] {
+        let mut history = sending(start);
+        history.add(LedgerEntry::End(End { saw_all_failures, ..end.clone() }));
+        history.add(LedgerEntry::Unconfirmed(late.clone()));
+        assert_eq!(verdicts(&history), expected);
+    }
+}

@@ -86,6 +86,18 @@ impl<'a> DecodedMessage<'a> {
         self.value().value.as_ref().is_err_and(DecodeError::is_malformed)
     }
 
+    /// Whether the value is printable ASCII that looks like a JSON object and has neither a schema nor an escape. Its words are then
+    /// displayed as they are written, which is known without decoding it.
+    pub fn is_value_verbatim(&self) -> bool {
+        let Some(bytes) = self.raw_value.filter(|bytes| bytes.starts_with(b"{")) else { return false };
+        let is_plain =
+            |byte: u8| (byte.wrapping_sub(b' ') < 95 && byte != b'\\') || matches!(byte, b'\n' | b'\r' | b'\t');
+        // Without an early exit, the compiler checks many bytes at once.
+        bytes.iter().fold(true, |all, byte| all & is_plain(*byte))
+            && self.decoder.schemas.local(self.topic, Part::Value).is_none()
+            && self.decoder.frame(Part::Value, bytes, &self.raw_headers).is_none()
+    }
+
     pub fn raw_key(&self) -> Option<&'a [u8]> {
         self.raw_key
     }

@@ -341,6 +341,11 @@ impl PostRunWatch {
     /// error, the next poll tries again.
     async fn record_unconfirmed(&mut self) -> Result<(), PostRunError> {
         self.unconfirmed.resolved = self.resolved();
+        let is_certain = self.has_read_returns && self.checkpoint.outstanding.is_certain();
+        if is_certain && self.report().is_some_and(|report| report.sees_all_failures()) {
+            // The revised entry leaves out those that returned.
+            self.unconfirmed.processed = self.unconfirmed.resolved.clone();
+        }
         if self.account.revised_unconfirmed(&self.unconfirmed).is_none() {
             return Ok(());
         }

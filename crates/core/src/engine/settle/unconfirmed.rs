@@ -19,13 +19,15 @@ pub struct UnconfirmedMessages {
     pub taken_back: PartitionSets,
     /// Settled or returned after the replay had stopped, and so not unconfirmed either.
     pub resolved: PartitionSets,
+    /// Those of `resolved` that were certainly processed.
+    pub processed: PartitionSets,
 }
 
 impl UnconfirmedMessages {
     pub fn recorded(history: &ReplayHistory) -> Self {
         let Some(entry) = &history.unconfirmed else { return Self::default() };
-        let Unconfirmed { expired, skipped, ambiguous, taken_back, resolved, .. } = entry.clone();
-        Self { expired, skipped, ambiguous, taken_back, resolved }
+        let Unconfirmed { expired, skipped, ambiguous, taken_back, resolved, processed, .. } = entry.clone();
+        Self { expired, skipped, ambiguous, taken_back, resolved, processed }
     }
 
     pub fn skipped(skipped: PartitionSets) -> Self {
@@ -59,12 +61,14 @@ impl UnconfirmedMessages {
         self.ambiguous.add(&other.ambiguous);
         self.taken_back.add(&other.taken_back);
         self.resolved.add(&other.resolved);
+        self.processed.add(&other.processed);
     }
 
     pub fn remove(&mut self, messages: &PartitionSets) {
         self.expired.subtract(messages);
         self.skipped.subtract(messages);
         self.ambiguous.subtract(messages);
+        self.processed.subtract(messages);
     }
 
     pub fn all(&self) -> PartitionSets {
@@ -78,7 +82,7 @@ impl UnconfirmedMessages {
     }
 
     pub fn to_entry(&self, uid: &str) -> LedgerEntry {
-        let Self { expired, skipped, ambiguous, taken_back, resolved } = self.clone();
+        let Self { expired, skipped, ambiguous, taken_back, resolved, processed } = self.clone();
         LedgerEntry::Unconfirmed(Unconfirmed {
             uid: uid.into(),
             expired,
@@ -86,6 +90,7 @@ impl UnconfirmedMessages {
             ambiguous,
             taken_back,
             resolved,
+            processed,
             at: now(),
         })
     }

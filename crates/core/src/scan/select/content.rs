@@ -128,7 +128,7 @@ impl ContentMatcher {
         }
         if !self.searches.iter().all(|search| search.is_match(message)) {
             // A malformed value is searched as it is displayed, but one without its schema may hide the text.
-            if decode_error().is_none_or(DecodeError::is_malformed) {
+            if message.is_value_verbatim() || decode_error().is_none_or(DecodeError::is_malformed) {
                 return Verdict::Miss(Filter::Contains);
             }
             failure = undecodable();
