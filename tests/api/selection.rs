@@ -15,6 +15,8 @@ async fn only_a_preview_that_applied_the_filters_can_be_started() {
         ("released-filter", json!({"keys": ["a"]}), None, true),
         ("ignored-where", json!({"where": [".a"]}), None, false),
         ("ignored-returned", json!({"returned": false}), None, false),
+        ("ignored-state", json!({"state": "Dismissed"}), Some(3), false),
+        ("ignored-dismissal", json!({"dismissedBy": "a"}), Some(3), false),
         ("applied", json!({"minAttempts": 1}), Some(2), true),
     ] {
         let spec = |action: &str| json!({"dlqRef": {"name": "orders"}, "action": action, "selection": selection});
@@ -29,6 +31,26 @@ async fn only_a_preview_that_applied_the_filters_can_be_started() {
         match objects.apply(name, &spec("Replay")).await {
             Ok(_) => assert!(can_start, "{name} was started"),
             Err(error) => assert!(!can_start && error.contains("ignores a filter"), "{name}: {error}"),
+        }
+    }
+}
+
+#[tokio::test]
+async fn reopening_must_select_dismissed_messages() {
+    let cluster = Cluster::shared().await;
+    cluster.create_namespace("api-reopen").await;
+    let objects = Objects::new::<DLQReplay>(cluster.client().await, "api-reopen");
+    for (name, action, selection, is_valid) in [
+        ("by-state", "Dismiss", json!({"state": "Dismissed"}), true),
+        ("by-name", "Preview", json!({"dismissedBy": "a"}), true),
+        ("open", "Dismiss", json!({"limit": 1}), false),
+        ("replayed", "Dismiss", json!({"state": "Replayed"}), false),
+        ("sending", "Replay", json!({"state": "Dismissed"}), false),
+    ] {
+        let spec = json!({"dlqRef": {"name": "orders"}, "action": action, "reopen": true, "selection": selection});
+        match objects.apply(name, &spec).await {
+            Ok(_) => assert!(is_valid, "{name} was accepted"),
+            Err(error) => assert!(!is_valid && error.contains("reopen undoes dismissals"), "{name}: {error}"),
         }
     }
 }
