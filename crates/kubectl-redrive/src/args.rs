@@ -39,6 +39,7 @@ Examples:
   kubectl redrive -A
   kubectl redrive why payments -n shop
   kubectl redrive messages payments -n shop
+  kubectl redrive find 4711 -A
   kubectl redrive replay payments -n shop --reason 'fixed in 2.4.1'
 
 Exit codes: 0 success, 1 usage or access error, 2 messages returned to the queue,
@@ -55,13 +56,13 @@ Examples:
 pub struct Cli {
     #[command(flatten)]
     pub connection: ConnectionFlags,
-    /// Use all namespaces (queues, log and report only)
+    /// Use all namespaces (queues, find, log and report only)
     #[arg(short = 'A', long, global = true)]
     pub all_namespaces: bool,
     /// Output format: json, yaml, wide or name; for export, jsonl or csv
     #[arg(short, long, global = true, value_name = "FORMAT", hide_possible_values = true)]
     pub output: Option<Output>,
-    /// Print only the rows of a list to stdout (queues, messages and log only)
+    /// Print only the rows of a list to stdout (queues, messages, find and log only)
     #[arg(long, global = true, hide_short_help = true)]
     pub no_headers: bool,
     #[command(subcommand)]
@@ -118,7 +119,9 @@ pub enum Command {
     Why(WhyArgs),
     /// List a queue's open messages, newest first
     Messages(MessagesArgs),
-    /// Show a message's headers, payload and earlier replays
+    /// Search every queue for a failed message, open or closed, and show where it is now
+    Find(FindArgs),
+    /// Show a message's headers, payload and history
     Message(MessageArgs),
     /// Write whole messages to stdout as JSON Lines or CSV, oldest first
     #[command(after_help = EXPORT_HELP)]
@@ -142,6 +145,8 @@ pub enum Command {
     Edit(EditArgs),
     /// Mark messages as handled without sending them
     Dismiss(DismissArgs),
+    /// Undo a dismissal, without sending anything
+    Reopen(ReopenArgs),
     /// Show a replay's progress or result
     Status(StatusArgs),
     /// Pause a replay
@@ -159,7 +164,7 @@ pub enum Command {
     },
     /// Cancel a replay; messages already sent are not recalled
     Cancel(ReplayArg),
-    /// Show the history of replays and dismissals
+    /// Show the history of replays, dismissals and reopenings
     Log {
         /// Name of the queue [default: all queues]
         #[arg(value_parser = TypedName::parse)]
@@ -219,6 +224,16 @@ pub struct MessagesArgs {
 }
 
 #[derive(Args)]
+pub struct FindArgs {
+    /// Text in the value, key or a header, such as an order number
+    #[arg(value_parser = filters::search_text, allow_negative_numbers = true)]
+    pub text: Option<String>,
+
+    #[command(flatten)]
+    pub filters: Filters,
+}
+
+#[derive(Args)]
 pub struct ExportArgs {
     #[command(flatten)]
     pub queue: QueueArg,
@@ -273,6 +288,10 @@ pub struct StartArgs {
     /// Dismiss the previewed messages instead of sending them
     #[arg(long)]
     pub dismiss: bool,
+
+    /// Reopen the previewed messages instead of sending them
+    #[arg(long, conflicts_with = "dismiss")]
+    pub reopen: bool,
     #[command(flatten)]
     pub overrides: Overrides,
     #[command(flatten)]
@@ -304,6 +323,26 @@ pub struct DismissArgs {
     pub reason: Option<String>,
     #[command(flatten)]
     pub filters: Filters,
+    #[command(flatten)]
+    pub script: ScriptFlags,
+}
+
+#[derive(Args)]
+pub struct ReopenArgs {
+    #[command(flatten)]
+    pub queue: QueueArg,
+
+    /// Name of the dismissal to undo, as in the log [default: every dismissed message that matches the filters]
+    #[arg(value_parser = replay_name, conflicts_with = "dismissed_by")]
+    pub dismissal: Option<String>,
+
+    /// Reason to record in the log
+    #[arg(long, value_name = "TEXT")]
+    pub reason: Option<String>,
+
+    #[command(flatten)]
+    pub filters: Filters,
+
     #[command(flatten)]
     pub script: ScriptFlags,
 }

@@ -57,7 +57,7 @@ pub fn encode(entry: &LedgerEntry) -> Vec<u8> {
         LedgerEntry::Outcome(outcome) => envelope(header, outcome),
         LedgerEntry::Uncertain(uncertain) => envelope(header, uncertain),
         LedgerEntry::Unconfirmed(unconfirmed) => envelope(header, unconfirmed),
-        LedgerEntry::Dismissed(dismissed) => envelope(header, dismissed),
+        LedgerEntry::Dismissed(entry) | LedgerEntry::Reopened(entry) => envelope(header, entry),
         LedgerEntry::Release(release) => envelope(header, release),
         LedgerEntry::End(end) => envelope(header, end),
         LedgerEntry::Owned(owned) => envelope(header, owned),
@@ -84,15 +84,16 @@ fn version_of(entry: &LedgerEntry) -> u32 {
     if needs_format_2 { 2 } else { 1 }
 }
 
-/// A reader of format 2 would take a reopened message for closed, and one that its group got through another topic for open.
+/// A reader of format 2 would miss that a message is open again, or that its group got it through another topic.
 fn needs_format_3(entry: &LedgerEntry) -> bool {
     match entry {
         LedgerEntry::Start(start) => {
-            !start.destination.replay_topics.is_empty()
+            start.reopens
+                || !start.destination.replay_topics.is_empty()
                 || (start.destination.is_elsewhere && start.is_settled_by_own_group())
         }
-        LedgerEntry::Unconfirmed(entry) => !entry.reopened.is_empty(),
-        LedgerEntry::Rewinds(_) | LedgerEntry::Loss(_) => true,
+        LedgerEntry::Unconfirmed(entry) => !entry.taken_back.is_empty(),
+        LedgerEntry::Reopened(_) | LedgerEntry::Rewinds(_) | LedgerEntry::Loss(_) => true,
         _ => false,
     }
 }
@@ -181,6 +182,7 @@ fn decode_kind(kind: &str, value: &[u8]) -> Result<LedgerEntry, DecodeError> {
         "uncertain" => LedgerEntry::Uncertain(body(value)?),
         "unconfirmed" => LedgerEntry::Unconfirmed(body(value)?),
         "dismissed" => LedgerEntry::Dismissed(body(value)?),
+        "reopened" => LedgerEntry::Reopened(body(value)?),
         "release" => LedgerEntry::Release(body(value)?),
         "end" => LedgerEntry::End(body(value)?),
         "owned" => LedgerEntry::Owned(body(value)?),

@@ -18,6 +18,8 @@ pub enum LedgerEntry {
     Uncertain(Uncertain),
     Unconfirmed(Unconfirmed),
     Dismissed(Dismissed),
+    /// Undoes the latest dismissal of each of these messages.
+    Reopened(Dismissed),
     Release(Release),
     End(End),
     Owned(Owned),
@@ -55,9 +57,12 @@ pub struct Start {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub automatic: bool,
     pub strategy: String,
-    /// Whether the messages are dismissed rather than sent.
+    /// Whether the messages are dismissed or reopened rather than sent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dismisses: bool,
+    /// Whether they are reopened. It is set only together with `dismisses`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub reopens: bool,
     /// The dead-letter topic's name. Empty in entries from older versions.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub dead_letter_topic: String,
@@ -295,14 +300,17 @@ pub struct Unconfirmed {
     pub ambiguous: PartitionSets,
     /// Dead letters whose messages failed again where no queue shows them. They stand for those messages again.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
-    pub reopened: PartitionSets,
+    pub taken_back: PartitionSets,
     /// Dead letters whose messages settled or returned after the replay had stopped.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub resolved: PartitionSets,
+    /// Those of `resolved` that settled while every failure would have been seen.
+    #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
+    pub processed: PartitionSets,
     pub at: i64,
 }
 
-/// Dead letters that a user dismissed. Nothing is sent for them, and later replays don't select them by default.
+/// Dead letters that a user dismissed or reopened. Nothing is sent for them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dismissed {
     pub uid: String,
@@ -370,6 +378,9 @@ pub struct End {
     /// The settling group's epoch, if messages were unsettled and it had members. It is 0 for a consumer group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub active_epoch: Option<i32>,
+    /// Whether every failure would have been seen, so that the messages that had settled by then were processed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub saw_all_failures: bool,
     pub at: i64,
 }
 
@@ -405,7 +416,9 @@ impl LedgerEntry {
             | Self::End(End { uid, .. }) => format!("{dlq}/{kind}/{uid}"),
             Self::Outcome(Outcome { uid, step, batch: number, .. })
             | Self::Uncertain(Uncertain { uid, step, number, .. }) => format!("{dlq}/{kind}/{uid}/{step}/{number}"),
-            Self::Dismissed(Dismissed { uid, number, .. }) => format!("{dlq}/{kind}/{uid}/{number}"),
+            Self::Dismissed(Dismissed { uid, number, .. }) | Self::Reopened(Dismissed { uid, number, .. }) => {
+                format!("{dlq}/{kind}/{uid}/{number}")
+            }
         }
     }
 
@@ -418,6 +431,7 @@ impl LedgerEntry {
             | Self::Outcome(Outcome { uid, .. })
             | Self::Uncertain(Uncertain { uid, .. })
             | Self::Dismissed(Dismissed { uid, .. })
+            | Self::Reopened(Dismissed { uid, .. })
             | Self::Unconfirmed(Unconfirmed { uid, .. })
             | Self::Release(Release { uid, .. })
             | Self::End(End { uid, .. }) => Some(uid),
@@ -434,6 +448,7 @@ impl LedgerEntry {
             Self::Uncertain(_) => "uncertain",
             Self::Unconfirmed(_) => "unconfirmed",
             Self::Dismissed(_) => "dismissed",
+            Self::Reopened(_) => "reopened",
             Self::Release(_) => "release",
             Self::End(_) => "end",
             Self::Owned(_) => "owned",

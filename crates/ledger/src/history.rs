@@ -6,7 +6,7 @@ pub(super) use self::finished::FinishedReplays;
 use super::archive::{BlockId, Checkpoint};
 use super::entry::{Claim, LedgerEntry};
 use super::replay_history::{ReplayHistory, StartedReplay, merged};
-use crate::{Loss, Rewinds};
+use crate::{Loss, Position, Rewinds};
 use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::PartitionSets;
 use std::collections::{BTreeMap, BTreeSet};
@@ -109,6 +109,17 @@ impl History {
         self.recent_and(self.finished.blocks_at_any(dead_letters).into_iter())
     }
 
+    /// Returns every replay that handled these dead letters or the message with this origin, and possibly others, oldest first.
+    pub fn candidates_for_message(&self, dead_letters: &PartitionSets, origin: Position<'_>) -> Vec<StartedReplay> {
+        let mut blocks = self.finished.blocks_at_any(dead_letters);
+        if let Some(map) = self.finished.messages.get(origin.partition()) {
+            blocks.extend(map.blocks_at(origin.offset));
+        }
+        let mut replays: Vec<_> = self.recent_and(blocks.into_iter()).collect();
+        replays.sort_by_key(|replay| replay.start_position);
+        replays
+    }
+
     pub fn checkpoint(&self) -> Checkpoint {
         self.finished.archive.checkpoint()
     }
@@ -153,14 +164,38 @@ impl History {
         let mut all = PartitionSets::new();
         for replay in self.unsettled_replays(group) {
             let mut unsettled = replay.unsettled();
-            for other in self.candidates_for(&unsettled) {
-                if other.start_position > replay.start_position {
-                    unsettled.subtract(&other.dismissed());
+            for (dismissal, dead_letters) in self.dismissals(&unsettled) {
+                if dismissal.start_position > replay.start_position {
+                    unsettled.subtract(&dead_letters);
                 }
             }
             all.add(&unsettled);
         }
         all
+    }
+
+    /// Returns the dismissals of these dead letters, oldest first, each with those of them that were not reopened since.
+    pub fn dismissals(&self, dead_letters: &PartitionSets) -> Vec<(StartedReplay, PartitionSets)> {
+        let is_relevant = |replay: &StartedReplay| !replay.dismissed.is_empty() || !replay.reopened.is_empty();
+        let mut replays: Vec<_> = self.candidates_for(dead_letters).filter(is_relevant).collect();
+        replays.sort_by_key(|replay| replay.start_position);
+        let mut dismissals: Vec<(StartedReplay, PartitionSets)> = Vec::new();
+        for replay in replays {
+            // A reopening undoes only the latest dismissal of each dead letter.
+            let mut reopened = replay.reopened();
+            for (_, dismissed) in dismissals.iter_mut().rev() {
+                let before = dismissed.clone();
+                dismissed.subtract(&reopened);
+                reopened.subtract(&before);
+            }
+            let mut others = replay.dismissed();
+            others.subtract(dead_letters);
+            let mut dismissed = replay.dismissed();
+            dismissed.subtract(&others);
+            dismissals.push((replay, dismissed));
+        }
+        dismissals.retain(|(_, dismissed)| !dismissed.is_empty());
+        dismissals
     }
 
     /// Returns the replays of `group` whose messages still need a watch.

@@ -325,6 +325,9 @@ spec:
                 maxLength: 1024
                 minLength: 1
                 type: string
+              reopen:
+                description: "With action: Dismiss, undo the dismissal of the selected messages instead. Each returns to the state that it had, and nothing is sent. Requires selection.state: Dismissed or selection.dismissedBy. Can change while action is Preview."
+                type: boolean
               selection:
                 description: >-
                   Filters that a message must all match. If omitted, selects every message of the
@@ -381,6 +384,14 @@ spec:
                       rule: "!has(self.from) || !has(self.until) || self.from < self.until"
                     - message: from and until must be before the year 9999; omit until for an open-ended range
                       rule: "[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))"
+                  dismissedBy:
+                    description: >-
+                      Select only the messages that this dismissal closed, and that are still
+                      dismissed. Give its name or UID; it may already be deleted.
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    type: string
                   errorContains:
                     description: >-
                       Text to find in the broker's error message (the __dlq.errors.message header),
@@ -663,6 +674,14 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: set
+                  state:
+                    description: >-
+                      Select only closed messages in this state, instead of open ones. A replay sends
+                      them again.
+                    enum:
+                    - Replayed
+                    - Dismissed
+                    type: string
                   unconfirmed:
                     description: >-
                       Select only unconfirmed messages, which may or may not have been processed.
@@ -697,8 +716,8 @@ spec:
                 type: boolean
               target:
                 description: >-
-                  Where to send the messages. If omitted, each goes to the queue's replayTopic,
-                  or without one, back to its source topic.
+                  Where to send the messages. If omitted, each message goes back to its source
+                  topic.
                 properties:
                   errorHeaders:
                     description: >-
@@ -712,8 +731,8 @@ spec:
                   groupId:
                     description: >-
                       The group whose progress shows that a replayed message has settled. If omitted
-                      or empty, a source or replay topic uses the group of the queue. Another topic
-                      uses its only active share group or, if it has none, its only active consumer group.
+                      or empty, a source topic uses the group of the queue. Another topic uses its only
+                      active share group or, if it has none, its only active consumer group.
                     maxLength: 249
                     type: string
                   keyHash:
@@ -739,15 +758,8 @@ spec:
                     - Now
                     - Original
                     type: string
-                  toSource:
-                    description: >-
-                      Send each message back to its source topic, although the queue has a
-                      replayTopic.
-                    type: boolean
                   topic:
-                    description: >-
-                      Topic to send to. If omitted, each message goes to the queue's replayTopic, or
-                      without one, back to its source topic.
+                    description: Topic to send to. If omitted, each message goes back to its source topic.
                     maxLength: 249
                     minLength: 1
                     type: string
@@ -757,10 +769,6 @@ spec:
                     - message: names that start with __ are reserved for Kafka's internal topics
                       rule: "!self.startsWith('__')"
                 type: object
-                x-kubernetes-validations:
-                - fieldPath: .toSource
-                  message: set either topic or toSource
-                  rule: "!has(self.topic) || !has(self.toSource) || !self.toSource"
               token:
                 description: Not allowed. Use previewToken.
                 maxLength: 80
@@ -887,6 +895,16 @@ spec:
               rule: >-
                 oldSelf.action == 'Preview' || (has(self.allowUncommitted) &&
                 self.allowUncommitted) == (has(oldSelf.allowUncommitted) && oldSelf.allowUncommitted)
+            - fieldPath: .reopen
+              message: reopen cannot change once action is Replay or Dismiss; create a new DLQReplay
+              reason: FieldValueForbidden
+              rule: >-
+                oldSelf.action == 'Preview' || (has(self.reopen) && self.reopen) ==
+                (has(oldSelf.reopen) && oldSelf.reopen)
+            - fieldPath: .reopen
+              message: "reopen undoes dismissals: it requires action: Dismiss, and selection.state: Dismissed or selection.dismissedBy"
+              reason: FieldValueForbidden
+              rule: "!has(self.reopen) || !self.reopen || (self.action != 'Replay' && (has(self.selection) ? (has(self.selection.state) ? self.selection.state == 'Dismissed' : has(self.selection.dismissedBy)) : has(self.previewToken)))"
           status:
             default:
               observedGeneration: -1
@@ -1603,11 +1621,6 @@ spec:
                           description: Ways to resolve the problem, the recommended one first.
                           items:
                             properties:
-                              command:
-                                description: A command that carries out a remedy without settings.
-                                maxLength: 1024
-                                minLength: 1
-                                type: string
                               description:
                                 description: >-
                                   What the settings achieve, or without settings, what to do. It starts with a
@@ -1771,10 +1784,29 @@ spec:
                     - messages
                     - replay
                     type: object
-                  replayTopic:
-                    description: The queue's spec.replayTopic.name, if the messages go there.
-                    maxLength: 249
-                    type: string
+                  reopening:
+                    description: >-
+                      What reopening the messages would do. Present if the selection takes only
+                      dismissed ones.
+                    properties:
+                      closed:
+                        description: >-
+                          Messages that would stay closed, because another replay or dismissal closed
+                          them too.
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 0
+                        type: integer
+                      unconfirmed:
+                        description: Messages that would be unconfirmed.
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 0
+                        type: integer
+                    required:
+                    - closed
+                    - unconfirmed
+                    type: object
                   sample:
                     description: A sample of at most 20 selected messages.
                     items:
@@ -2015,11 +2047,6 @@ spec:
                       description: Ways to resolve the problem, the recommended one first.
                       items:
                         properties:
-                          command:
-                            description: A command that carries out a remedy without settings.
-                            maxLength: 1024
-                            minLength: 1
-                            type: string
                           description:
                             description: >-
                               What the settings achieve, or without settings, what to do. It starts with a
@@ -2162,7 +2189,13 @@ spec:
                     minimum: 0
                     type: integer
                   remaining:
-                    description: Selected messages that have not been sent, dismissed or skipped.
+                    description: Selected messages that have not been sent, dismissed, reopened or skipped.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
+                  reopened:
+                    description: "Messages whose dismissal was undone by reopen: true."
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
@@ -2304,7 +2337,7 @@ spec:
                       required:
                       - name
                       type: object
-                    reopened:
+                    takenBack:
                       description: >-
                         No queue shows the new dead letter, so the message is open here under the one
                         that was replayed.
@@ -2669,7 +2702,11 @@ spec:
         - message: >-
             the preview comes from an operator that ignores a filter in spec.selection, so
             nothing is sent or dismissed; upgrade the operator, then create a new DLQReplay
-          rule: "self.spec.action == 'Preview' || !has(self.spec.selection) || !has(self.status) || !has(self.status.preview) || (has(self.status.preview.selectionVersion) ? self.status.preview.selectionVersion : 1) >= (has(self.spec.selection.skipRepublished) ? 3 : ((has(self.spec.selection.sourceOffsets) || has(self.spec.selection.excludeSourceOffsets) || has(self.spec.selection.remainderOf) || has(self.spec.selection.returned) || has(self.spec.selection.unconfirmed) || has(self.spec.selection.skipSuperseded) || has(self.spec.selection.where) || has(self.spec.selection.contains) || has(self.spec.selection.minAttempts)) ? 2 : 1))"
+          rule: "self.spec.action == 'Preview' || !has(self.spec.selection) || !has(self.status) || !has(self.status.preview) || (has(self.status.preview.selectionVersion) ? self.status.preview.selectionVersion : 1) >= (has(self.spec.selection.state) || has(self.spec.selection.dismissedBy) ? 4 : (has(self.spec.selection.skipRepublished) ? 3 : ((has(self.spec.selection.sourceOffsets) || has(self.spec.selection.excludeSourceOffsets) || has(self.spec.selection.remainderOf) || has(self.spec.selection.returned) || has(self.spec.selection.unconfirmed) || has(self.spec.selection.skipSuperseded) || has(self.spec.selection.where) || has(self.spec.selection.contains) || has(self.spec.selection.minAttempts)) ? 2 : 1)))"
+        - message: >-
+            the preview comes from an operator that ignores spec.reopen, so nothing is
+            changed; upgrade the operator, then create a new DLQReplay
+          rule: "!has(self.spec.reopen) || !self.spec.reopen || !has(self.status) || !has(self.status.preview) || (has(self.status.preview.selectionVersion) && self.status.preview.selectionVersion >= 4)"
         - message: >-
             the preview comes from an operator that ignores dlqRef.kind, so nothing is sent
             or dismissed; upgrade the operator

@@ -252,7 +252,7 @@ impl Adviser<'_> {
             let Some(topic) = &returned.topic else { continue };
             notes.insert(match &returned.queue {
 Some(queue) => format!("What failed into {topic} belongs to {} {} now", queue.kind, queue.name),
-None if returned.reopened => format!("What failed into {topic} is back in this queue, because no queue shows the group's dead letters there"),
+None if returned.taken_back => format!("What failed into {topic} is back in this queue, because no queue shows the group's dead letters there"),
 None => format!("New dead letters are in {topic}"), });
         }
         self.advice.notes.extend(notes);
@@ -349,6 +349,7 @@ None => format!("New dead letters are in {topic}"), });
 
     fn when_to_continue(&self) -> &'static str {
         match reason(self.replay) {
+            _ if self.replay.spec.reopen => "Reopen the rest",
             _ if self.replay.spec.action == Action::Dismiss => "Dismiss the rest",
             _ if status::longer_step_timeout(self.replay).is_some() => "Send the rest",
             Some(Reason::DLQGone) => "Once the queue is recreated",

@@ -176,6 +176,11 @@ pub struct SettlementReport {
 }
 
 impl SettlementReport {
+    /// Whether a message that has settled was certainly processed.
+    pub fn sees_all_failures(&self) -> bool {
+        self.strength != Some(SettlementStrength::NoFailureSeen)
+    }
+
     /// Says what settlement shows, as a clause.
     pub fn explanation(&self) -> Option<String> {
         match &self.blind_spot {
@@ -314,12 +319,17 @@ pub struct Progress {
     #[schemars(range(min = 0))]
     pub dismissed: Option<i64>,
 
+    /// Messages whose dismissal was undone by reopen: true.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub reopened: Option<i64>,
+
     /// Open messages of the queue that this replay did not select, as of when it finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub other_open: Option<i64>,
 
-    /// Selected messages that have not been sent, dismissed or skipped.
+    /// Selected messages that have not been sent, dismissed, reopened or skipped.
     #[schemars(range(min = 0))]
     pub remaining: i64,
 }
@@ -421,7 +431,7 @@ pub struct Returned {
 
     /// No queue shows the new dead letter, so the message is open here under the one that was replayed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub reopened: bool,
+    pub taken_back: bool,
 
     /// Why it was dead-lettered again.
     pub cause: Cause,

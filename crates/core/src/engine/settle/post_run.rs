@@ -148,7 +148,7 @@ impl PostRunWatch {
         // The ledger is written before the status, so it may be ahead.
         outstanding.unsettled.subtract(&account.unconfirmed.all());
         outstanding.unsettled.subtract(&account.unconfirmed.resolved);
-        outstanding.unsettled.subtract(&account.unconfirmed.reopened);
+        outstanding.unsettled.subtract(&account.unconfirmed.taken_back);
         let mut awaited = history.unsettled();
         if job.start.tracks_settlement {
             awaited.add(&account.unconfirmed.all());
@@ -281,10 +281,10 @@ impl PostRunWatch {
             before,
             current,
         };
-        let mut reopened = self.returns.poll(poll).await?;
+        let mut taken_back = self.returns.poll(poll).await?;
         // An earlier watch left these to another queue, which may have replayed them and been deleted since.
-        reopened.subtract(&self.resolved_earlier);
-        self.unconfirmed.reopened.add(&reopened);
+        taken_back.subtract(&self.resolved_earlier);
+        self.unconfirmed.taken_back.add(&taken_back);
         self.unconfirmed.ambiguous.add(self.returns.ambiguous());
         self.has_read_returns = true;
         Ok(())
@@ -341,6 +341,11 @@ impl PostRunWatch {
     /// error, the next poll tries again.
     async fn record_unconfirmed(&mut self) -> Result<(), PostRunError> {
         self.unconfirmed.resolved = self.resolved();
+        let is_certain = self.has_read_returns && self.checkpoint.outstanding.is_certain();
+        if is_certain && self.report().is_some_and(|report| report.sees_all_failures()) {
+            // The revised entry leaves out those that returned.
+            self.unconfirmed.processed = self.unconfirmed.resolved.clone();
+        }
         if self.account.revised_unconfirmed(&self.unconfirmed).is_none() {
             return Ok(());
         }
