@@ -716,8 +716,8 @@ spec:
                 type: boolean
               target:
                 description: >-
-                  Where to send the messages. If omitted, each message goes back to its source
-                  topic.
+                  Where to send the messages. If omitted, each goes to the queue's replayTopic,
+                  or without one, back to its source topic.
                 properties:
                   errorHeaders:
                     description: >-
@@ -731,8 +731,8 @@ spec:
                   groupId:
                     description: >-
                       The group whose progress shows that a replayed message has settled. If omitted
-                      or empty, a source topic uses the group of the queue. Another topic uses its only
-                      active share group or, if it has none, its only active consumer group.
+                      or empty, a source or replay topic uses the group of the queue. Another topic
+                      uses its only active share group or, if it has none, its only active consumer group.
                     maxLength: 249
                     type: string
                   keyHash:
@@ -758,8 +758,15 @@ spec:
                     - Now
                     - Original
                     type: string
+                  toSource:
+                    description: >-
+                      Send each message back to its source topic, although the queue has a
+                      replayTopic.
+                    type: boolean
                   topic:
-                    description: Topic to send to. If omitted, each message goes back to its source topic.
+                    description: >-
+                      Topic to send to. If omitted, each message goes to the queue's replayTopic, or
+                      without one, back to its source topic.
                     maxLength: 249
                     minLength: 1
                     type: string
@@ -769,6 +776,10 @@ spec:
                     - message: names that start with __ are reserved for Kafka's internal topics
                       rule: "!self.startsWith('__')"
                 type: object
+                x-kubernetes-validations:
+                - fieldPath: .toSource
+                  message: set either topic or toSource
+                  rule: "!has(self.topic) || !has(self.toSource) || !self.toSource"
               token:
                 description: Not allowed. Use previewToken.
                 maxLength: 80
@@ -1621,6 +1632,11 @@ spec:
                           description: Ways to resolve the problem, the recommended one first.
                           items:
                             properties:
+                              command:
+                                description: A command that carries out a remedy without settings.
+                                maxLength: 1024
+                                minLength: 1
+                                type: string
                               description:
                                 description: >-
                                   What the settings achieve, or without settings, what to do. It starts with a
@@ -1807,6 +1823,10 @@ spec:
                     - closed
                     - unconfirmed
                     type: object
+                  replayTopic:
+                    description: The queue's spec.replayTopic.name, if the messages go there.
+                    maxLength: 249
+                    type: string
                   sample:
                     description: A sample of at most 20 selected messages.
                     items:
@@ -2047,6 +2067,11 @@ spec:
                       description: Ways to resolve the problem, the recommended one first.
                       items:
                         properties:
+                          command:
+                            description: A command that carries out a remedy without settings.
+                            maxLength: 1024
+                            minLength: 1
+                            type: string
                           description:
                             description: >-
                               What the settings achieve, or without settings, what to do. It starts with a

@@ -3,6 +3,7 @@
 
 mod cast;
 mod consumer;
+mod dismissal;
 mod invariants;
 mod oracle;
 mod replay_topic;
@@ -93,7 +94,7 @@ impl<K: Kind> Actors<K> {
 
 impl<K: Kind> Workload for Actors<K> {
     const TEST_NAME: &str = K::TEST_NAME;
-    const DEFAULT_SEEDS: Range<u64> = 0..36;
+    const DEFAULT_SEEDS: Range<u64> = 0..44;
     const EXPECTED_OUTCOMES: &[&str] = &[
         "Migration",
         "Script",
@@ -105,9 +106,12 @@ impl<K: Kind> Workload for Actors<K> {
         "Update",
         "Restore",
         "LedgerLoss",
+        "Reroute",
+        "Dismiss",
         "every message was processed",
         "a message stayed open",
         "a returned message was resent",
+        "a message was reopened",
         "a message went through the replay topic",
     ];
     const FAULTS: &[Fault<Self>] = &[];
@@ -133,6 +137,7 @@ impl<K: Kind> Workload for Actors<K> {
         world.act(Moment::AfterReplay);
         world.end_faults();
         world.subscribe();
+        world.reopen();
         world.drain();
         if !world.workload.cast.is_empty() && world.rng.one_in(8) {
             world.fail_later_message();

@@ -30,6 +30,7 @@ pub enum Actor {
     Restore,
     LedgerLoss,
     Reroute,
+    Dismiss,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,8 +46,21 @@ use Actor::*;
 use Moment::*;
 
 impl Actor {
-    const ALL: [Self; 12] =
-        [Migration, Script, Rewind, Restart, Skip, SecondTopic, Hang, Lag, Update, Restore, LedgerLoss, Reroute];
+    const ALL: [Self; 13] = [
+        Migration,
+        Script,
+        Rewind,
+        Restart,
+        Skip,
+        SecondTopic,
+        Hang,
+        Lag,
+        Update,
+        Restore,
+        LedgerLoss,
+        Reroute,
+        Dismiss,
+    ];
 
     fn moments(self) -> &'static [Moment] {
         match self {
@@ -57,6 +71,7 @@ impl Actor {
             Lag | Restart => &[BeforeReplay],
             SecondTopic | Update | Reroute => &[BeforeReplay, DuringReplay],
             Restore => &[BeforeReplay, DuringReplay, DuringReplay, AfterReplay],
+            Dismiss => &[BeforeReplay, DuringReplay, AfterReplay],
             LedgerLoss => &[DuringReplay, AfterReplay, AfterReplay],
         }
     }
@@ -102,6 +117,7 @@ impl<K: Kind> World<Actors<K>> {
                 Restore => self.restore(),
                 LedgerLoss => self.lose_ledger(),
                 Reroute => self.reroute(),
+                Dismiss => self.dismiss(),
             }
             if moment == BeforeQueue {
                 self.consume_without_operator();
@@ -133,6 +149,7 @@ impl<K: Kind> World<Actors<K>> {
 
     /// Sends some failed messages back with the headers of their dead letters. A corrected value fails too.
     fn run_script(&mut self) {
+        self.workload.facts.has_script_run = true;
         let dead_letters = self.dead_letters();
         for dead_letter in &dead_letters[self.rng.index(dead_letters.len())..] {
             let (partition, offset) = dead_letter.location;

@@ -77,6 +77,7 @@ impl Oracle<'_> {
     fn must_be_shown(&self) -> Vec<String> {
         let mut messages = self.unprocessed();
         messages.retain(|message| !self.sends_of(*message).any(|send| self.may_be_missed(send)));
+        messages.retain(|message| self.dismissal_of(*message).is_none_or(|dismissal| dismissal.reopened_at.is_some()));
         messages.into_iter().map(|message| self.describe(message)).collect()
     }
 
@@ -93,6 +94,7 @@ impl Oracle<'_> {
             // A user who replays after the ledger was lost has been warned of duplicates.
             if self.facts.is_automatic || self.facts.ledger_lost_at.is_none_or(|at| send.origin.at <= at) {
                 self.check_no_second_send(send, earlier);
+                self.check_stays_dismissed(send);
                 self.facts.seen_rewinds.iter().for_each(|rewind| self.check_no_send_after_rewind(send, *rewind));
             }
             if self.facts.is_automatic {
@@ -143,11 +145,27 @@ impl Oracle<'_> {
         trace("END a returned message was resent");
     }
 
+    /// Automatic replay leaves even a reopened message to the user.
+    fn check_stays_dismissed(&self, send: &WrittenRecord<'_>) {
+        let Some(dismissal) = self.dismissal_of(self.message_at(send.position)) else { return };
+        let dead_letter = self.dead_letter_of(send);
+        let may_have_returned =
+            dead_letter.source != dismissal.failed && dead_letter.written_at >= dismissal.started_at - NOTICE_TIME;
+        let is_open = dismissal.ended_at.is_none_or(|at| send.origin.at < at)
+            || may_have_returned
+            || (!self.facts.is_automatic && dismissal.reopened_at.is_some_and(|at| at <= send.origin.at));
+        assert!(is_open, "stays dismissed: {} was sent", self.describe(send.position));
+    }
+
     /// The group receives a record again after a rewind, so its message is due only if that fails too.
     fn check_no_send_after_rewind(&self, send: &WrittenRecord<'_>, rewind: (RecordPosition, Millis)) {
         let ((topic, partition, offset), seen_at) = rewind;
         let dead_letter = self.dead_letter_of(send);
         if dead_letter.written_at > seen_at - 2 * NOTICE_TIME || self.run_created_at(send) < seen_at {
+            return;
+        }
+        // Nothing watches the group for a dismissed message, and the preview warns of that.
+        if self.dismissal_of(self.message_at(send.position)).is_some() {
             return;
         }
         // The rewind reaches a message that last failed in the replay topic only through its first record.

@@ -1,6 +1,7 @@
 //! What happened to each message, according to the consumer and the logs. The oracle never reads the ledger.
 
 use super::consumer::Consumer;
+use super::dismissal::Dismissal;
 use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
 use crate::simulation::kafka::{Kafka, SOURCE};
 use crate::simulation::replays::oracle::WrittenRecord;
@@ -25,6 +26,7 @@ pub struct Facts {
     pub queues: BTreeMap<&'static str, &'static str>,
     /// Every DLQReplay so far, by UID.
     pub runs: BTreeMap<String, Run>,
+    pub has_script_run: bool,
     /// For each copy by a script, the record that had failed. Only if a dead letter of the copy would name that record.
     pub copies: BTreeMap<RecordPosition, RecordPosition>,
     /// Where the group was moved back to, and by when Redrive must have seen that.
@@ -37,6 +39,7 @@ pub struct Facts {
     pub was_watch_disturbed: bool,
     /// When the queue was declared or last restored.
     pub declared_at: Millis,
+    pub dismissal: Option<Dismissal>,
     pub ledger_lost_at: Option<Millis>,
     pub ledger_accepted_at: Option<Millis>,
 }
@@ -143,13 +146,18 @@ impl<'w> Oracle<'w> {
         let loss_noticed_at =
             facts.ledger_lost_at.and(facts.ledger_lost_at.max(facts.ledger_accepted_at).max(Some(facts.declared_at)));
         let predates_ledger = loss_noticed_at.is_some_and(|at| self.has_failed(message, at + CLOCK_MARGIN));
-        let has_seen_script = facts.copies.keys().any(|copy| self.has_failed(*copy, now()));
+        let has_seen_script = facts.has_script_run;
         let may_have_been_handled =
             has_seen_script && self.kafka.record_at(message).timestamp <= EPOCH + facts.declared_at;
         may_be_unconfirmed
             || self.was_corrected(message, now())
             || (facts.is_compacted && (is_shifted || self.has_newer_record(message)))
             || (facts.is_automatic && (predates_ledger || is_shifted || may_have_been_handled))
+            || (facts.is_automatic && self.dismissal_of(message).is_some())
+    }
+
+    pub fn dismissal_of(&self, message: Message) -> Option<&Dismissal> {
+        self.facts.dismissal.as_ref().filter(|dismissal| self.message_at(dismissal.failed) == message)
     }
 
     /// In a topic that no queue declares, a bare copy may be a failure or anything else.

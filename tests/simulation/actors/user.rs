@@ -11,8 +11,8 @@ use crate::simulation::world::World;
 use crate::support::apply::merge_patch;
 use kube::ResourceExt;
 use redrive::api::{
-    ACCEPT_LEDGER, AutoReplay, AutoReplayState, ConsumerGroupDLQ, DLQReplay, ShareGroupDLQ, ShareGroupDLQStatus,
-    conditions, outcome,
+    ACCEPT_LEDGER, Action, AutoReplay, AutoReplayState, ConsumerGroupDLQ, DLQReplay, ShareGroupDLQ,
+    ShareGroupDLQStatus, conditions, outcome,
 };
 use serde_json::{Value, json};
 use std::mem::take;
@@ -162,8 +162,9 @@ impl<K: Kind> World<Actors<K>> {
 
     /// Whether a replay has ended, or none is going to start.
     pub(super) fn has_tried(&self) -> bool {
-        let replays = &self.api.replays.objects;
-        replays.values().any(is_finished)
+        let replays: Vec<_> =
+            self.api.replays.objects.values().filter(|replay| replay.spec.action == Action::Replay).collect();
+        replays.iter().any(|replay| is_finished(replay))
             || (replays.is_empty() && (!self.workload.has_policy || self.is_policy_idle()))
     }
 
@@ -230,6 +231,6 @@ impl<K: Kind> World<Actors<K>> {
     }
 }
 
-fn is_finished(replay: &DLQReplay) -> bool {
+pub(super) fn is_finished(replay: &DLQReplay) -> bool {
     replay.status.as_ref().is_some_and(|status| outcome::is_finished(&status.conditions))
 }
