@@ -26,6 +26,7 @@ pub use lookups::{Operations, Partition, Topic, TopicLookup};
 pub use offsets::{OffsetSpec, Position};
 pub use probes::{GroupVisibility, TransactionAccess};
 pub use topics::NewTopic;
+pub use transactions::LastTransaction;
 
 pub use super::connection::BrokerError;
 

@@ -8,7 +8,7 @@ use crate::controllers::context::Context;
 use crate::controllers::queue::common::observe::snapshot::QueueState;
 use crate::controllers::queue::common::plan::identity::{accepted_ledger, check_cluster_id};
 use crate::kafka::TopicId;
-use crate::kafka::admin::{Admin, AdminError};
+use crate::kafka::admin::{Admin, AdminError, LastTransaction};
 use crate::kafka::settings::Settings;
 use crate::ledger::{Completeness, Ledger, LedgerEntry, LedgerError, Loss};
 use redrive_core::cache::IdleCache;
@@ -105,13 +105,18 @@ async fn has_unrecorded_loss(
     let topic = &context.config.ledger_topic;
     let is_accepted = object.annotation(ACCEPT_LEDGER).is_some();
     // An owner's first transaction is its claim. Kafka is asked first, so an intact ledger has that claim when it is read.
-    if !is_accepted && !admin.has_committed_transaction(&transactional_id(topic, dlq)).await? {
+    let last = if is_accepted { None } else { admin.last_transaction(&transactional_id(topic, dlq)).await? };
+    if !is_accepted && last.is_none() {
         return Ok(false);
     }
     let recorded = object.queue_status().and_then(|status| status.broker.as_ref()?.ledger_topic_id.as_ref());
     // A queue that knew the ledger waits for a user to accept the loss, and an entry would hide it.
     let needs_acceptance = !is_accepted && recorded.is_some();
     let Some(ledger) = Ledger::find(admin, topic).await? else { return Ok(!needs_acceptance) };
+    // Any transaction proves that a missing ledger existed, but one that did not commit may have been the first claim.
+    if last == Some(LastTransaction::Uncommitted) {
+        return Ok(false);
+    }
     if needs_acceptance && ledger.completeness(admin).await? != Completeness::Complete {
         return Ok(false);
     }

@@ -1,5 +1,5 @@
 //! Watches the topics in which a failure is possible but not expected: those of the group's other queues, and those that are named
-//! like a dead-letter topic of the target or the group.
+//! like a dead-letter topic of the target, of a source that it stands for, or of the group.
 //!
 //! They may belong to other teams, so one that is denied, deleted or truncated weakens the result but never ends the replay.
 
@@ -106,9 +106,15 @@ fn candidates(job: &Job, existing: BTreeSet<String>) -> Vec<String> {
     let queues = job.directory.find(&job.cluster_id, group, &BTreeSet::new());
     let declared: BTreeSet<_> =
         queues.into_iter().map(|queue| queue.topic).chain([job.dead_letter_topic.clone()]).collect();
+    let mut subjects = BTreeSet::from([group.clone()]);
+    subjects.extend(targets.iter().cloned());
+    if job.start.stands_for_source() {
+        subjects.extend(job.live_topics().into_iter().chain(job.start.topics.keys().cloned()));
+        subjects.remove(&job.dead_letter_topic);
+    }
     let named = existing
         .difference(&declared)
-        .filter(|name| targets.iter().chain([group]).any(|subject| is_named_for_failures_of(name, subject)));
+        .filter(|name| subjects.iter().any(|subject| is_named_for_failures_of(name, subject)));
     declared
         .iter()
         .chain(named)

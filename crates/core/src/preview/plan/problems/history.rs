@@ -35,11 +35,11 @@ pub(super) fn predates_queue(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     vec![found.with_subtype(ProblemSubtype::PredatesQueue).with_remedy(skip).with_remedy(dismiss)]
 }
 
-/// A dismissal often means that somebody handled the message by hand, and nothing watched the group for it in the meantime.
+/// A dismissal often means that the message was handled by hand, and nothing watched the group for it in the meantime.
 pub(super) fn reopened(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let found = MessageProblem::new(ProblemType::AlreadyReplayed, &input.observed.scan.earlier.reopened, |count| {
         format!(
-            "{count} <message was|messages were> dismissed and then reopened. Somebody may have handled <it|them> already"
+            "{count} <message was|messages were> dismissed and then reopened. <It|They> may have been handled already"
         )
     });
     Vec::from_iter(found.map(|found| found.with_subtype(ProblemSubtype::Reopened).with_exclusion()))
