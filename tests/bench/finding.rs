@@ -1,7 +1,7 @@
 //! Measures `kubectl redrive find` over many queues, against `kcat | grep` on their topics.
 
 use super::filtering::json_order;
-use super::{FILL_BATCH_SIZE, TIMEOUT, env_number, fill_queue, print_comparison, queues, start_broker};
+use super::{FILL_BATCH_SIZE, TIMEOUT, env_number, fill_queue, format_seconds, print_comparison, queues, start_broker};
 use crate::compat::current_plugin;
 use crate::support::{Cluster, Scenario, tool, until_within};
 use serde_json::{Value, json};
@@ -48,6 +48,7 @@ async fn measure(scenario: &Scenario, names: &[String], batches: usize) {
     let both = sources + kcat_and_grep(scenario, &dead_letter_topics, 0).await;
 
     let peak_mib_before = scenario.operator.peak_memory() >> 20;
+    let (cpu_before, queries_before) = (scenario.operator.cpu_time(), queries(scenario).await);
     let mut find = Cluster::shared().await.user_command(&current_plugin());
     let start = Instant::now();
     let output = find.args(["find", TEXT, "-n", &scenario.namespace, "-o", "json"]).output().await.expect("the plugin");
@@ -60,8 +61,16 @@ async fn measure(scenario: &Scenario, names: &[String], batches: usize) {
         format!("finding in {} queues of {} messages vs. kcat \\| grep", names.len(), batches * FILL_BATCH_SIZE);
     print_comparison(&format!("{label} on the same topics"), elapsed, both);
     print_comparison(&format!("{label} on the source topics alone"), elapsed, sources);
+    let cpu = format_seconds(scenario.operator.cpu_time() - cpu_before);
+    println!("the operator used {cpu} of CPU for {} queries", queries(scenario).await - queries_before);
     let peak_mib = scenario.operator.peak_memory() >> 20;
     println!("peak memory of the operator: {peak_mib_before} MiB before the search, {peak_mib} MiB after");
+}
+
+async fn queries(scenario: &Scenario) -> usize {
+    let page = scenario.operator.get("/metrics").await.expect("the operator's metrics");
+    let lines = page.lines().filter(|line| line.starts_with("redrive_queries_total{"));
+    lines.filter_map(|line| line.rsplit(' ').next()?.parse::<usize>().ok()).sum()
 }
 
 /// Reads one topic after the other, as a shell loop does. Without the short wait, kcat would idle at the end of each.

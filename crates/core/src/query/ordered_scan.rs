@@ -23,7 +23,9 @@ use tokio::time::{Duration, Instant, timeout_at};
 
 /// After this time, a page ends with the rows that it has.
 const PAGE_TIMEOUT: Duration = Duration::from_millis(1200);
-const FAST_ROUND: Duration = Duration::from_millis(250);
+/// A text search usually reads the whole topic for a few rows. Each new page would start with small windows again, which read
+/// the same record batches several times, so its page may take this long while it has no row.
+const EMPTY_SEARCH_TIMEOUT: Duration = Duration::from_secs(5);
 /// Window sizes count the offsets of all partitions together.
 const INITIAL_WINDOW: usize = 128;
 const MAX_WINDOW: usize = 16_384;
@@ -42,7 +44,8 @@ pub struct OrderedScan<'a> {
     round: Option<Round>,
     window: usize,
     scanned: i64,
-    deadline: Instant,
+    started: Instant,
+    timeout: Duration,
 }
 
 /// A merged run of offsets. Each step gives the offset's buffer and whether it has an entry in `candidates`.
@@ -83,7 +86,6 @@ impl<'a> OrderedScan<'a> {
         scanner.load_exclusions(&snapshot.spans).await?;
         let buffers = cursor.spans.iter().map(|_| VecDeque::new()).collect();
         let unread = cursor.clone();
-        let deadline = Instant::now() + PAGE_TIMEOUT;
         Ok(Self {
             snapshot,
             scanner,
@@ -93,7 +95,8 @@ impl<'a> OrderedScan<'a> {
             round: None,
             window: INITIAL_WINDOW,
             scanned: 0,
-            deadline,
+            started: Instant::now(),
+            timeout: if selection.contains.is_empty() { PAGE_TIMEOUT } else { EMPTY_SEARCH_TIMEOUT },
         })
     }
 
@@ -113,19 +116,21 @@ impl<'a> OrderedScan<'a> {
     pub async fn next(&mut self) -> Result<Option<Message>, ScanError> {
         loop {
             if let Some(message) = self.next_in_round() {
+                self.timeout = PAGE_TIMEOUT;
                 return Ok(Some(message));
             }
             self.round = None;
             if self.cursor.remaining() == 0 {
                 return Ok(None);
             }
+            let deadline = self.started + self.timeout;
             // The first round has no deadline, so that every page makes progress.
             let round = if self.scanned == 0 {
                 self.read_round().await?
-            } else if Instant::now() >= self.deadline {
+            } else if Instant::now() >= deadline {
                 return Ok(None);
             } else {
-                let Ok(round) = timeout_at(self.deadline, self.read_round()).await else { return Ok(None) };
+                let Ok(round) = timeout_at(deadline, self.read_round()).await else { return Ok(None) };
                 round?
             };
             self.round = Some(round);
@@ -167,7 +172,8 @@ impl<'a> OrderedScan<'a> {
         let merged = self.merge();
         let steps = merged.iter().map(|(index, slot)| (*index, slot.has_candidate())).collect();
         let candidates = self.scanner.classify(merged.into_iter().map(|(_, slot)| slot).collect()).await?;
-        let growth = if has_room && started.elapsed() < FAST_ROUND { 4 } else { 1 };
+        // The next round must fit the page even if its time grows with its size.
+        let growth = if has_room && started.elapsed() * 5 < self.timeout { 4 } else { 1 };
         self.window = (self.window * growth).min(MAX_WINDOW);
         Ok(Round { steps, candidates })
     }
