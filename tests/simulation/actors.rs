@@ -84,7 +84,8 @@ impl<K: Kind> Actors<K> {
         });
         operators.config.resync_seconds = (RESYNC / 1000) as u32;
         operators.config.ledger_partitions = 1;
-        let facts = Facts { is_automatic, is_compacted, ..Facts::default() };
+        let diverts_failures = cast.iter().any(|(actor, _)| matches!(actor, Actor::Skip | Actor::SecondTopic));
+        let facts = Facts { is_automatic, is_compacted, diverts_failures, ..Facts::default() };
         let workload = Self { consumer, cast, facts, replay_topic, has_policy: false, serial: 0, kind: PhantomData };
         let mut world = World::new(workload, kafka, operators, rng);
         world.network.latency = world.rng.pick(&[10, 30, 30]);

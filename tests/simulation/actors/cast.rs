@@ -1,7 +1,7 @@
 //! The other actors. Each records in [`Facts`](super::oracle::Facts) what it did, and what Redrive could know of it.
 
 use super::consumer::Consumer;
-use super::{Actors, Kind, NOTICE_TIME};
+use super::{Actors, Kind, NOTICE_TIME, RESYNC};
 use crate::simulation::applications::framework::Framework;
 use crate::simulation::kafka::log::{Log, record};
 use crate::simulation::kafka::share_group::DeadLetter;
@@ -175,12 +175,16 @@ impl<K: Kind> World<Actors<K>> {
         let (topic, partition, failed) = dead_letters[self.rng.index(dead_letters.len())].source;
         let offset = if topic == self.kafka.topics[SOURCE].id { self.rng.within(0..failed + 1) } else { 0 };
         let is_quick = self.rng.one_in(5);
+        // A share group's start offset trails, so only a lag of zero shows how far the group had come.
+        let is_progress_known =
+            self.workload.consumer.framework().is_some() || self.workload.consumer.is_idle(&self.kafka);
         self.set_stopped(true);
-        self.run_for(if is_quick { 0 } else { NOTICE_TIME });
+        self.run_for(if is_quick { 0 } else { RESYNC + NOTICE_TIME });
         self.alter_offset(SOURCE, partition, offset);
+        self.workload.facts.rewound_at = Some(now());
         self.run_for(if is_quick { 0 } else { NOTICE_TIME });
         let facts = &mut self.workload.facts;
-        if !is_quick && !facts.had_faults {
+        if !is_quick && is_progress_known && !facts.had_faults {
             facts.seen_rewinds.push(((self.kafka.topics[SOURCE].id, partition, offset), now()));
         }
         self.set_stopped(false);

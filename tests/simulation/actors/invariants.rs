@@ -59,6 +59,7 @@ impl Oracle<'_> {
         let may_settle = sends.filter(|send| {
             self.was_processed(send.position, now())
                 || self.may_be_missed(send)
+                || self.is_superseded(send)
                 || (may_warn_later && self.facts.skipped.contains(&send.position))
         });
         let processed = may_settle.count() as i64;
@@ -66,6 +67,13 @@ impl Oracle<'_> {
             settled <= processed,
             "confirmed means processed: {uid} reports {settled} settled, of {processed} processed"
         );
+    }
+
+    /// Compaction can remove such a record before the group reads it.
+    fn is_superseded(&self, send: &WrittenRecord<'_>) -> bool {
+        self.facts.update.is_some_and(|(update, _)| {
+            update.0 == send.position.0 && update > send.position && self.has_same_key(update, send.position)
+        })
     }
 
     /// Whether a reset skipped the record, and Redrive either said that this may have happened or could not watch.
@@ -76,7 +84,9 @@ impl Oracle<'_> {
 
     fn must_be_shown(&self) -> Vec<String> {
         let mut messages = self.unprocessed();
-        messages.retain(|message| !self.sends_of(*message).any(|send| self.may_be_missed(send)));
+        messages.retain(|message| {
+            !self.sends_of(*message).any(|send| self.may_be_missed(send) || self.is_superseded(send))
+        });
         messages.retain(|message| self.dismissal_of(*message).is_none_or(|dismissal| dismissal.reopened_at.is_some()));
         messages.into_iter().map(|message| self.describe(message)).collect()
     }

@@ -31,6 +31,9 @@ pub struct Facts {
     pub copies: BTreeMap<RecordPosition, RecordPosition>,
     /// Where the group was moved back to, and by when Redrive must have seen that.
     pub seen_rewinds: Vec<(RecordPosition, Millis)>,
+    pub rewound_at: Option<Millis>,
+    /// Whether an actor skips records, or routes their failures to another topic.
+    pub diverts_failures: bool,
     /// The replayed records that an offset reset skipped.
     pub skipped: BTreeSet<RecordPosition>,
     /// The newer record of a failed key, and when it was written.
@@ -150,10 +153,21 @@ impl<'w> Oracle<'w> {
         let may_have_been_handled =
             has_seen_script && self.kafka.record_at(message).timestamp <= EPOCH + facts.declared_at;
         may_be_unconfirmed
+            || self.was_lost_after_rewind(message)
+            // In a compacted topic, a new owner cannot prove that an interrupted batch was not written.
+            || (facts.is_compacted && facts.had_faults)
             || self.was_corrected(message, now())
             || (facts.is_compacted && (is_shifted || self.has_newer_record(message)))
             || (facts.is_automatic && (predates_ledger || is_shifted || may_have_been_handled))
             || (facts.is_automatic && self.dismissal_of(message).is_some())
+    }
+
+    /// The rewind made the message unconfirmed, and a reset or another dead-letter topic kept it from failing into a queue again.
+    fn was_lost_after_rewind(&self, message: Message) -> bool {
+        let Some(rewound_at) = self.facts.rewound_at else { return false };
+        let mut later = self.dead_letters.iter().filter(|dead_letter| dead_letter.written_at >= rewound_at);
+        self.facts.diverts_failures
+            && !later.any(|dead_letter| self.is_declared(dead_letter) && self.message_at(dead_letter.source) == message)
     }
 
     pub fn dismissal_of(&self, message: Message) -> Option<&Dismissal> {

@@ -69,12 +69,25 @@ struct Resent {
     content: Fingerprint,
 }
 
+impl Resent {
+    /// After a migration, a replayed record can land on a position that older headers name.
+    fn predates_replayed_record(&self, message: &Message) -> bool {
+        let Some(replayed) =
+            message.replayed.as_ref().filter(|replayed| replayed.replay.group == message.dead_letter.group)
+        else {
+            return false;
+        };
+        let (partition, offset) = self.dead_letter;
+        replayed.replay.dlq_ends.get(&partition).is_some_and(|end| offset < *end)
+    }
+}
+
 impl Redeliveries {
     /// Previews, queries, the open count and automatic replay all decide with this function.
     pub fn need(&self, message: &Message) -> Need {
         let dead_letter = &message.dead_letter;
         let source = dead_letter.source.record();
-        let of_source = self.resent.get(source);
+        let of_source = self.resent.get(source).filter(|resent| !resent.predates_replayed_record(message));
         let of_origin = || self.resent.get(&message.replayed.as_ref()?.origin.at);
         if let Some(resent) = of_source.or_else(of_origin).filter(|resent| resent.key_hash == dead_letter.key_hash) {
             // A copy from before the message's last replay may be closed already, so it cannot stand for the message.
