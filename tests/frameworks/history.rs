@@ -125,6 +125,13 @@ async fn automatic_replay_finds_copies_from_just_before_the_queue() {
     let status = until("the holds", status, |status| status.as_ref().is_some_and(|status| status.held == 3)).await;
     assert_eq!(status.expect("a status").holds[0].problem, "PredatesQueue");
     assert!(sent(&scenario).await.is_empty());
+
+    let user = User::in_namespace(name).await;
+    user.expect_output(&format!("preview {name}"), 0, &["may have been handled", "--skip-republished"]).await;
+    let shown = user.run(&format!("show {name}"), 0).await;
+    let replayed = user.run(&format!("{} --yes", suggested_command(&shown, "replay")), 0).await;
+    assert_eq!(sent(&scenario).await, ["v1", "v2"]);
+    user.expect_output(&format!("{} --yes", suggested_command(&replayed, "dismiss")), 0, &["1 of 1 dismissed"]).await;
 }
 
 #[tokio::test]

@@ -2,8 +2,9 @@
 
 use super::user::{User, assert_contains, suggested_command};
 use crate::compat::queue::Queue;
+use crate::support::apply::Objects;
 use crate::support::{Scenario, accept, base64, reject, until};
-use redrive::api::{AutoReplayState as State, AutoReplayStatus, QueueKind};
+use redrive::api::{AutoReplayState as State, AutoReplayStatus, ConsumerGroupDLQ, QueueKind};
 use serde_json::{Value, json};
 
 const BLOCKED: i32 = 4;
@@ -107,6 +108,11 @@ async fn outage_in_one_of_three_groups_resolves_itself() {
     let expected = json!([{"name": shop.replay_topic, "exists": true, "readByGroup": true}]);
     assert_eq!(shop.queue.object().await["status"]["replayTopics"], expected);
     shop.user.expect_output(&format!("show {name}"), 0, &["Replays go to the replay topic"]).await;
+    for text in ["v17", "kr-three-1@8"] {
+        shop.user
+            .expect_output(&format!("find {text}"), 0, &["kr-three kr-three-1@8", "processed", &shop.replay_topic])
+            .await;
+    }
 }
 
 #[tokio::test]
@@ -152,7 +158,17 @@ async fn unusable_replay_topic_sends_nothing() {
     scenario.create_replay("earlier", json!({})).await;
     let token = scenario.until_previewed("earlier").await.token;
 
+    scenario.clients.create_topic("kr-unusable.compact", 1, json!({"cleanup.policy": "compact"})).await;
+    let kafka = json!({"bootstrapServers": scenario.kafka.proxied()});
+    let spec = json!({"kafka": kafka, "groupId": "mailer", "topic": {"name": "kr-unusable.mail"}, "format": "Spring"});
+    let queues = Objects::new::<ConsumerGroupDLQ>(scenario.replays().into_client(), name);
+    queues.apply("mailer", &spec).await.expect("another queue");
+    scenario.clients.create_topic("kr-unusable.mail", 1, json!({})).await;
+
     for (topic, reason, cause) in [
+        ("kr-unusable.compact".to_owned(), "InvalidTopicName", "is compacted"),
+        ("kr-unusable.mail".to_owned(), "InvalidTopicName", "is a dead-letter topic"),
+        ("kr-unusable-dlt".to_owned(), "InvalidTopicName", "is named like a dead-letter topic"),
         ("kr-unusable.tpyo".to_owned(), "ReplayTopicMissing", "does not exist"),
         (scenario.dead_letter_topic(), "InvalidTopicName", "is a dead-letter topic"),
         (scenario.ledger(), "InvalidTopicName", "is Redrive's ledger"),

@@ -35,9 +35,18 @@ async fn selection_is_exact_while_dead_letters_keep_arriving() {
 
 #[tokio::test]
 async fn dead_letter_of_transaction_marker_is_skipped() {
-    let name = "replay-phantom";
+    replay_past_markers("replay-phantom", false).await;
+}
+
+#[tokio::test]
+async fn copy_of_transaction_marker_is_skipped() {
+    replay_past_markers("replay-phantom-copy", true).await;
+}
+
+async fn replay_past_markers(name: &str, copy_records: bool) {
     let kafka = Kafka::shared().await;
-    let setting = ScenarioOptions::with_lock_millis(1000);
+    let mut setting = ScenarioOptions::with_lock_millis(1000);
+    setting.dlq["copyRecords"] = json!(copy_records);
     kafka.clients().create_topic(name, setting.partitions as i32, json!({})).await;
     let scenario = Scenario::start_with_topic(kafka, name, setting.partitions).await;
     scenario.apply_dlq(setting.dlq).await;

@@ -1,9 +1,8 @@
 //! What ShareGroupDLQ and ConsumerGroupDLQ have in common.
 
-use crate::ReplayTopic;
 use crate::{
-    AutoReplay, Canary, Cause, Condition, ConsumerGroupDLQ, ConsumerGroupDLQSpec, Kafka, PayloadSpec, ShareGroupDLQ,
-    ShareGroupDLQStatus, schema,
+    AutoReplay, Canary, Cause, Condition, ConsumerGroupDLQ, ConsumerGroupDLQSpec, Kafka, PayloadSpec, ReplayTopic,
+    ShareGroupDLQ, ShareGroupDLQStatus, schema,
 };
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;

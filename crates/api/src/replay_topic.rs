@@ -40,18 +40,30 @@ pub struct ReplayTopic {
 }
 
 impl ReplayTopic {
-    /// Returns a replay topic that Redrive creates. It refuses the same names as the API server.
+    /// Returns a replay topic that Redrive creates. It refuses the names that the API server or the operator always would.
     pub fn new(name: &str) -> Result<Self, &'static str> {
         if name == SOURCE {
             return Err("this is the source topic. Add a suffix, as in {topic}.GROUP.replay");
         }
-        if name.len() > MAX_NAME_BYTES || !crate::text::is_topic_name(&name.replacen(SOURCE, "", 1)) {
+        if name.len() > MAX_NAME_BYTES {
+            return Err("Kafka allows at most 249 characters");
+        }
+        if Self::is_named_for_dead_letters(name) {
+            return Err("this is named like a dead-letter topic. Choose a new one, such as {topic}.GROUP.replay");
+        }
+        if !crate::text::is_topic_name(&name.replacen(SOURCE, "", 1)) {
             return Err("expected letters, digits, '.', '_' and '-', and at most one {topic} for the source topic");
         }
         if name.starts_with("__") || name == "." || name == ".." {
             return Err("Kafka reserves this name. Choose another, such as {topic}.GROUP.replay");
         }
         Ok(Self { name: name.into(), create: true })
+    }
+
+    /// A group that subscribed to such a topic would process the dead letters in it, whether or not a queue declares it.
+    pub fn is_named_for_dead_letters(name: &str) -> bool {
+        let last_word = name.rsplit(['-', '.', '_']).next().unwrap_or_default();
+        ["dlt", "dlq"].iter().any(|word| last_word.eq_ignore_ascii_case(word))
     }
 
     /// Returns `{topic}.GROUP.replay`, without the characters that a topic name cannot have.
@@ -125,7 +137,8 @@ mod tests {
             assert!(ReplayTopic::new(name).is_ok(), "{name}");
         }
         let too_long = "a".repeat(250);
-        for name in ["", "{topic}", "{topic}{topic}.a", "{group}.a", "${topic}.a", "a b", "__a", "..", "ü", &too_long]
+        for name in
+            ["", "{topic}", "{topic}{topic}.a", "{group}.a", "${topic}.a", "a b", "__a", "a.DLT", "..", "ü", &too_long]
         {
             assert!(ReplayTopic::new(name).is_err(), "{name}");
         }

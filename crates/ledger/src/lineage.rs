@@ -10,12 +10,10 @@ use super::entry::LedgerEntry;
 use super::moves::Move;
 use super::position::{PartitionMap, Position, PositionSet};
 use super::replay_ref::ReplayRef;
-use redrive_kafka::offset_set::OffsetSet;
-use redrive_kafka::offset_set::PartitionSets;
+use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive_kafka::{Coordinates, TopicId};
 use std::borrow::Cow;
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Every record that a replay wrote. Clones share what does not change, but each decodes its own blocks.

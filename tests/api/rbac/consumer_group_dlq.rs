@@ -1,7 +1,8 @@
 //! The policies for a ConsumerGroupDLQ, which has the same name as the ShareGroupDLQ that the other users have permissions on.
 
-use super::{Fixture, NAMESPACE, NEEDS_PREVIEW, NEEDS_PUBLISH_ANYWHERE, OPERATOR, OPERATOR_ONLY};
-use super::{assert_allowed, assert_denied};
+use super::{
+    Fixture, NAMESPACE, NEEDS_PREVIEW, NEEDS_PUBLISH_ANYWHERE, OPERATOR, OPERATOR_ONLY, assert_allowed, assert_denied,
+};
 use crate::support::apply::merge_patch;
 use serde_json::{Value, json};
 

@@ -3,10 +3,9 @@
 use super::{Actors, Kind};
 use crate::simulation::applications::consumer::{Application, Behavior};
 use crate::simulation::applications::framework::Framework::{self, *};
-use crate::simulation::kafka::REPLAY_TOPIC;
 use crate::simulation::kafka::log::record;
 use crate::simulation::kafka::share_group::{ConsumerBehavior, DeadLetter, RecordPosition};
-use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
+use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, REPLAY_TOPIC, SOURCE};
 use crate::simulation::rng::Rng;
 use crate::simulation::system::{Millis, now, trace};
 use crate::simulation::world::World;

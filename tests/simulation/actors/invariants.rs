@@ -8,8 +8,7 @@ use crate::simulation::kafka::share_group::RecordPosition;
 use crate::simulation::replays::oracle::WrittenRecord;
 use crate::simulation::system::{Millis, now, trace};
 use crate::simulation::world::World;
-use redrive::api::DLQReplayStatus;
-use redrive::api::outcome;
+use redrive::api::{DLQReplayStatus, outcome};
 
 impl<K: Kind> World<Actors<K>> {
     pub(super) fn check_end(&mut self) {

@@ -1,10 +1,9 @@
 //! The share groups that consume the source topic, with their consumers and dead letters (KIP-932, KIP-1191).
 
-use super::REPLAY_TOPIC;
 use super::configs::{DELIVERY_COUNT_LIMIT, ISOLATION, LOCK_DURATION, Resource};
 use super::log::{Log, record};
 use super::wire::text;
-use super::{DEAD_LETTERS, GROUP, Kafka, OTHER_GROUP, SOURCE};
+use super::{DEAD_LETTERS, GROUP, Kafka, OTHER_GROUP, REPLAY_TOPIC, SOURCE};
 use crate::simulation::rng::Rng;
 use crate::simulation::system::Millis;
 use bytes::Bytes;

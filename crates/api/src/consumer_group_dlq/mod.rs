@@ -7,8 +7,7 @@ mod mapping;
 pub use format::*;
 pub use mapping::*;
 
-use crate::ReplayTopic;
-use crate::{AutoReplay, Canary, Kafka, PayloadSpec, ShareGroupDLQStatus, schema};
+use crate::{AutoReplay, Canary, Kafka, PayloadSpec, ReplayTopic, ShareGroupDLQStatus, schema};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

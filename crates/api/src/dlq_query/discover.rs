@@ -1,8 +1,7 @@
 //! The `discover` query, which describes the groups of a queue's Kafka cluster.
 
 use super::{DLQQuerySpec, Question};
-use crate::Time;
-use crate::{DeadLetterFormat, QueueKind, schema};
+use crate::{DeadLetterFormat, QueueKind, Time, schema};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 

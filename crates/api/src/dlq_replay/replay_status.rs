@@ -1,7 +1,6 @@
 //! Reads the status of a DLQReplay, whichever version of the operator wrote it.
 
-use super::SettlementReport;
-use super::{DLQReplay, Preview, Progress, Returned};
+use super::{DLQReplay, Preview, Progress, Returned, SettlementReport};
 use crate::outcome::{self, Reason};
 use crate::replay_topic::depends_on_source;
 use crate::{Condition, conditions};

@@ -1,7 +1,7 @@
 //! The status of a DLQReplay.
 
-use super::{super::Condition, super::Time, Cause, PartitionRanges, Preview, schema};
-use super::{DlqRef, SettlementStrength};
+use super::super::{Condition, Time};
+use super::{Cause, DlqRef, PartitionRanges, Preview, SettlementStrength, schema};
 use crate::text::counted;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

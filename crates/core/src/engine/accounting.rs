@@ -3,8 +3,7 @@
 
 use super::canary::PriorProgress;
 use super::settle::checkpoint::{checkpointed_messages, recorded_settlement};
-use super::settle::returns::OpenIn;
-use super::settle::returns::{Returned, SentIndex};
+use super::settle::returns::{OpenIn, Returned, SentIndex};
 use super::settle::unconfirmed::UnconfirmedMessages;
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};

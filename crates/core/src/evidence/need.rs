@@ -6,8 +6,7 @@
 pub mod rewinds;
 
 use crate::api::Time;
-use crate::api::dlq_query::RedeliveryCause;
-use crate::api::dlq_query::TopicHistory;
+use crate::api::dlq_query::{RedeliveryCause, TopicHistory};
 use crate::kafka::admin::share_groups::Reader;
 use crate::scan::select::misses::time;
 use crate::scan::selected::SelectedDeadLetter;

@@ -3,25 +3,24 @@
 mod adoption;
 mod application;
 mod dormant;
+mod groups;
 mod required_headers;
 #[cfg(test)]
 pub mod samples;
 
 pub use self::application::Application;
+pub use self::groups::{GroupInfo, dead_letter_topic_of};
 pub use self::required_headers::RequiredHeaders;
 use crate::backlog::{Attempts, Backlogs, OpenMessages, held_back};
 use crate::evidence::need::Redeliveries;
 use crate::kafka::admin::share_groups::ShareOffsets;
-use crate::kafka::admin::{Admin, AdminError, BrokerError, Configs, GroupVisibility, Topic};
-use crate::kafka::config;
-use crate::kafka::share_groups::{GroupKind, GroupListing, Reader as GroupReader, ShareGroup};
+use crate::kafka::admin::{GroupVisibility, Topic};
+use crate::kafka::share_groups::Reader as GroupReader;
 use crate::kafka::{Span, TopicPartition};
 use crate::ledger::{History, Ledger, Lineage};
 use crate::queue::Queue;
 use crate::queue::format::Format;
 use crate::queue::internal_topics::{RequiredTopic, UncreatableTopic, uncreatable_topics};
-use crate::queue::loss::{BrokerState, Loss, losses_with_broker_state, read_broker_state};
-use crate::queue::routing::Routing;
 use crate::replayable::verification;
 use crate::scan::newer_records::{Search, Superseded};
 use crate::scan::past::Past;
@@ -33,7 +32,6 @@ use crate::scan::topics::{
     LogRange, TopicInfo, find_dead_letter_topic, full_spans, has_original_timestamps, log_ranges, look_up, readable,
 };
 use crate::time::Millis;
-use jiff::{SignedDuration, SpanRelativeTo};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -127,38 +125,6 @@ pub struct OtherMessages {
     pub newest_failure: Option<Millis>,
 }
 
-/// A group that may settle messages.
-#[derive(Default)]
-pub struct GroupInfo {
-    /// `None` if the group does not exist yet.
-    pub kind: Option<GroupKind>,
-    pub configs: Configs,
-    /// The reasons why brokers would drop the group's dead letters.
-    pub losses: Vec<Loss>,
-    /// Set for a share group that exists.
-    pub share: Option<ShareGroup>,
-    /// The group's start or committed offset in each target partition. For the queue's own group this covers every
-    /// partition that it reads, because those are the only possible sources of its dead letters.
-    pub offsets: BTreeMap<TopicPartition, Option<i64>>,
-    /// The partitions that a consumer group's members are assigned. They are read only if a target partition has no commit.
-    pub assigned: BTreeSet<TopicPartition>,
-}
-
-impl GroupInfo {
-    /// Whether the group tracks progress with committed offsets, as a consumer group does.
-    pub fn commits_offsets(&self) -> bool {
-        matches!(self.kind, Some(GroupKind::Consumer | GroupKind::Classic | GroupKind::Streams))
-    }
-
-    /// Whether a share group would read a record of this age in a partition where it has no start offset yet.
-    pub fn offset_reset_covers(&self, age: SignedDuration) -> bool {
-        let reset = self.configs.value(config::OFFSET_RESET).unwrap_or_default().trim();
-        let span = reset.strip_prefix("by_duration:").and_then(|span| span.parse::<jiff::Span>().ok());
-        let lookback = span.and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
-        reset == "earliest" || lookback.is_some_and(|lookback| lookback > age)
-    }
-}
-
 pub async fn observe(
     request: Request<'_>,
     backlogs: &Backlogs,
@@ -200,15 +166,16 @@ pub async fn observe(
         None => scan.keys.messages.superseded(&scope, &topics, &past.lineage, search).await?,
     };
     let mut adoption = adoption::observe(queue, &past, &scan).await?;
-    if let Some(adoption) = adoption.as_mut().filter(|adoption| is_automatic && !adoption.is_suspect()) {
-        // A script may have run just before the queue was declared, and no user is there to remember that.
+    if let Some(adoption) = adoption.as_mut().filter(|adoption| queue.auto_replay.is_some() && !adoption.is_suspect()) {
+        // A script may have run just before the queue was declared. Automatic replay must find out, and so must a user who takes
+        // over what it has parked.
         let copies = Box::pin(Scanner::new(&scope, matcher, &past)?.find_republished(&spans)).await?;
         adoption.has_resent = !copies.dead_letters.is_empty();
     }
     let readers = if targets.is_empty() { Vec::new() } else { admin.readers(&targets).await? };
     let partitions = partitions(&topics, &targets);
     let listed = admin.groups().await?;
-    let groups = groups(&scope, settling_group, &listed, &readers, &partitions).await?;
+    let groups = groups::observe(&scope, settling_group, &listed, &readers, &partitions).await?;
     let dead_letter_topic_names = groups.values().filter_map(dead_letter_topic_of).map(str::to_string).collect();
     let mut uncreatable_topics = uncreatable_topics(admin, &services.ledger).await?;
     uncreatable_topics.retain(|topic| !commits || topic.kind != RequiredTopic::ShareState);
@@ -320,11 +287,6 @@ fn keep_unsent_skips(scope: &mut Scope<'_>, history: &History) {
     in_doubt.subtract(&resolved);
 }
 
-/// The dead-letter topic that a share group is configured with, if any.
-pub fn dead_letter_topic_of(group: &GroupInfo) -> Option<&str> {
-    group.configs.value(config::TOPIC_NAME).filter(|name| !name.is_empty())
-}
-
 /// Clips the bounds to the log, because retention may have deleted their beginning.
 fn clip(bounds: &[Span], log: &BTreeMap<i32, LogRange>) -> Vec<Span> {
     let clipped = bounds.iter().filter_map(|span| {
@@ -332,16 +294,6 @@ fn clip(bounds: &[Span], log: &BTreeMap<i32, LogRange>) -> Vec<Span> {
         Some(Span { from: span.from.max(range.start), until: span.until.min(range.end), ..*span })
     });
     clipped.filter(|span| span.from < span.until).collect()
-}
-
-fn require_configs(
-    configs: BTreeMap<String, Result<Configs, BrokerError>>,
-) -> Result<BTreeMap<String, Configs>, ScanError> {
-    let require = |(group, configs): (String, Result<Configs, BrokerError>)| match configs {
-        Ok(configs) => Ok((group, configs)),
-        Err(error) => Err(ScanError::ReadConfigs { group, error }),
-    };
-    configs.into_iter().map(require).collect()
 }
 
 fn targets(scope: &Scope<'_>, scan: &ScanResult) -> BTreeSet<String> {
@@ -371,62 +323,6 @@ fn partitions(topics: &BTreeMap<String, TopicInfo>, names: &BTreeSet<String>) ->
     let partitions =
         |topic: &Topic| topic.partitions.iter().map(|p| TopicPartition::new(&topic.name, p.id)).collect::<Vec<_>>();
     existing.flat_map(partitions).collect()
-}
-
-/// Describes the queue's own group and the candidates for settling: the named group, or else the live readers of the
-/// target topic. The other readers may be many and belong to other teams, so they are not queried.
-async fn groups(
-    scope: &Scope<'_>,
-    settling_group: Option<&str>,
-    listed: &[GroupListing],
-    readers: &[GroupReader],
-    partitions: &BTreeSet<TopicPartition>,
-) -> Result<BTreeMap<String, GroupInfo>, ScanError> {
-    let admin = scope.admin;
-    let mut names = BTreeSet::from([scope.group.to_string()]);
-    if let Some(group) = settling_group {
-        names.insert(group.to_string());
-    } else if matches!(scope.routing(), Routing::Topic(_)) {
-        names.extend(readers.iter().filter(|reader| reader.members > 0).map(|reader| reader.group.clone()));
-    }
-    let kinds: BTreeMap<_, _> = listed.iter().map(|group| (&group.id, group.kind)).collect();
-    // A group that does not exist yet is taken for one of the queue's own type. The cluster may not have share groups at all.
-    let default_kind = scope.settlement.commits().map(|_| GroupKind::Classic);
-    let kind = |name: &String| kinds.get(name).copied().or(default_kind);
-    let share_group_names: BTreeSet<String> =
-        names.iter().filter(|name| kind(name).is_none_or(|kind| kind == GroupKind::Share)).cloned().collect();
-    let (mut described, configs) =
-        tokio::try_join!(admin.share_groups(&share_group_names), admin.group_configs(&share_group_names))?;
-    let mut configs = require_configs(configs)?;
-    let brokers = if share_group_names.is_empty() { None } else { Some(read_broker_state(admin).await?) };
-    let mut groups = BTreeMap::new();
-    for name in names {
-        let mut group = GroupInfo { kind: kind(&name), ..GroupInfo::default() };
-        if let Some(brokers) = brokers.as_ref().filter(|_| share_group_names.contains(&name)) {
-            group.configs = configs.remove(&name).unwrap_or_default();
-            group.losses = losses(admin, brokers, &name).await?;
-            group.share = described.remove(&name).flatten();
-            let partition_filter = if name == scope.group { None } else { Some(partitions) };
-            let offsets = admin.share_group_offsets(&name, partition_filter).await?;
-            group.offsets = offsets.into_iter().map(|(partition, offset)| (partition, offset.start)).collect();
-        } else if group.commits_offsets() {
-            let offsets = admin.consumer_group_offsets(&name).await?;
-            group.offsets = offsets.into_iter().map(|(partition, offset)| (partition, Some(offset))).collect();
-            if partitions.iter().any(|partition| !group.offsets.contains_key(partition)) {
-                group.assigned = admin.partition_owners(&name).await?.into_keys().collect();
-            }
-        }
-        groups.insert(name, group);
-    }
-    Ok(groups)
-}
-
-async fn losses(admin: &Admin, brokers: &BrokerState, group: &str) -> Result<Vec<Loss>, AdminError> {
-    match losses_with_broker_state(admin, brokers, group).await {
-        // The plan detects the missing ACL from the topic's own metadata and reports it where it matters.
-        Err(error) if error.is_not_authorized() => Ok(Vec::new()),
-        result => result,
-    }
 }
 
 #[cfg(test)]

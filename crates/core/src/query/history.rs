@@ -1,13 +1,12 @@
 //! Follows a message through the ledger and the dead-letter topic. A message is found by its origin, because a replay may have
 //! sent it to any topic.
 
-use super::activity;
 use super::error::QueryError;
 use super::ordered_scan::OrderedScan;
 use super::returned::moves;
 use super::snapshot::Snapshot;
-use super::time;
 use super::view::record_location;
+use super::{activity, time};
 use crate::api::dlq_query::{Failed, HistoryEntry, Order, RecordLocation, Request, SendOutcome, Sent};
 use crate::api::{MAX_QUOTED_CHARS, Selection, SourceRanges, clip};
 use crate::kafka::offset_set::PartitionSets;

@@ -1,13 +1,11 @@
 //! Answers `spec.message`: one complete message, in parts if it is large, and its history.
 
-use super::edit;
 use super::error::QueryError;
-use super::history;
 use super::page::{Page, fit};
 use super::returned::{dead_letter_sent_to, moves};
 use super::snapshot::Snapshot;
-use super::time;
 use super::view::{View, record_location};
+use super::{edit, history, time};
 use crate::api::dlq_query::{Attempt, MessageAnswer, MessageQuestion, Recipient, RecordLocation};
 use crate::api::outcome::Reason;
 use crate::kafka::Coordinates;

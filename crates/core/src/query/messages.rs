@@ -1,13 +1,12 @@
 //! Answers `spec.messages`: a list of messages with an excerpt of each key and value.
 
-use super::edit;
 use super::error::QueryError;
-use super::history;
 use super::ordered_scan::OrderedScan;
 use super::page::Page;
 use super::rows::Rows;
 use super::snapshot::Snapshot;
 use super::view::{View, parse_columns};
+use super::{edit, history};
 use crate::api::Selection;
 use crate::api::dlq_query::{DEFAULT_LIMIT, Message, MessagesAnswer, MessagesQuestion, Recipient};
 use crate::scan::edit::Editor;

@@ -8,6 +8,7 @@ use crate::api::{DLQReplaySpec, FIELD_MANAGER_FLAG, Remedy, ReplayTopic};
 use crate::kafka::config;
 use serde_json::json;
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Routing<'a> {
@@ -73,21 +74,33 @@ pub fn offset_reset_remedy(namespace: &str, queue: &str) -> Remedy {
 /// The topics that can never be a queue's replay topic.
 #[derive(Clone, Copy)]
 pub struct ReservedTopics<'a> {
-    pub dead_letter_topic: &'a str,
+    /// Those of this queue and of any other that the operator knows.
+    pub dead_letter_topics: &'a BTreeSet<String>,
     pub ledger: &'a str,
 }
 
+/// The configs that rule a topic out as a replay topic.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct TopicTraits {
+    pub accepts_dead_letters: bool,
+    pub is_compacted: bool,
+}
+
 impl ReservedTopics<'_> {
-    /// Explains why `name` cannot be used, with the remedy. `accepts_dead_letters` says that brokers may write some to it.
-    pub fn refusal(self, name: &str, accepts_dead_letters: bool) -> Option<String> {
+    /// Explains why `name` cannot be used, with the remedy.
+    pub fn refusal(self, name: &str, traits: TopicTraits) -> Option<String> {
         let cause = if !is_topic_name(name) {
             "is longer than Kafka allows"
         } else if name.starts_with("__") {
             "has a name that Kafka reserves"
         } else if name == self.ledger {
             "is Redrive's ledger"
-        } else if name == self.dead_letter_topic || accepts_dead_letters {
+        } else if self.dead_letter_topics.contains(name) || traits.accepts_dead_letters {
             "is a dead-letter topic"
+        } else if ReplayTopic::is_named_for_dead_letters(name) {
+            "is named like a dead-letter topic"
+        } else if traits.is_compacted {
+            "is compacted, so Kafka could delete a replayed message before the group reads it"
         } else {
             return None;
         };

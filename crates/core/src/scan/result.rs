@@ -3,8 +3,10 @@
 //! The sets are compressed, so memory grows with the number of partitions, causes and hours, not of dead letters. The
 //! exception is a message of which only the embedded payload is left, which takes about twenty bytes.
 
+mod breakdown;
 mod targets;
 
+pub use self::breakdown::{Breakdown, BreakdownGroup};
 use super::added_partitions::{AddedPartitions, HashedKey};
 use super::edit::pass::EditResult;
 use super::identity::MessageSet;
@@ -17,17 +19,13 @@ use super::select::misses::Misses;
 use crate::api::{FilterReport, Reopening};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, TopicPartition};
-use crate::ledger::Position;
 use crate::ledger::dead_letter::{Cause, DeadLetter};
-use crate::ledger::{Action, ReplayRef};
+use crate::ledger::{Action, Position, ReplayRef};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The number of sample messages in a preview.
 const MAX_SAMPLES: usize = 20;
-/// Limits the breakdown groups (hour, cause and topic). Messages of further groups are not broken down.
-const MAX_GROUPS: usize = 10_000;
-const HOUR: i64 = 3_600_000;
 
 /// An earlier replay of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,14 +48,6 @@ impl From<&Action> for EarlierReplay {
     fn from(action: &Action) -> Self {
         Self { at: action.at, replay: action.replay.clone() }
     }
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct BreakdownGroup {
-    pub source_topic: String,
-    pub cause: Cause,
-    /// Start of the hour, in milliseconds since the epoch.
-    pub hour: i64,
 }
 
 /// What the scanner determined about the record of a selected message.
@@ -270,13 +260,6 @@ pub struct Keys {
     pub added_partitions: AddedPartitions,
 }
 
-/// Counts the selected messages by source topic, cause and hour.
-#[derive(Clone, Debug, Default)]
-pub struct Breakdown {
-    groups: BTreeMap<String, BTreeMap<(Cause, i64), u64>>,
-    group_count: usize,
-}
-
 impl ScanResult {
     /// Selects a message that is not selected yet.
     pub fn add(&mut self, message: &Message, findings: Findings) {
@@ -477,32 +460,6 @@ impl EarlierReplays {
     fn track_last(&mut self, earlier: EarlierReplay) {
         if self.last.as_ref().is_none_or(|last| earlier.at > last.at) {
             self.last = Some(earlier);
-        }
-    }
-}
-
-impl Breakdown {
-    /// Returns the most frequent groups first.
-    pub fn most_frequent(&self, max_rows: usize) -> Vec<(BreakdownGroup, u64)> {
-        let mut groups = Vec::new();
-        for (topic, counts) in &self.groups {
-            for (&(cause, hour), &count) in counts {
-                groups.push((BreakdownGroup { source_topic: topic.clone(), cause, hour }, count));
-            }
-        }
-        groups.sort_by(|(a, a_count), (b, b_count)| b_count.cmp(a_count).then_with(|| a.cmp(b)));
-        groups.truncate(max_rows);
-        groups
-    }
-
-    fn add(&mut self, dead_letter: &DeadLetter, topic: &String) {
-        let hour = dead_letter.timestamp - dead_letter.timestamp.rem_euclid(HOUR);
-        let key = (dead_letter.cause, hour);
-        if let Some(count) = self.groups.get_mut(topic).and_then(|counts| counts.get_mut(&key)) {
-            *count += 1;
-        } else if self.group_count < MAX_GROUPS {
-            self.group_count += 1;
-            self.groups.entry(topic.clone()).or_default().insert(key, 1);
         }
     }
 }

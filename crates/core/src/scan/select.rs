@@ -7,13 +7,11 @@ pub mod misses;
 use self::addresses::Addresses;
 pub use self::content::{ContentMatcher, Verdict};
 use super::message::{Message, State};
-use crate::api::{self, Cause, ClosedState, KeyEncoding};
-use crate::api::{Remedy, Setting, SpecField};
+use crate::api::{self, Cause, ClosedState, KeyEncoding, Remedy, Setting, SpecField};
 use crate::kafka::offset_set::{ParseOffsetsError, PartitionSets};
 use crate::kafka::{Coordinates, Span};
-use crate::ledger::dead_letter;
 use crate::ledger::dead_letter::DeadLetter;
-use crate::ledger::{Lineage, PositionSet};
+use crate::ledger::{Lineage, PositionSet, dead_letter};
 use redrive_payload::{FilterError, RawSearch, Search, SearchError};
 
 #[derive(Debug, thiserror::Error)]

@@ -1,8 +1,7 @@
 //! A selected dead letter, reduced to what a replay needs to find, order and send its message.
 
-use crate::kafka::Coordinates;
-use crate::kafka::TopicId;
 use crate::kafka::record::Headers;
+use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::Source;
 use crate::ledger::{Origin, Position};
 

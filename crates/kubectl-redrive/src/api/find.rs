@@ -1,7 +1,7 @@
 //! Searches many queues for messages, and yields what it finds page by page.
 
 use super::{Cluster, QueueId, QueueView};
-use crate::args::Filters;
+use crate::args::{Address, Filters};
 use crate::failure::Failure;
 use futures::stream::{self, BoxStream, StreamExt};
 use jiff::Timestamp;
@@ -49,7 +49,11 @@ impl Search {
     pub fn new(text: Option<&str>, filters: &Filters) -> Result<Self, Failure> {
         let mut filters = filters.clone();
         let limit = filters.limit.take().unwrap_or(DEFAULT_LIMIT);
-        filters.contains.extend(text.map(String::from));
+        // The results and a consumer's log name a message by its address.
+        match text.and_then(|text| text.parse::<Address>().ok()).filter(|address| address.topic.is_some()) {
+            Some(address) => filters.message.push(address),
+            None => filters.contains.extend(text.map(String::from)),
+        }
         let now = Timestamp::now();
         if filters.selection(now)?.is_none() {
             return Err(Failure::new("Specify a text to find, such as an order number, or a filter."));

@@ -10,8 +10,7 @@ use super::QueueView;
 use crate::args::CreateArgs;
 use crate::views::text::is_unsafe_char;
 use names::Names;
-use redrive_api::dlq_query::TopicHistory;
-use redrive_api::dlq_query::{DiscoverAnswer, DiscoveredGroup};
+use redrive_api::dlq_query::{DiscoverAnswer, DiscoveredGroup, TopicHistory};
 use redrive_api::{DeadLetterFormat, Kafka, PayloadSpec, Provisioner, QueueKind};
 use serde_json::{Value, json};
 
@@ -149,7 +148,11 @@ impl Planner<'_> {
         if let Some(payload) = &self.template.payload {
             spec["payload"] = json!(payload);
         }
-        if let Some(replay_topic) = self.args.replay_topic.as_ref().filter(|_| self.is_named(group)) {
+        // A message can move between a group's queues, so a further one sends where the others do.
+        let mut siblings =
+            self.existing.iter().filter(|queue| queue.group_id() == group.id && self.is_same_cluster(queue));
+        let requested = self.args.replay_topic.as_ref().filter(|_| self.is_named(group));
+        if let Some(replay_topic) = requested.or_else(|| siblings.find_map(QueueView::replay_topic)) {
             spec["replayTopic"] = json!(replay_topic);
         }
         let history = group.histories.iter().find(|history| history.topic == topic).cloned();

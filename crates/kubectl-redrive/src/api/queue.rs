@@ -8,10 +8,9 @@ use jiff::Timestamp;
 use redrive_api::outcome::Reason;
 use redrive_api::{
     Action, AutoReplay, AutoReplayStatus, Backlog, BrokerStatus, Condition, ConsumerGroupDLQ, CopyFidelity, DLQReplay,
-    DLQReplaySpec, DeadLetterFormat, DeadLetterTime, Kafka, Provisioner, QueueResource, Selection, ShareGroupDLQ,
-    ShareGroupDLQStatus, conditions,
+    DLQReplaySpec, DeadLetterFormat, DeadLetterTime, Kafka, Provisioner, QueueResource, ReplayTopic, ReplayTopicStatus,
+    Selection, ShareGroupDLQ, ShareGroupDLQStatus, conditions,
 };
-use redrive_api::{ReplayTopic, ReplayTopicStatus};
 use serde_json::Value;
 use std::borrow::Cow;
 

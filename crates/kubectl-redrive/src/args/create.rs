@@ -2,10 +2,9 @@
 
 use super::TypedName;
 use clap::{ArgGroup, Args};
-use redrive_api::ReplayTopic;
 use redrive_api::{
-    BindingSecret, CaSecret, ClientSecret, DeadLetterFormat, Kafka, Sasl, SaslMechanism, SaslSecret, StrimziCluster,
-    Tls,
+    BindingSecret, CaSecret, ClientSecret, DeadLetterFormat, Kafka, ReplayTopic, Sasl, SaslMechanism, SaslSecret,
+    StrimziCluster, Tls,
 };
 use serde_json::json;
 use std::net::Ipv6Addr;

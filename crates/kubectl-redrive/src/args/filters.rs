@@ -83,7 +83,7 @@ pub struct Filters {
     /// Include replayed and dismissed messages; a replay sends them AGAIN
     #[arg(long)]
     pub include_replayed: bool,
-    /// Only closed messages in this state: replayed or dismissed. A replay sends them AGAIN
+    /// Only closed messages in this state: replayed or dismissed [default: open ones]. A replay sends them AGAIN
     #[arg(long, value_parser = variant::<ClosedState>, conflicts_with = "unconfirmed")]
     pub state: Option<ClosedState>,
 

@@ -9,9 +9,8 @@ use crate::failure::Failure;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use kube::ResourceExt;
-use redrive_api::Target;
 use redrive_api::dlq_query::{MessagesQuestion, Order, Origin};
-use redrive_api::{Action, DLQReplay, DLQReplaySpec, KeyHash, Operation, Selection};
+use redrive_api::{Action, DLQReplay, DLQReplaySpec, KeyHash, Operation, Selection, Target};
 
 /// How many of the oldest open messages are searched for lost ones. The offsets of that many fit in one selection.
 const MAX_SEARCHED_FOR_LOST: i32 = 5000;

@@ -2,11 +2,11 @@
 
 use super::view::{self, Tone};
 use crate::api::status;
-use crate::views::settlement;
-use crate::views::summary;
 use crate::views::text::{duration, number};
+use crate::views::{settlement, summary};
 use jiff::Timestamp;
-use redrive_api::{Action, DLQReplay, Diagnosis, Progress, SettlementStrength, Step, outcome::Reason};
+use redrive_api::outcome::Reason;
+use redrive_api::{Action, DLQReplay, Diagnosis, Progress, SettlementStrength, Step};
 
 pub struct Headline {
     pub tone: Tone,

@@ -1,7 +1,6 @@
 //! Renders how a replay ended, what it left, and what is open now.
 
-use super::Exit;
-use super::{hints, preview};
+use super::{Exit, hints, preview};
 use crate::api::{Cluster, Scope, Successor, status, successor};
 use crate::terminal::{Page, Tone};
 use crate::views::open::{Freshness, OpenSummary};
@@ -89,6 +88,13 @@ pub fn add(page: &mut Page, cluster: &Cluster, aftermath: &Aftermath) {
         hints::add(page, cluster, &[("To undo", format!("reopen {} {}", cluster.queue_of(replay), replay.name_any()))]);
     }
     if status::progress(replay).reopened.is_some() {
+        let reopening = replay.status.as_ref().and_then(|status| status.preview.as_ref()?.reopening);
+        if let Some(closed @ 1..) = reopening.map(|reopening| reopening.closed) {
+            page.colored(
+                Tone::Warning,
+                format!("Still closed by another replay or dismissal: {}.", text::number(closed)),
+            );
+        }
         // A count of the other open messages would read as if the queue were empty.
         return hints::add(page, cluster, &[("See what is open now", format!("show {}", cluster.queue_of(replay)))]);
     }

@@ -68,6 +68,11 @@ pub async fn reopen(session: &Session, args: &ReopenArgs) -> Result<Exit, Failur
     if args.filters.unconfirmed || args.filters.state == Some(ClosedState::Replayed) {
         return Err(Failure::new("Only dismissed messages can be reopened. Remove --state and --unconfirmed."));
     }
+    if let Some(address) = args.dismissal.as_ref().filter(|name| name.contains('@')) {
+        return Err(Failure::new(format!(
+            "Expected the name of a dismissal. To reopen one message, use --message {address}."
+        )));
+    }
     let dismissed_by = args.dismissal.clone().or(args.filters.dismissed_by.clone());
     let filters = Filters { state: Some(ClosedState::Dismissed), dismissed_by, ..args.filters.clone() };
     let mut spec = selection_spec(&session.cluster, &args.queue.name, &filters).await?;
@@ -147,6 +152,9 @@ fn nothing_remains(earlier: &DLQReplay, is_filtered: bool) -> Page {
 
 pub async fn start(session: &Session, args: &StartArgs) -> Result<Exit, Failure> {
     let existing = session.cluster.replay(&args.name).await?;
+    if args.dismiss && existing.spec.reopen {
+        return Err(Failure::new(format!("{} reopens messages. To start it, remove --dismiss.", existing.name_any())));
+    }
     status::ensure_readers_are_groups(&args.overrides.allow_reader, &existing)?;
     let updated = session.cluster.apply_overrides(&existing, &args.overrides).await?;
     let operation = if args.dismiss {

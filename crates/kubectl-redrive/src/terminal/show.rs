@@ -4,15 +4,14 @@ use super::{Exit, Session, hints, lost, or_dash, why};
 use crate::api::{Cluster, QueueId, QueueView, Scope, object_json};
 use crate::args::TypedName;
 use crate::failure::{Failure, FailureKind};
-use crate::terminal::{Column::*, LiveView, Page, Stream, Table, Tone};
+use crate::terminal::Column::*;
+use crate::terminal::{LiveView, Page, Stream, Table, Tone};
 use crate::views::activity::ActivityRow;
 use crate::views::application;
 use crate::views::auto_replay::AutoReplaySummary;
 use crate::views::causes::{CauseTable, MAX_CAUSES};
-use crate::views::open::OpenSummary;
-use crate::views::open::STATES_UNKNOWN;
-use crate::views::queue::replay_topics;
-use crate::views::queue::{QueueSummary, notices};
+use crate::views::open::{OpenSummary, STATES_UNKNOWN};
+use crate::views::queue::{QueueSummary, notices, replay_topics};
 use crate::views::text::{ago, exact_time, number, shell_quote};
 use crate::views::why::WhyReport;
 use jiff::Timestamp;
@@ -184,7 +183,12 @@ fn add_auto_replay(page: &mut Page, cluster: &Cluster, queue: &QueueId, summary:
     }
     let retry = [("List them", "messages"), ("After a fix", "replay"), ("Or give up", "dismiss")];
     let decide = [("List them", "messages"), ("Close them", "dismiss"), ("Or send them", "replay")];
-    let held = summary.held.iter().map(|held| (held, decide));
+    let adopt = [
+        ("List them", "messages"),
+        ("If all were handled", "dismiss"),
+        ("Send those not resent", "replay --skip-republished"),
+    ];
+    let held = summary.held.iter().map(|held| (held, if held.may_be_republished { adopt } else { decide }));
     for (parked, verbs) in summary.parked.iter().map(|parked| (parked, retry)).chain(held) {
         let flags: String =
             parked.filters.iter().map(|(name, value)| format!(" --{name}={}", shell_quote(value))).collect();

@@ -31,6 +31,8 @@ pub struct ParkedMessages {
     pub explanation: String,
     /// The names and values of the filters that select them. They are flags and URL parameters alike.
     pub filters: Vec<(&'static str, String)>,
+    /// Whether a script may have copied some back to the source.
+    pub may_be_republished: bool,
 }
 
 impl AutoReplaySummary {
@@ -67,6 +69,7 @@ impl AutoReplaySummary {
             summary.parked = Some(ParkedMessages {
                 explanation: explain_parked(parked, policy.max_attempts),
                 filters: parked_filters(policy, !queue.id().is_consumer_group()),
+                may_be_republished: false,
             });
         }
         if open != Some(0) {
@@ -180,7 +183,11 @@ fn held(hold: &Hold) -> ParkedMessages {
         addresses.truncate(end);
         explanation += " These are the first ones, and the next appear once they are closed.";
     }
-    ParkedMessages { explanation, filters: vec![("message", addresses)] }
+    ParkedMessages {
+        explanation,
+        filters: vec![("message", addresses)],
+        may_be_republished: hold.problem == "PredatesQueue",
+    }
 }
 
 /// Only a share group's dead letters differ in their cause.

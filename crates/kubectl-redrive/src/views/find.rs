@@ -9,8 +9,7 @@ use jiff::Timestamp;
 use redrive_api::dlq_query::Message;
 
 /// A search reads dead letters, so it cannot tell a message that never failed from one that does not exist.
-pub const NOT_FOUND: &str =
-    "No failed message matches. A message that never failed, or whose dead letter has expired, is in no queue.";
+pub const NOT_FOUND: &str = "No failed message matches. A message that never failed, or whose dead letter has expired or is malformed, is in no queue.";
 pub const NOT_FOUND_SO_FAR: &str = "Nothing was found, but the search was incomplete.";
 
 pub struct FoundMessage {

@@ -29,7 +29,7 @@ pub fn events(answer: &MessageAnswer, kind: QueueKind, topic: Option<&String>) -
     let failures = entries.iter().filter(|entry| matches!(entry, HistoryEntry::Failed(_))).count();
     let mut verb = if failures > 1 { "First failed" } else { "Failed" };
     // The first dead letter may have expired.
-    let has_first_failure = matches!(&entries[0], HistoryEntry::Failed(first) if !is_shown(first, message));
+    let has_first_failure = matches!(&entries[0], HistoryEntry::Failed(first) if !is_shown(first, message) || message.first_source.is_none());
     if message.returns > 0 && !has_first_failure {
         let text = if message.original_timestamp { "First produced." } else { "First failed." };
         events.extend(
@@ -115,7 +115,7 @@ fn requested(action: &str, request: &Request, outcome: &str) -> HistoryEvent {
     let by = if request.automatic { " by automatic replay".into() } else { by_user(request.by.as_deref()) };
     let reason = request.reason.as_ref().map(|reason| format!(", \"{reason}\"")).unwrap_or_default();
     // The ledger's time is that of the replay's start, which can be long before this message was sent.
-    let text = format!("{action}{by} ({}, started then{reason}).{outcome}", request.replay);
+    let text = format!("{action}{by} ({}, which started at this time{reason}).{outcome}", request.replay);
     HistoryEvent { time: Some(request.started_at.0), text }
 }
 

@@ -14,12 +14,14 @@ use crate::api::conditions::ConditionStatus;
 use crate::api::{QueueResource, ReplayTopicStatus, StrimziCluster};
 use crate::controllers::context::Context;
 use crate::kafka::admin::{Admin, AdminError, NewTopic};
+use redrive_core::queue::directory::Directory;
 use redrive_core::queue::routing::ReservedTopics;
 use std::collections::BTreeSet;
 
 /// What the queue's plan hands to this stage.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Inputs {
+    pub cluster_id: String,
     pub dead_letter_topic: String,
     /// The topics whose failed messages can be replayed.
     pub sources: BTreeSet<String>,
@@ -41,9 +43,11 @@ pub async fn reconcile(
     if object.replay_topic().is_none() {
         return Some(Vec::new());
     }
-    let reserved =
-        ReservedTopics { dead_letter_topic: &inputs?.dead_letter_topic, ledger: &context.config.ledger_topic };
-    match Box::pin(observe_and_create(context, cache, object, inputs?, reserved)).await {
+    let inputs = inputs?;
+    let names = plan::sources_by_topic(object, inputs).into_keys().collect();
+    let dead_letter_topics = context.queues.dead_letter_topics(&inputs.cluster_id, &inputs.dead_letter_topic, &names);
+    let reserved = ReservedTopics { dead_letter_topics: &dead_letter_topics, ledger: &context.config.ledger_topic };
+    match Box::pin(observe_and_create(context, cache, object, inputs, reserved)).await {
         Ok(topics) => {
             let obstacles = plan::obstacles(object, &topics, reserved);
             *replayable = replayable::with_obstacles(replayable, obstacles);

@@ -8,9 +8,8 @@ use super::KIND;
 use super::observe::{ConsumerQueueObservation, KafkaState, ObserveError};
 use crate::api::{
     AutoReplayStatus, Backlog, BrokerStatus, ConsumerGroupDLQ, ConsumerGroupDLQStatus, DlqReason as Reason,
-    SourceStatus, Time, TopicStatus,
+    ReplayTopicStatus, SourceStatus, StrimziCluster, Time, TopicStatus,
 };
-use crate::api::{ReplayTopicStatus, StrimziCluster};
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::{Check, Checks};
 use crate::controllers::queue::common::plan::identity::{accepted_ledger, check_cluster_id};

@@ -9,10 +9,9 @@ use super::plan::{Action, Plan, StatusUpdate, format_changes};
 use crate::api::ShareGroupDLQ;
 use crate::controllers::context::Context;
 use crate::controllers::queue::common::strimzi::client;
-use crate::kafka::TopicId;
 use crate::kafka::admin::{Admin, AdminError, ConfigChange};
-use crate::kafka::config;
 use crate::kafka::settings::Settings;
+use crate::kafka::{TopicId, config};
 use crate::ledger::Owned;
 use kube::{Resource, ResourceExt};
 

@@ -34,9 +34,9 @@ pub use topic::topic_keys;
 
 use super::observe::related_objects::Relation;
 use super::observe::snapshot::{KafkaObservation, KafkaState, ShareQueueObservation};
-use crate::api::ReplayTopicStatus;
 use crate::api::{
-    AutoReplayStatus, Backlog, BrokerStatus, Provisioner, QueueKind, ShareGroupDLQ, SourceStatus, TopicStatus,
+    AutoReplayStatus, Backlog, BrokerStatus, Provisioner, QueueKind, ReplayTopicStatus, ShareGroupDLQ, SourceStatus,
+    TopicStatus,
 };
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::identity::{accepted_ledger, check_cluster_id, previous_status};

@@ -2,10 +2,9 @@
 
 use super::runs::Slot;
 use super::{Controller, RUNNING_REQUEUE, ReconcileError, referring_to};
-use crate::api::DLQReplayStatus;
 use crate::api::outcome::Reason;
 use crate::api::text::counted;
-use crate::api::{DLQReplay, Preview, QueueResource};
+use crate::api::{DLQReplay, DLQReplayStatus, Preview, QueueResource};
 use crate::controllers::replay::CONTROLLER;
 use crate::controllers::replay::reference::{self, ReferencedPreview};
 use crate::controllers::replay::start::{self, Decision, StartError};

@@ -2,16 +2,14 @@
 
 use super::edit;
 use super::error::StartError;
-use crate::api::DlqRef;
 use crate::api::outcome::Reason;
-use crate::api::{Action, DLQReplay, DLQReplaySpec, OnInterruption, OnUnsendable, Partitioning};
+use crate::api::{Action, DLQReplay, DLQReplaySpec, DlqRef, OnInterruption, OnUnsendable, Partitioning};
 use crate::controllers::context::Context;
 use crate::controllers::replay::status::state::{has_started, reason_of};
 use crate::kafka::TopicId;
 use crate::kafka::admin::AdminError;
 use crate::kafka::offset_set::PartitionSets;
-use crate::ledger::ReplayIndex;
-use crate::ledger::{Destination, History, Ledger, Lineage, Start};
+use crate::ledger::{Destination, History, Ledger, Lineage, ReplayIndex, Start};
 use kube::ResourceExt;
 use redrive_core::engine::accounting::Account;
 use redrive_core::engine::canary::Policy;

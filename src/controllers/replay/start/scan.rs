@@ -15,7 +15,8 @@ use redrive_core::preview::left_out;
 use redrive_core::preview::observe::{self, PreviewObservation};
 use redrive_core::preview::plan::{self, PreviewPlan, PreviewRequest};
 use redrive_core::queue::Queue;
-use redrive_core::queue::routing::Routing;
+use redrive_core::queue::directory::Directory;
+use redrive_core::queue::routing::{ReservedTopics, Routing};
 use redrive_core::scan::scope::{PreviewSkips, ScanError, Scope, SendOptions};
 use redrive_core::scan::select::Matcher;
 
@@ -117,12 +118,15 @@ impl PreviewScan<'_> {
         };
         let mut observed = observe::observe(request, &context.backlogs, queue).boxed().await?;
         edit::try_on_selection(context, queue, spec, send, &mut observed).boxed().await?;
+        let topics = observed.topics.keys().cloned().collect();
+        let dead_letter_topics =
+            context.queues.dead_letter_topics(&observed.cluster_id, &queue.dead_letter_topic, &topics);
         let input = PreviewRequest {
             spec,
             group: &queue.group,
             namespace: &queue.connector.namespace,
             routing,
-            ledger_topic: &context.config.ledger_topic,
+            reserved: ReservedTopics { dead_letter_topics: &dead_letter_topics, ledger: &context.config.ledger_topic },
             now: whole_second(Timestamp::now()),
             earlier,
             replaces_earlier: matches!(self.purpose, Purpose::Refresh(_)),

@@ -1,9 +1,8 @@
 //! Writes DLQReplay statuses: immediately when the reason changes, otherwise at most once per second.
 
 use super::{advice, other_open, report, watch};
-use crate::api::conditions;
 use crate::api::outcome::{self, Reason};
-use crate::api::{DLQReplay, DLQReplayStatus};
+use crate::api::{DLQReplay, DLQReplayStatus, conditions};
 use crate::controllers::context::Context;
 use crate::controllers::error::is_rejection;
 use crate::controllers::replay::CONTROLLER;

@@ -1,8 +1,7 @@
 //! Polls Kafka while a replay is sending, and updates which messages have settled, returned or expired.
 
 use super::offsets::{Cause, SettlingKind};
-use super::returns::ReturnPoll;
-use super::returns::SentIndex;
+use super::returns::{ReturnPoll, SentIndex};
 use super::sampler;
 use super::targets::{check_sample, sample};
 use crate::engine::accounting::Account;

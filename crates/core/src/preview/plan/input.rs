@@ -2,7 +2,7 @@
 
 use crate::api::{self, Preview};
 use crate::kafka::partitioner::KeyHash;
-use crate::queue::routing::Routing;
+use crate::queue::routing::{ReservedTopics, Routing};
 use jiff::Timestamp;
 
 pub struct PreviewRequest<'a> {
@@ -12,7 +12,7 @@ pub struct PreviewRequest<'a> {
     /// The namespace of the queue.
     pub namespace: &'a str,
     pub routing: Routing<'a>,
-    pub ledger_topic: &'a str,
+    pub reserved: ReservedTopics<'a>,
     pub now: Timestamp,
     /// The preview that is being re-evaluated, if any.
     pub earlier: Option<&'a Preview>,

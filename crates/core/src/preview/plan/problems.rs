@@ -19,8 +19,7 @@ mod warnings;
 pub use rule::RuleInput;
 pub use safety::ledger_unwritable_message;
 
-use crate::api::{Action, OnUnsendable, Problem, ProblemType};
-use crate::api::{Remedy, SpecField};
+use crate::api::{Action, OnUnsendable, Problem, ProblemType, Remedy, SpecField};
 use crate::backlog::Holds;
 use crate::kafka::offset_set::PartitionSets;
 use rule::MessageProblem;

@@ -23,7 +23,10 @@ fn planned_for(is_automatic: bool, overrides: &Value, observed: &PreviewObservat
     let request = PreviewRequest {
         namespace: "shop",
         routing: Routing::new(&spec, None),
-        ledger_topic: "redrive.ledger",
+        reserved: crate::queue::routing::ReservedTopics {
+            dead_letter_topics: &Default::default(),
+            ledger: "redrive.ledger",
+        },
         spec: &spec,
         group,
         now,

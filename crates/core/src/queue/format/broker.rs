@@ -50,9 +50,15 @@ pub fn parse(record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
         cause,
         message,
         deliveries: number(headers, DELIVERY_COUNT)?,
-        has_payload: record.key.is_some() || record.value.is_some(),
+        has_payload: (record.key.is_some() || record.value.is_some()) && !copies_marker(record),
         is_exact: true,
     })
+}
+
+/// A broker copies a transaction marker like any record. Such a copy is never sent, and the source shows whether it was one.
+fn copies_marker(record: &Record) -> bool {
+    // The key is a version and the marker's type. The value is a version and the coordinator's epoch.
+    matches!((record.key.as_deref(), record.value.as_deref()), (Some([0, 0, 0, 0 | 1]), Some([0, 0, _, _, _, _])))
 }
 
 /// The last value of each context header, collected in one pass.

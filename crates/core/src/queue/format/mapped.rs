@@ -102,8 +102,9 @@ impl MappedFormat {
             None => Source::Unknown { dead_letter: Coordinates::new(&self.topic, record.partition, record.offset) },
         };
         let original_timestamp = self.original_timestamp(&headers);
-        // A custom writer may choose its own key.
-        let keeps_key = original_timestamp.is_some() || self.name == DeadLetterFormat::SmallRye;
+        // A custom writer may choose its own key. The timestamp's type shows that Spring wrote it, even if the timestamp is unusable.
+        let keeps_key = self.timestamp_headers.is_some_and(|names| headers.count(names.kind) > 0)
+            || self.name == DeadLetterFormat::SmallRye;
         Ok(DeadLetter {
             partition: record.partition,
             offset: record.offset,

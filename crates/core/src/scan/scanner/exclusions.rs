@@ -2,11 +2,10 @@
 //! its message, which may have others.
 
 use super::{Candidate, Scanner};
-use crate::kafka::Coordinates;
-use crate::kafka::Span;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Order;
 use crate::kafka::record::Record;
+use crate::kafka::{Coordinates, Span};
 use crate::scan::classifier::Fetch;
 use crate::scan::identity::MessageSet;
 use crate::scan::newer_records::{Search, Superseded};

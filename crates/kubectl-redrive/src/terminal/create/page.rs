@@ -3,11 +3,10 @@
 use crate::api::new_queues::{Isolation, NewQueue, Plan, Settings};
 use crate::api::{Cluster, QueueView};
 use crate::args::CreateArgs;
-use crate::terminal::hints;
-use crate::terminal::{Column::*, Page, Table, Tone};
+use crate::terminal::Column::*;
+use crate::terminal::{Page, Table, Tone, hints};
 use crate::views::queue::notices;
-use crate::views::text::ago;
-use crate::views::text::{counted, number};
+use crate::views::text::{ago, counted, number};
 use jiff::Timestamp;
 
 /// Limits each list of groups and of problems.
@@ -101,7 +100,7 @@ fn add_replay_topic(page: &mut Page, args: &CreateArgs, plan: &Plan) {
     let Some((replay_topic, group)) = args.replay_topic.as_ref().zip(args.group.as_ref()) else { return };
     if plan.queues.iter().any(|queue| queue.group == *group) {
         page.text(format!(
-            "Replays for {group} go to the replay topic {}, which Redrive creates. Subscribe the group's consumers to it as well as to the source.",
+            "Replays for {group} go to the replay topic {}, which Redrive creates if it is missing. Run show to check it, then subscribe the group's consumers to it as well as to the source.",
             replay_topic.name
         ));
     }

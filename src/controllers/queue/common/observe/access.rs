@@ -2,9 +2,8 @@
 
 use crate::controllers::context::Context;
 use crate::kafka::TopicId;
-use crate::kafka::admin::Admin;
 use crate::kafka::admin::share_groups::Reader;
-use crate::kafka::admin::{AdminError, TopicLookup, TransactionAccess};
+use crate::kafka::admin::{Admin, AdminError, TopicLookup, TransactionAccess};
 use crate::kafka::settings::Settings;
 use redrive_core::cache::IdleCache;
 use redrive_core::replayable::{Prerequisites, transactional_id};

@@ -3,9 +3,8 @@
 use super::checks::Check;
 use super::identity::{ledger_hidden, ledger_lost};
 use super::{Reason, Warning};
-use crate::api::QueueResource;
-use crate::api::StrimziCluster;
 use crate::api::conditions::ConditionStatus;
+use crate::api::{QueueResource, StrimziCluster};
 use crate::controllers::queue::common::observe::snapshot::QueueState;
 use crate::controllers::queue::common::replay_topic::Inputs;
 use crate::kafka::admin::TransactionAccess;
@@ -48,6 +47,7 @@ pub fn replay_topic_inputs(
     object.replay_topic()?;
     let sources = kafka.sources.iter().filter(|topic| *topic != kafka.topic_name && is_target(object, kafka, topic));
     Some(Box::new(Inputs {
+        cluster_id: kafka.cluster_id.into(),
         dead_letter_topic: kafka.topic_name.into(),
         sources: sources.cloned().collect(),
         may_create,

@@ -2,12 +2,12 @@
 
 use super::plan::Creation;
 use crate::controllers::queue::common::observe::access::AccessCache;
-use crate::kafka::TopicPartition;
 use crate::kafka::admin::share_groups::Reader;
 use crate::kafka::admin::{Admin, AdminError, BrokerError, ConfigNames, TopicLookup};
-use crate::kafka::config;
 use crate::kafka::settings::Settings;
+use crate::kafka::{TopicPartition, config};
 use futures::future::try_join_all;
+use redrive_core::queue::routing::TopicTraits;
 use redrive_core::replayable::denied_operations;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct ReplayTopicState {
     pub name: String,
     pub lookup: TopicLookup,
-    pub accepts_dead_letters: bool,
+    pub traits: TopicTraits,
     /// The operations that a replay needs and that ACLs deny.
     pub denied: Vec<&'static str>,
     pub readers: Vec<Reader>,
@@ -53,7 +53,8 @@ pub async fn observe(
 }
 
 pub async fn lacks_start_offset(admin: &Admin, group: &str, lookup: &TopicLookup) -> Result<bool, AdminError> {
-    let Some(topic) = lookup.found() else { return Ok(false) };
+    // A topic that is about to be created has none.
+    let Some(topic) = lookup.found() else { return Ok(*lookup == TopicLookup::Missing) };
     let partitions: BTreeSet<_> =
         topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id)).collect();
     let offsets = admin.share_group_offsets(group, Some(&partitions)).await?;
@@ -64,7 +65,7 @@ async fn describe(admin: &Admin, name: &str, sources: &BTreeSet<String>) -> Resu
     let lookup = admin.topic(name).await?;
     let mut state = ReplayTopicState {
         name: name.into(),
-        accepts_dead_letters: false,
+        traits: TopicTraits::default(),
         denied: denied_operations(&lookup, false),
         lookup,
         readers: Vec::new(),
@@ -73,9 +74,12 @@ async fn describe(admin: &Admin, name: &str, sources: &BTreeSet<String>) -> Resu
         creation: None,
     };
     if state.lookup.found().is_some() {
-        let configs = admin.topic_config(name, ConfigNames::only([config::DLQ_ENABLED])).await?;
+        let configs = admin.topic_config(name, ConfigNames::only([config::DLQ_ENABLED, config::CLEANUP])).await?;
         state.denied = denied_operations(&state.lookup, configs.as_ref().is_err_and(BrokerError::is_not_authorized));
-        state.accepts_dead_letters = configs.is_ok_and(|configs| configs.is_true(config::DLQ_ENABLED));
+        if let Ok(configs) = configs {
+            state.traits.accepts_dead_letters = configs.is_true(config::DLQ_ENABLED);
+            state.traits.is_compacted = configs.value(config::CLEANUP).is_some_and(config::compacts);
+        }
     } else if state.lookup == TopicLookup::Missing {
         let layouts = try_join_all(sources.iter().map(|source| layout(admin, source))).await?;
         state.sources = layouts.into_iter().flatten().collect();

@@ -1,19 +1,14 @@
 //! Checks whether the dead-letter topic accepts dead letters and matches the spec, and plans the changes.
 
 use super::config_values::{self, changes, format_changes};
-use super::topic_name;
-use super::{Action, Check, Hold, Reason, StatusUpdate};
-use super::{limits, losses, reverts};
-use crate::api::conditions;
-use crate::api::{CreatePolicy, Provisioner, ShareGroupDLQ, TopicOrigin, TopicStatus};
+use super::{Action, Check, Hold, Reason, StatusUpdate, limits, losses, reverts, topic_name};
+use crate::api::{CreatePolicy, Provisioner, ShareGroupDLQ, TopicOrigin, TopicStatus, conditions};
 use crate::controllers::queue::common::observe::snapshot::Ownership;
 use crate::controllers::queue::common::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::share::observe::related_objects::Relation;
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
-use crate::kafka::admin::shell_quote;
-use crate::kafka::admin::{ConfigChange, ConfigNames, NewTopic, Topic, TopicLookup};
-use crate::kafka::config;
-use crate::kafka::{parse_topic_id, topic_id_text};
+use crate::kafka::admin::{ConfigChange, ConfigNames, NewTopic, Topic, TopicLookup, shell_quote};
+use crate::kafka::{config, parse_topic_id, topic_id_text};
 use redrive_core::queue::loss::{LossCause, auto_create_disabled, create_command};
 use std::collections::BTreeSet;
 

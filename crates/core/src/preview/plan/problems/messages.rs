@@ -3,8 +3,7 @@
 use super::replay_topic;
 use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::text::{counted, pluralize};
-use crate::api::{PreviewTarget, ProblemType};
-use crate::api::{Remedy, SpecField};
+use crate::api::{PreviewTarget, ProblemType, Remedy, SpecField};
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
 use crate::preview::plan::input::target_topic;

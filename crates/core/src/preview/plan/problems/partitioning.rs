@@ -2,8 +2,7 @@
 
 use super::rule::{RuleInput, if_any, problem};
 use crate::api::text::pluralize;
-use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType};
-use crate::api::{Remedy, SpecField};
+use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType, Remedy, SpecField};
 use crate::kafka::partitioner::KeyHash;
 use crate::preview::plan::input::key_hash;
 use crate::queue::routing::Routing;

@@ -3,8 +3,7 @@
 use super::replay_topic;
 use super::rule::{RuleInput, problem};
 use crate::api::text::counted;
-use crate::api::{Problem, ProblemType, TargetGroup};
-use crate::api::{ProblemSubtype, Remedy, SpecField};
+use crate::api::{Problem, ProblemSubtype, ProblemType, Remedy, SpecField, TargetGroup};
 use crate::evidence::{Answer, readers};
 use crate::preview::plan::input::target_topic;
 use std::collections::BTreeMap;

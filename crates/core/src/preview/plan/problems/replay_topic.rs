@@ -4,8 +4,7 @@ use super::messages::{for_target, is_describe_denied};
 use super::rule::{MessageProblem, RuleInput};
 use crate::api::{PreviewTarget, ProblemSubtype, ProblemType, Remedy, ReplayTopic, SpecField};
 use crate::kafka::admin::share_groups::GroupKind;
-use crate::queue::routing::ReservedTopics;
-use crate::scan::topics::TopicInfo;
+use crate::queue::routing::TopicTraits;
 
 pub(super) fn unusable(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let mut problems = Vec::new();
@@ -26,12 +25,12 @@ pub(super) fn is_unusable(input: &RuleInput<'_>, target: &PreviewTarget) -> bool
 fn obstacle(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<(ProblemType, ProblemSubtype, String)> {
     let replay_topic = input.request.routing.replay_topic()?;
     let (name, group) = (&target.topic, input.settling_group?);
-    let reserved = ReservedTopics {
-        dead_letter_topic: &input.observed.dead_letter_topic.name,
-        ledger: input.request.ledger_topic,
-    };
-    if let Some(cause) = reserved.refusal(name, input.observed.topics.get(name).is_some_and(TopicInfo::is_dlq_enabled))
-    {
+    let traits = input
+        .observed
+        .topics
+        .get(name)
+        .map(|topic| TopicTraits { accepts_dead_letters: topic.is_dlq_enabled(), is_compacted: topic.is_compacted() });
+    if let Some(cause) = input.request.reserved.refusal(name, traits.unwrap_or_default()) {
         return Some((ProblemType::TargetMissing, ProblemSubtype::ReplayTopicInvalid, cause));
     }
     if is_describe_denied(input, name) {

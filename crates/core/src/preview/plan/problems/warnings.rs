@@ -4,8 +4,7 @@ use super::applications::wait_for;
 use super::groups::age_when_sent;
 use super::rule::{MessageProblem, RuleInput, if_any, if_any_of, problem};
 use crate::api::text::pluralize;
-use crate::api::{Canary, Problem, ProblemSubtype, ProblemType, Target};
-use crate::api::{Remedy, SpecField};
+use crate::api::{Canary, Problem, ProblemSubtype, ProblemType, Remedy, SpecField, Target};
 use crate::engine::canary::Policy;
 use crate::kafka::offset_set::{PartitionSets, parse_ranges};
 use crate::preview::observe::RequiredHeaders;
@@ -63,7 +62,7 @@ pub(super) fn ledger_was_lost(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     older.remove_empty_partitions();
     let found = MessageProblem::new(ProblemType::AlreadyReplayed, &older, |count| {
         format!(
-            "{count} message<|s> failed before the ledger was lost, and may have been replayed or dismissed already"
+            "{count} message<|s> failed before the ledger was lost, and may have been replayed or dismissed already. One that had returned from a replay counts once for each failure"
         )
     });
     let check = Remedy::manual("check the application, and dismiss what it has processed");
