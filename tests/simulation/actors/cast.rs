@@ -205,7 +205,7 @@ impl<K: Kind> World<Actors<K>> {
         let application = self.workload.consumer.application();
         application.withholds_commits = false;
         application.rewind(&self.kafka);
-        self.workload.facts.seen_rewinds.push((position, now()));
+        self.workload.facts.restart = Some((position, now()));
         self.set_stopped(false);
         self.run_for(1000);
     }

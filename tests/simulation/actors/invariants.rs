@@ -9,6 +9,7 @@ use crate::simulation::replays::oracle::WrittenRecord;
 use crate::simulation::system::{Millis, now, trace};
 use crate::simulation::world::World;
 use redrive::api::{DLQReplayStatus, outcome};
+use std::collections::BTreeSet;
 
 impl<K: Kind> World<Actors<K>> {
     pub(super) fn check_end(&mut self) {
@@ -104,13 +105,30 @@ impl Oracle<'_> {
             if self.facts.is_automatic || self.facts.ledger_lost_at.is_none_or(|at| send.origin.at <= at) {
                 self.check_no_second_send(send, earlier);
                 self.check_stays_dismissed(send);
-                self.facts.seen_rewinds.iter().for_each(|rewind| self.check_no_send_after_rewind(send, *rewind));
+                self.known_rewinds().for_each(|rewind| self.check_no_send_after_rewind(send, rewind));
             }
             if self.facts.is_automatic {
                 self.check_no_overwrite(send, earlier);
                 self.check_waits(send, earlier);
             }
         }
+    }
+
+    /// Only the ledger has them, and a recreated queue notices its loss only if a replay has used it.
+    fn known_rewinds(&self) -> impl Iterator<Item = (RecordPosition, Millis)> {
+        let facts = self.facts;
+        let is_forgotten = facts.ledger_lost_at.is_some() && facts.was_watch_disturbed;
+        let restart = facts.restart.filter(|_| !facts.had_faults && !facts.was_watch_disturbed);
+        facts.seen_rewinds.iter().copied().chain(restart).filter(move |_| !is_forgotten)
+    }
+
+    /// Whether nothing shows that the message's dead letters belong together.
+    fn may_count_twice(&self, message: Message) -> bool {
+        let facts = self.facts;
+        let copies = facts.copies.keys().filter(|copy| self.message_at(**copy) == message);
+        let topics: BTreeSet<_> = copies.map(|copy| copy.0).collect();
+        let is_original_gone = facts.update.is_some_and(|(update, _)| self.has_same_key(update, message));
+        topics.len() > 1 || (is_original_gone && facts.rewound_at.is_some())
     }
 
     fn run_created_at(&self, send: &WrittenRecord<'_>) -> Millis {
@@ -146,7 +164,7 @@ impl Oracle<'_> {
         let message = self.message_at(send.position);
         let Some(previous) = earlier.iter().rfind(|other| self.message_at(other.position) == message) else { return };
         assert!(
-            self.has_failed(previous.position, send.origin.at),
+            self.has_failed(previous.position, send.origin.at) || self.may_count_twice(message),
             "no known duplicate: {} was sent although {} had not failed",
             self.describe(send.position),
             self.describe(previous.position)
