@@ -128,7 +128,7 @@ async fn rest_of_blocked_replay_keeps_target_and_skips_newer_messages() {
     scenario.clients.produce(&scenario.name, 2, 1).await;
     scenario.reject_until(6).await;
     scenario.clients.create_topic("kr-scratch", 1, json!({})).await;
-    user.expect_output(&format!("rest {} --yes", blocked[0]), 1, &["its limit may now select different messages"])
+    user.expect_output(&format!("rest {} --yes", blocked[0]), 1, &["its filters may now select different messages"])
         .await;
     for (name, sent) in [(&blocked[1], 1), (&blocked[2], 4)] {
         user.run(&format!("rest {name} --yes"), 0).await;

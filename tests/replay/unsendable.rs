@@ -139,7 +139,7 @@ async fn error_headers_count_toward_the_size_limit() {
         .create_topic(
             "unsendable-context-to",
             1,
-            json!({"max.message.bytes": "2500", "compression.type": "uncompressed"}),
+            json!({"max.message.bytes": "2560", "compression.type": "uncompressed"}),
         )
         .await;
     for (headers, expected) in [("Keep", true), ("Drop", false)] {

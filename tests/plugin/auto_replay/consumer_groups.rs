@@ -163,6 +163,8 @@ async fn recreated_queue_sends_nothing_from_before_the_ledger_was_lost() {
     let outage = Outage::start("auto-loss", &[("a", "dismissed"), ("b", "dismissed too")]).await;
     let base = &outage.scenario.base;
     outage.scenario.replay("close", json!({"action": "Dismiss"}), "Dismissed").await;
+    let recorded = async || outage.scenario.queue(&base.name).await.status?.broker?.ledger_topic_id;
+    until("the queue to know the ledger", recorded, Option::is_some).await;
     base.clients.request("deleteTopic", json!({"topic": base.ledger()})).await;
     outage.scenario.until_reason(&base.name, "Degraded", "LedgerLost").await;
     outage.recreate_queue().await;

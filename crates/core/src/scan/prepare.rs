@@ -217,6 +217,7 @@ mod tests {
             ("redrive.replayed_from", "orders-2@77"),
             ("redrive.dead_letter", "dlq.orders-1@9"),
             ("redrive.replay", "shop/fixed/u1"),
+            ("redrive.group", "billing"),
             ("redrive.attempt", "2"),
             ("redrive.origin", "orders-2@77/AAAAAAAAAAAAAAAAAAAAAQ"),
             ("redrive.original_timestamp", "500"),
@@ -237,7 +238,7 @@ mod tests {
                 RecordBuilder::new(&provenance()).build_from_original(&dead_letter, record(headers()), to("orders"));
             let expected =
                 [(ORIGIN, origin), (ORIGINAL_TIMESTAMP, time)].map(|(key, value)| (key.into(), Some(value.into())));
-            assert_eq!(text(&sent)[4..], expected);
+            assert_eq!(text(&sent)[5..], expected);
         }
     }
 
@@ -249,7 +250,11 @@ mod tests {
         ]);
         let sent = RecordBuilder::new(&provenance()).build_from_embedded(&dead_letter(), embedded, to("orders"));
         let keys: Vec<_> = text(&sent).into_iter().map(|(key, _)| key).collect();
-        assert_eq!(keys, [REPLAYED_FROM, DEAD_LETTER, REPLAY, ATTEMPT, ORIGIN], "the original timestamp is unknown");
+        assert_eq!(
+            keys,
+            [REPLAYED_FROM, DEAD_LETTER, REPLAY, GROUP, ATTEMPT, ORIGIN],
+            "the original timestamp is unknown"
+        );
     }
 
     #[test]

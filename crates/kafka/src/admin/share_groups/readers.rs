@@ -179,7 +179,7 @@ mod tests {
             reader("a", GroupKind::Share, 2, &["t", "u"]),
             reader("b", GroupKind::Classic, 0, &["u"]),
             // This group's members have moved to another topic.
-            reader("d", GroupKind::Consumer, 0, &["t"]),
+            Reader { has_unsubscribed: true, ..reader("d", GroupKind::Consumer, 0, &["t"]) },
             reader("e", GroupKind::Classic, 4, &["t"]),
         ];
         assert_eq!(readers, expected);
