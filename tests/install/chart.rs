@@ -40,7 +40,7 @@ async fn chart_lints_and_applies_without_drift() {
             cluster.kubectl_with_stdin(&dry_run, &rendered).await.unwrap_or_else(|error| panic!("{values:?}: {error}"));
         // Argo CD would report any default that the API server adds to a policy as permanent drift.
         let expected = policy_specs(parse_with_kubectl(cluster, &rendered).await);
-        assert_eq!(expected.len(), 16, "{values:?}");
+        assert_eq!(expected.len(), 18, "{values:?}");
         assert_eq!(policy_specs(json_objects(&applied)), expected, "{values:?}");
     }
 }

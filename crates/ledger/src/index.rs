@@ -4,7 +4,7 @@ mod table;
 mod trail;
 
 use self::table::{ActionTable, Scope};
-pub use self::trail::Standing;
+pub use self::trail::MessageStatus;
 use self::trail::Trail;
 use super::archive::{BlockCache, BlockId};
 use super::history::{FinishedReplays, History};
@@ -81,7 +81,7 @@ impl ReplayIndex {
     }
 
     /// Returns what is in effect for the message that has this dead letter and these records.
-    pub fn of_message(&self, dead_letter: (i32, i64), records: &[Position<'_>]) -> Standing {
+    pub fn of_message(&self, dead_letter: (i32, i64), records: &[Position<'_>]) -> MessageStatus {
         let mut latest: Option<Action> = None;
         self.visit(Some(dead_letter), records, 1, |action| {
             if latest.as_ref().is_none_or(|latest| action.order >= latest.order) {
@@ -90,16 +90,16 @@ impl ReplayIndex {
         });
         // Every dead letter of a scan comes through here, and few have been reopened.
         if latest.as_ref().is_some_and(|action| action.kind == ActionKind::Reopened) {
-            return Standing { action: self.trail(Some(dead_letter), records).into_latest(), is_reopened: true };
+            return MessageStatus { action: self.trail(Some(dead_letter), records).into_latest(), is_reopened: true };
         }
-        Standing { action: latest, is_reopened: false }
+        MessageStatus { action: latest, is_reopened: false }
     }
 
     /// Like [`Self::of_message`], as it would be after a reopening.
-    pub fn after_reopening(&self, dead_letter: (i32, i64), records: &[Position<'_>]) -> Standing {
+    pub fn after_reopening(&self, dead_letter: (i32, i64), records: &[Position<'_>]) -> MessageStatus {
         let mut trail = self.trail(Some(dead_letter), records);
         trail.reopen();
-        Standing { action: trail.into_latest(), is_reopened: true }
+        MessageStatus { action: trail.into_latest(), is_reopened: true }
     }
 
     /// Returns how often the message of this dead letter has returned if it was taken back, and otherwise 0.

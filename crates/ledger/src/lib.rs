@@ -53,7 +53,7 @@ pub use entry::{
 };
 pub use error::LedgerError;
 pub use history::History;
-pub use index::{Action, ActionKind, ReplayIndex, Standing};
+pub use index::{Action, ActionKind, MessageStatus, ReplayIndex};
 pub use lineage::{Delivery, Lineage, Link, Recipient};
 pub use moves::{Move, Origins};
 pub use position::{Origin, Partition, PartitionMap, Position, PositionSet};

@@ -31,7 +31,7 @@ pub struct Facts {
     pub copies: BTreeMap<RecordPosition, RecordPosition>,
     /// Where the group was moved back to, and by when Redrive must have seen that.
     pub seen_rewinds: Vec<(RecordPosition, Millis)>,
-    /// The same for a restart. Redrive may not have recorded it yet when its process ends.
+    /// Where the group restarted below a failure, and when. Redrive may not have recorded it yet when its process ends.
     pub restart: Option<(RecordPosition, Millis)>,
     pub rewound_at: Option<Millis>,
     /// Whether an actor skips records, or routes their failures to another topic.

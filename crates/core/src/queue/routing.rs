@@ -88,7 +88,7 @@ pub struct TopicTraits {
 
 impl ReservedTopics<'_> {
     /// Explains why `name` cannot be used, with the remedy.
-    pub fn refusal(self, name: &str, traits: TopicTraits) -> Option<String> {
+    pub fn rejection(self, name: &str, traits: TopicTraits) -> Option<String> {
         let cause = if !is_topic_name(name) {
             "is longer than Kafka allows"
         } else if name.starts_with("__") {

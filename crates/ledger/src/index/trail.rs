@@ -4,7 +4,7 @@ use super::{Action, ActionKind};
 
 /// What is in effect for a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Standing {
+pub struct MessageStatus {
     /// The latest action that was not undone. It is never a reopening.
     pub action: Option<Action>,
     /// Whether the last thing that happened to the message is a reopening.

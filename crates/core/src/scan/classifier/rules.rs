@@ -7,7 +7,7 @@ use crate::evidence::need::Need;
 use crate::evidence::original::PositionClaim;
 use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::{Cause, DeadLetter};
-use crate::ledger::{Action, Link, Position, Standing};
+use crate::ledger::{Action, Link, MessageStatus, Position};
 use crate::scan::message::{Facts, Message, Replayed, State, classify, state_after};
 use crate::scan::past::Past;
 use crate::scan::resolve::{self, Evidence, Fingerprint, MAX_CLOCK_SKEW, PayloadSource, Resolution};
@@ -94,20 +94,20 @@ impl<'a> Rules<'a> {
 
     /// Sets the state. The message's origin must be final.
     pub fn decide(&self, message: &mut Message, originals: &Originals, fetch: Fetch) {
-        self.decide_from(self.standing(message), message, originals, fetch);
+        self.decide_from(self.status(message), message, originals, fetch);
     }
 
     /// The state that a dismissed message would have if it were reopened.
     pub fn state_after_reopening(&self, message: &Message, originals: &Originals) -> State {
         let DeadLetter { partition, offset, .. } = message.dead_letter;
-        let standing = self.past.index.after_reopening((partition, offset), &[message.source(), message.origin()]);
+        let status = self.past.index.after_reopening((partition, offset), &[message.source(), message.origin()]);
         let mut reopened = message.clone();
-        self.decide_from(standing, &mut reopened, originals, Fetch::All);
+        self.decide_from(status, &mut reopened, originals, Fetch::All);
         reopened.state
     }
 
-    fn decide_from(&self, standing: Standing, message: &mut Message, originals: &Originals, fetch: Fetch) {
-        let Standing { action, is_reopened } = standing;
+    fn decide_from(&self, status: MessageStatus, message: &mut Message, originals: &Originals, fetch: Fetch) {
+        let MessageStatus { action, is_reopened } = status;
         let dead_letter = &message.dead_letter;
         let DeadLetter { partition, offset, .. } = *dead_letter;
         let index = &self.past.index;
@@ -290,10 +290,10 @@ impl<'a> Rules<'a> {
         })
     }
 
-    fn standing(&self, message: &Message) -> Standing {
+    fn status(&self, message: &Message) -> MessageStatus {
         let dead_letter = &message.dead_letter;
         if let Some(action) = self.closed_by(dead_letter) {
-            return Standing { action: Some(action), is_reopened: false };
+            return MessageStatus { action: Some(action), is_reopened: false };
         }
         let records = [message.source(), message.origin()];
         let records = if message.replayed.is_some() { &records[..] } else { &records[..1] };

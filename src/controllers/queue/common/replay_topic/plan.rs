@@ -40,7 +40,7 @@ pub fn new_topic(
     reserved: ReservedTopics<'_>,
 ) -> Option<NewTopic> {
     let is_wanted = object.replay_topic()?.create && topic.lookup == TopicLookup::Missing;
-    if !is_wanted || reserved.refusal(&topic.name, topic.traits).is_some() {
+    if !is_wanted || reserved.rejection(&topic.name, topic.traits).is_some() {
         return None;
     }
     let partitions = topic.sources.iter().map(|source| source.partitions).max()?;
@@ -79,7 +79,7 @@ pub fn obstacles(
 
 fn skipping(object: &dyn QueueResource, topics: &[ReplayTopicState], reserved: ReservedTopics<'_>) -> Option<Warning> {
     let mut skipped = topics.iter().filter(|topic| topic.may_be_skipped);
-    let topic = skipped.find(|topic| reserved.refusal(&topic.name, topic.traits).is_none())?;
+    let topic = skipped.find(|topic| reserved.rejection(&topic.name, topic.traits).is_none())?;
     let remedy = offset_reset_remedy(object.queue_namespace(), object.queue_name());
     let message = format!(
         "group {} starts new partitions at their end, so it would skip what is replayed to {}. To {}: {}",
@@ -93,8 +93,8 @@ fn skipping(object: &dyn QueueResource, topics: &[ReplayTopicState], reserved: R
 
 fn obstacle(object: &dyn QueueResource, topic: &ReplayTopicState, reserved: ReservedTopics<'_>) -> Option<Warning> {
     let (name, group) = (&topic.name, object.group_id());
-    let (reason, message) = if let Some(refusal) = reserved.refusal(name, topic.traits) {
-        (Reason::InvalidTopicName, refusal)
+    let (reason, message) = if let Some(rejection) = reserved.rejection(name, topic.traits) {
+        (Reason::InvalidTopicName, rejection)
     } else if !topic.denied.is_empty() {
         let operations = topic.denied.join(", ");
         (Reason::NotAuthorized, format!("replays lack ACLs. Grant the queue's Kafka user {operations} on topic {name}"))

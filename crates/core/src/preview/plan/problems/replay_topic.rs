@@ -30,7 +30,7 @@ fn obstacle(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<(ProblemTyp
         .topics
         .get(name)
         .map(|topic| TopicTraits { accepts_dead_letters: topic.is_dlq_enabled(), is_compacted: topic.is_compacted() });
-    if let Some(cause) = input.request.reserved.refusal(name, traits.unwrap_or_default()) {
+    if let Some(cause) = input.request.reserved.rejection(name, traits.unwrap_or_default()) {
         return Some((ProblemType::TargetMissing, ProblemSubtype::ReplayTopicInvalid, cause));
     }
     if is_describe_denied(input, name) {
