@@ -77,6 +77,16 @@ pub fn decide(history: &History, run: RunState<'_>) -> Decision {
     Decision::Restore { replay, may_resume }
 }
 
+/// An automatic replay skips such messages, unless the loss was recorded after its scan.
+fn sends_from_before_loss(history: &History, start: &Start) -> bool {
+    let Some(loss) = &history.loss else { return false };
+    let mut sending = start.selected.clone();
+    sending.subtract(&start.skipped);
+    loss.ends
+        .iter()
+        .any(|(partition, end)| sending.get(partition).is_some_and(|offsets| !offsets.within(0, *end).is_empty()))
+}
+
 /// Decides for a replay whose start is not in the ledger.
 fn decide_new(history: &History, run: &RunState<'_>) -> Decision {
     if run.is_ending {
@@ -98,6 +108,10 @@ fn decide_new(history: &History, run: &RunState<'_>) -> Decision {
             "{}/{} has replayed or dismissed some of the messages since the preview; nothing is sent",
             start.namespace, start.name
         );
+        return Decision::Reject { reason: Reason::SelectionChanged, message };
+    }
+    if run.start.automatic && sends_from_before_loss(history, run.start) {
+        let message = "the ledger was lost, so the messages may have been sent already; nothing is sent".to_owned();
         return Decision::Reject { reason: Reason::SelectionChanged, message };
     }
     if run.cancel {
