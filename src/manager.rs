@@ -7,6 +7,7 @@ use crate::controllers::context::Context;
 use crate::controllers::{query, queue, replay};
 use crate::runtime::health::{self, Health};
 use crate::runtime::lease::{Candidate, Term};
+use crate::runtime::memory_limit;
 use crate::runtime::{Config, Events, Metrics, telemetry};
 use futures::FutureExt;
 use futures::future::select_ok;
@@ -16,6 +17,7 @@ use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Resource};
 use redrive_core::backlog::Backlogs;
 use redrive_core::engine::ownership::registry::Ownerships;
+use redrive_core::memory::MemoryBudget;
 use redrive_core::queue::corrections::Corrections;
 use redrive_core::queue::observations::Observations;
 use redrive_core::queue::pool::AdminPool;
@@ -245,7 +247,8 @@ impl Manager {
             clusters: self.clusters.clone(),
             connections: self.connections.clone(),
             corrections: self.corrections.clone(),
-            histories: Default::default(),
+            ledgers: Default::default(),
+            memory: MemoryBudget::new(memory_limit::read(), self.metrics.waiting_for_memory.clone()),
             queues: Default::default(),
             replays: Default::default(),
             edit_key: Default::default(),

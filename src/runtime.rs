@@ -6,6 +6,7 @@ pub mod events;
 pub mod health;
 mod installed;
 pub mod lease;
+pub mod memory_limit;
 pub mod metrics;
 pub mod object;
 pub mod telemetry;

@@ -7,7 +7,8 @@ use super::replay_cache::ReplayCache;
 use super::supervisor::Supervised;
 use crate::api::{ConsumerGroupDLQ, DlqRef, QueueKind, QueueResource, ShareGroupDLQ};
 use crate::connect::{ConnectionResolver, KubeResolver};
-use crate::ledger::HistoryCache;
+use crate::kafka::settings::Settings;
+use crate::ledger::Follower;
 use crate::runtime::{Config, Events, Metrics};
 use kube::core::NamespaceResourceScope;
 use kube::core::error_boundary::InvalidObject;
@@ -15,10 +16,12 @@ use kube::{Api, Client, Resource, ResourceExt};
 use redrive_core::backlog::Backlogs;
 use redrive_core::engine::ownership::registry::Ownerships;
 use redrive_core::leadership::Leadership;
+use redrive_core::memory::MemoryBudget;
 use redrive_core::queue::corrections::Corrections;
 use redrive_core::queue::handle::Services;
 use redrive_core::queue::observations::Observations;
 use redrive_core::queue::pool::AdminPool;
+use redrive_core::queue::pool::LedgerPool;
 use redrive_core::scan::edit::EditKey;
 use redrive_core::schemas::SchemaStore;
 use serde::de::DeserializeOwned;
@@ -39,7 +42,8 @@ pub struct Context {
     pub clusters: AdminPool,
     pub connections: ConnectionResolver,
     pub corrections: Corrections,
-    pub histories: HistoryCache,
+    pub ledgers: LedgerPool,
+    pub memory: MemoryBudget,
     pub observations: Observations,
     pub schemas: SchemaStore,
     pub backlogs: Backlogs,
@@ -56,10 +60,16 @@ impl Context {
             resolver: Arc::new(KubeResolver { client: self.client.clone(), connections: self.connections.clone() }),
             ledger: self.config.ledger(),
             clusters: self.clusters.clone(),
-            histories: self.histories.clone(),
+            ledgers: self.ledgers.clone(),
+            memory: self.memory.clone(),
+            directory: Arc::new(self.queues.clone()),
             observations: self.observations.clone(),
             schemas: self.schemas.clone(),
         }
+    }
+
+    pub fn follower(&self, settings: &Settings) -> Arc<Follower> {
+        self.ledgers.follower(settings, &self.clusters.admin(settings))
     }
 
     pub fn namespaced<K>(&self, namespace: &str) -> Api<K>

@@ -56,6 +56,7 @@ pub struct Metrics {
     queries: Family<QueryLabels, Counter>,
     result_bytes: Counter,
     pub schema_registries: RegistryMetrics,
+    pub waiting_for_memory: Gauge,
     objects: Objects,
     leader: Gauge,
 }
@@ -76,6 +77,7 @@ impl Default for Metrics {
             queries: register(&mut registry, "queries", "Finished DLQQueries, by query type and reason"),
             result_bytes: register(&mut registry, "query_answer_bytes", "Bytes in the results of DLQQueries"),
             schema_registries: RegistryMetrics::register(&mut registry),
+            waiting_for_memory: register(&mut registry, "waiting_for_memory", "Scans and replays that wait for memory"),
             leader: register(&mut registry, "leader", "1 while this replica is the leader"),
             objects,
             registry: Arc::new(registry),

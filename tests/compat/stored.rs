@@ -14,7 +14,7 @@ use redrive::api::{ConsumerGroupDLQ, DLQQuery, DLQReplay, PartitionRanges, Queue
 use redrive::kafka::TopicId;
 use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::PartitionSets;
-use redrive::ledger::{History, HistoryCache, Ledger, LedgerSpec, LedgerSummary};
+use redrive::ledger::{Follower, History, Ledger, LedgerSpec};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -122,9 +122,13 @@ async fn read_ledger(release: Release, prefix: &str) -> (Ledger, Arc<History>) {
     let admin = Admin::connect(&settings);
     let dlq = dead_letter_topic_id(&rows).parse().expect("a topic ID");
     let ledger = restore_ledger(&release.name(prefix), 8, &rows).await;
-    let history = HistoryCache::default().read(&ledger, &admin, &settings, dlq).await.expect("the ledger is readable");
+    let snapshot = Follower::new(&settings, &admin).read(&ledger).await.expect("the ledger is readable");
+    let history = snapshot.history(dlq).await.expect("the entries are readable");
     let starts: BTreeSet<_> = rows.split('\t').filter(|cell| cell.starts_with(&format!("{dlq}/start/"))).collect();
-    assert_eq!((history.entries, history.replays().count()), (rows.lines().count(), starts.len()));
+    assert_eq!(
+        (history.entries, history.replays().count()),
+        (rows.lines().filter(|row| !row.contains("/owned\t")).count(), starts.len())
+    );
     (ledger, history)
 }
 
@@ -156,8 +160,9 @@ async fn assert_ledger_matches_statuses(release: Release, owned: Option<&str>, d
 
     let settings = Kafka::shared().await.settings();
     let dlq = dead_letter_topic_id(&release.read("ledger.tsv")).parse().expect("a topic ID");
-    let mut done = LedgerSummary::default();
-    done.catch_up(&ledger, &Admin::connect(&settings), &settings).await.expect("the ledger is readable");
+    let snapshot =
+        Follower::new(&settings, &Admin::connect(&settings)).read(&ledger).await.expect("the ledger is readable");
+    let done = snapshot.summary();
     assert!(done.revision(dlq) > 0);
     assert_eq!(done.owned(dlq).map(|owned| (owned.topic.as_str(), owned.adopted)), owned.map(|topic| (topic, false)));
 }

@@ -8,9 +8,7 @@ use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive::kafka::sender::{OutgoingRecord, SendError, Sender};
 use redrive::kafka::settings::Settings;
 use redrive::kafka::{TopicId, TopicPartition};
-use redrive::ledger::{
-    Claim, History, HistoryCache, Ledger, LedgerEntry, LedgerError, LedgerSpec, Move, Outcome, Start,
-};
+use redrive::ledger::{Claim, Follower, History, Ledger, LedgerEntry, LedgerError, LedgerSpec, Move, Outcome, Start};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,7 +18,7 @@ struct Fixture {
     settings: Settings,
     admin: Admin,
     spec: LedgerSpec,
-    histories: HistoryCache,
+    follower: Follower,
 }
 
 async fn fixture(partitions: i32) -> Fixture {
@@ -28,16 +26,16 @@ async fn fixture(partitions: i32) -> Fixture {
     let admin = Admin::connect(&settings);
     let topic = format!("ledger.{}", uuid::Uuid::new_v4().simple());
     Fixture {
+        follower: Follower::new(&settings, &admin),
         settings,
         admin,
-        histories: HistoryCache::default(),
         spec: LedgerSpec { topic, partitions, replication_factor: Some(1) },
     }
 }
 
 impl Fixture {
     async fn read(&self, ledger: &Ledger, dlq: TopicId) -> Result<Arc<History>, LedgerError> {
-        self.histories.read(ledger, &self.admin, &self.settings, dlq).await
+        self.follower.read(ledger).await?.history(dlq).await
     }
 
     async fn ensure(&self) -> Ledger {
@@ -156,8 +154,9 @@ async fn cached_history_matches_a_fresh_read() {
     let fixture = fixture(1).await;
     let dlq = TopicId::from_u128(1);
     let ledger = fixture.ensure().await;
-    let fresh_read =
-        async || HistoryCache::default().read(&ledger, &fixture.admin, &fixture.settings, dlq).await.unwrap();
+    let fresh_read = async || {
+        Follower::new(&fixture.settings, &fixture.admin).read(&ledger).await.unwrap().history(dlq).await.unwrap()
+    };
     let mut sender = write(fixture.sender(dlq).await, &ledger, dlq, &[claim(1), start("a")]).await;
     for step in 1..=3 {
         sender = write(sender, &ledger, dlq, &[outcome("a", step)]).await;

@@ -10,9 +10,8 @@ use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive::kafka::sender::Sender;
 use redrive::kafka::{TopicId, TopicPartition};
-use redrive::ledger::{Dismissed, Ledger, LedgerEntry, LedgerSpec, LedgerSummary, Move, Outcome};
+use redrive::ledger::{Dismissed, Follower, Ledger, LedgerEntry, LedgerSpec, Move, Outcome};
 use serde_json::json;
-use std::time::Instant;
 
 impl Scenario {
     async fn backlog(&self) -> Backlog {
@@ -263,7 +262,7 @@ fn sent(step: u32, offsets: std::ops::Range<i64>) -> LedgerEntry {
 }
 
 #[tokio::test]
-async fn ledger_index_reads_incrementally() {
+async fn follower_reads_incrementally() {
     let settings = Kafka::shared().await.settings();
     let admin = Admin::connect(&settings);
     let spec = LedgerSpec { topic: "ledger.read-on".into(), partitions: 2, replication_factor: Some(1) };
@@ -275,20 +274,11 @@ async fn ledger_index_reads_incrementally() {
         let records = entries.iter().map(|entry| entry.outgoing(&ledger, dlq)).collect();
         sender.transact(records, |_| Vec::new()).await.expect("they are written");
     };
-    let mut done = LedgerSummary::default();
-    // Transaction markers are written after the commit returns, so records may only show up in a later poll.
-    let mut read_more = async |expected: usize| {
-        let mut read = 0;
-        let started = Instant::now();
-        while read < expected && started.elapsed() < WAIT_TIMEOUT {
-            read += done.catch_up(&ledger, &admin, &settings).await.expect("the ledger is read");
-        }
-        read += done.catch_up(&ledger, &admin, &settings).await.expect("the ledger is read");
-        assert_eq!(read, expected, "each record is read once");
-    };
-    read_more(0).await;
+    let follower = Follower::new(&settings, &admin);
+    let read = async || follower.read(&ledger).await.expect("the ledger is read");
+    assert_eq!(read().await.summary().revision(first_dlq), 0);
     write(first_dlq, &[sent(1, 0..10), sent(2, 20..25)]).await;
-    read_more(2).await;
+    let earlier = read().await;
     let gone = PartitionSets::from([(0, OffsetSet::from_iter(7..9))]);
     write(
         second_dlq,
@@ -296,7 +286,9 @@ async fn ledger_index_reads_incrementally() {
     )
     .await;
     write(first_dlq, &[sent(3, 25..30)]).await;
-    read_more(2).await;
+    let snapshot = read().await;
+    let done = snapshot.summary();
+    assert_eq!(earlier.summary().revision(first_dlq), 2, "a snapshot does not change");
     assert!(done.revision(first_dlq) > 3, "three entries and a transaction marker precede it");
     assert!(done.revision(second_dlq) > 0);
     assert_eq!(done.revision(TopicId::from_u128(4)), 0);

@@ -4,7 +4,7 @@ use super::world::{DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, condition};
 use crate::support::{Kafka, Operator, until};
 use redrive::api::{TopicOrigin, conditions};
 use redrive::kafka::admin::Admin;
-use redrive::ledger::{Ledger, LedgerSummary};
+use redrive::ledger::{Follower, Ledger};
 use serde_json::{Value, json};
 
 fn with_delete_policy(topic: Value) -> Value {
@@ -55,12 +55,15 @@ async fn ledger_records_only_owned_topics_and_only_once() {
     world.apply("owned", &kafka.direct(), json!({"topic": {"create": "Always", "partitions": 4}})).await;
     world.reaches("owned", "Ready").await;
     let settings = kafka.settings();
-    let mut done = LedgerSummary::default();
     let admin = Admin::connect(&settings);
     let ledger = Ledger::find(&admin, &Operator::ledger("dlq-owned")).await.expect("a response").expect("a ledger");
-    assert_eq!(done.catch_up(&ledger, &admin, &settings).await.expect("the ledger is read"), 1);
+    let snapshot = Follower::new(&settings, &admin).read(&ledger).await.expect("the ledger is read");
     let id = admin.topic("dlq.owned").await.expect("a response").found().expect("the topic").id;
-    assert_eq!(done.owned(id).map(|owned| (owned.topic.as_str(), owned.adopted)), Some(("dlq.owned", false)));
+    assert_eq!(
+        snapshot.summary().owned(id).map(|owned| (owned.topic.as_str(), owned.adopted)),
+        Some(("dlq.owned", false))
+    );
+    assert_eq!(kafka.clients().read(&ledger.topic, "read_committed").await.len(), 1);
 }
 
 #[tokio::test]

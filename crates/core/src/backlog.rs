@@ -1,18 +1,22 @@
 //! Counts a queue's open messages. The status, the metrics, previews and queries all take their number from here.
 //!
-//! The dead-letter topic is counted in chunks, and a chunk is read again only if something has happened to one of its messages. A
-//! count after the first therefore costs little more than the new dead letters and ledger entries.
+//! The dead-letter topic is counted in chunks, and the unclosed dead letters of a chunk are read again only if something has
+//! happened to one of them. A count after the first therefore costs little more than the new dead letters and ledger entries.
 
 mod attempts;
 mod changes;
 mod chunk;
+mod closed;
+mod closed_index;
 mod counter;
 mod deadline;
 mod expired;
+mod reading;
 mod uncounted;
 
 pub use self::attempts::{AttemptGroup, Attempts, Holds, Waiting};
 pub use self::changes::COMPACTION_CHECK_INTERVAL;
+use self::closed_index::ClosedIndex;
 use self::counter::Counter;
 pub use self::deadline::{Deadline, UNLIMITED_RETENTION};
 pub use self::expired::{Expired, LastCount, open_ranges};
@@ -21,10 +25,13 @@ use crate::api::AutoReplaySelection;
 use crate::cache::IdleCache;
 use crate::kafka::TopicId;
 use crate::kafka::offset_set::PartitionSets;
+use crate::ledger::Ledger;
 use crate::ledger::PositionSet;
 use crate::queue::Queue;
 use crate::queue::format::Format;
+use crate::scan::closed::ClosedDeadLetters;
 use crate::scan::identity::MessageSet;
+use crate::scan::past::Past;
 use crate::scan::redeliveries::RedeliveryTracker;
 use crate::scan::scope::ScanError;
 use crate::task;
@@ -32,10 +39,7 @@ use crate::time::Millis;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Mutex, Semaphore};
-
-/// Limits the chunks that are read at once, across all queues. Each reader holds tens of MiB.
-const MAX_READERS: usize = 2;
+use tokio::sync::Mutex;
 
 /// The open messages of one queue at one time.
 #[derive(Debug, Default)]
@@ -51,6 +55,8 @@ pub struct OpenMessages {
     /// The records that an open transaction hides.
     pub held_back: u64,
     pub is_held_back_for_long: bool,
+    /// Whether an open transaction may hide ledger entries.
+    pub is_provisional: bool,
     pub other_owners: OtherOwners,
     pub dlq_id: TopicId,
     /// By dead-letter partition.
@@ -91,15 +97,25 @@ fn key(queue: &Queue) -> Key {
     )
 }
 
+#[derive(Default)]
+struct Slot {
+    counter: Mutex<Counter>,
+    /// It has its own lock, so that a scan never waits for a count.
+    closed: parking_lot::Mutex<Arc<ClosedIndex>>,
+}
+
+/// Identifies what is kept in memory for counting one queue.
+#[derive(Clone, PartialEq, Eq)]
+pub struct BacklogKey(Key);
+
 /// Clones share the counts.
 #[derive(Clone)]
 pub struct Backlogs {
     ledger_topic: Arc<str>,
-    counters: IdleCache<Key, Arc<Mutex<Counter>>>,
+    counters: IdleCache<Key, Arc<Slot>>,
     /// By namespace, dead-letter topic, group and format.
     trackers: IdleCache<(String, TopicId, String, Format), Arc<RedeliveryTracker>>,
-    counters_without_ledger: IdleCache<Key, Arc<Mutex<Counter>>>,
-    readers: Arc<Semaphore>,
+    counters_without_ledger: IdleCache<Key, Arc<Slot>>,
 }
 
 impl Backlogs {
@@ -109,21 +125,40 @@ impl Backlogs {
             counters: IdleCache::default(),
             trackers: IdleCache::default(),
             counters_without_ledger: IdleCache::default(),
-            readers: Arc::new(Semaphore::new(MAX_READERS)),
         }
     }
 
     /// Counts what is open now. If the call is canceled, the next one continues from where it stopped.
     pub async fn count(&self, queue: &Queue) -> Result<Arc<OpenMessages>, ScanError> {
-        let counter = self.counters.get_or_insert_with(key(queue), Arc::default);
-        let mut counter = counter.lock().await;
-        counter.refresh(queue, Some(&self.ledger_topic), self).await
+        loop {
+            let open = self.count_provisionally(queue).await?;
+            if !open.is_provisional {
+                return Ok(open);
+            }
+            // The wait is outside the lock, so that it holds up no query.
+            queue.read_ledger(Ledger::find(&queue.admin, &self.ledger_topic).await?.as_ref()).await?;
+        }
+    }
+
+    /// Like [`Self::count`], but it does not wait for a transaction that stays open in the ledger.
+    pub async fn count_provisionally(&self, queue: &Queue) -> Result<Arc<OpenMessages>, ScanError> {
+        let slot = self.counters.get_or_insert_with(key(queue), Arc::default);
+        let mut counter = slot.counter.lock().await;
+        let open = Box::pin(counter.refresh(queue, Some(&self.ledger_topic), self)).await?;
+        *slot.closed.lock() = counter.closed_index().into();
+        Ok(open)
+    }
+
+    /// Returns the dead letters that a scan of open messages need not read. It makes no request.
+    pub fn closed(&self, queue: &Queue, past: &Past) -> ClosedDeadLetters {
+        let index = self.counters.get(&key(queue)).map(|slot| slot.closed.lock().clone());
+        index.unwrap_or_default().as_of(past, &queue.group)
     }
 
     /// Counts as if nothing had been replayed or dismissed, for a Kafka user that may not read the ledger.
     pub async fn count_without_ledger(&self, queue: &Queue) -> Result<Arc<OpenMessages>, ScanError> {
-        let counter = self.counters_without_ledger.get_or_insert_with(key(queue), Arc::default);
-        let mut counter = counter.lock().await;
+        let slot = self.counters_without_ledger.get_or_insert_with(key(queue), Arc::default);
+        let mut counter = slot.counter.lock().await;
         counter.refresh(queue, None, self).await
     }
 
@@ -133,9 +168,17 @@ impl Backlogs {
     }
 
     /// Keeps what has been counted in memory, so that the next count does not start over.
-    pub fn keep_alive(&self, queue: &Queue, dlq_id: TopicId) {
+    pub fn keep_alive(&self, queue: &Queue, dlq_id: TopicId) -> BacklogKey {
+        let key = key(queue);
         self.tracker(queue, dlq_id);
-        self.counters.get(&key(queue));
+        self.counters.get(&key);
+        BacklogKey(key)
+    }
+
+    /// Frees the count of a queue that was deleted or has changed.
+    pub fn forget(&self, BacklogKey(key): &BacklogKey) {
+        self.counters.remove(key);
+        self.counters_without_ledger.remove(key);
     }
 
     /// Counts for a caller that can do without the number. After `timeout` it returns `None`, and counting goes on in the

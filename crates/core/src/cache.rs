@@ -35,6 +35,13 @@ impl<K: Eq + Hash + Send + Sync + 'static, V: Clone + Send + Sync + 'static> Idl
         self.0.insert(key, value);
     }
 
+    /// Frees the value at once, which the cache would otherwise put off until later calls.
+    pub fn remove(&self, key: &K) {
+        if self.0.remove(key).is_some() {
+            self.0.run_pending_tasks();
+        }
+    }
+
     pub fn get_or_insert_with(&self, key: K, new: impl FnOnce() -> V) -> V {
         self.0.get_with(key, new)
     }

@@ -359,6 +359,7 @@ impl Run {
         tracing::warn!(replay = %self.job.route.provenance.replay, %error, "the replay is waiting for Kafka");
         if let Some(steps) = self.phase.steps_mut() {
             steps.note_missed_poll();
+            steps.builder.release_memory();
         }
         let unwritable = progress::find_unwritable(&self.job.queue.admin, self.written_topics()).await;
         let (reason, cause) = if let Some(topics) = unwritable {

@@ -23,6 +23,7 @@ pub mod cache;
 pub mod engine;
 pub mod evidence;
 pub mod leadership;
+pub mod memory;
 pub mod preview;
 pub mod query;
 pub mod queue;

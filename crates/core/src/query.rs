@@ -63,8 +63,10 @@ pub async fn answer(
         }
         (DLQQuerySpec { why: Some(request), .. }, Some(recipient)) => why::answer(snapshot, request, recipient).await,
         (DLQQuerySpec { groups: Some(request), .. }, recipient) => groups::answer(snapshot, request, recipient).await,
-        (DLQQuerySpec { activity: Some(request), .. }, recipient) => activity::answer(snapshot, request, recipient),
-        (DLQQuerySpec { sent: Some(request), .. }, recipient) => sent::answer(snapshot, request, recipient),
+        (DLQQuerySpec { activity: Some(request), .. }, recipient) => {
+            activity::answer(snapshot, request, recipient).await
+        }
+        (DLQQuerySpec { sent: Some(request), .. }, recipient) => sent::answer(snapshot, request, recipient).await,
         _ => Err(QueryError::InvalidSpec("unknown query type".into())),
     }
 }

@@ -20,10 +20,13 @@ use crate::api::{ACCEPT_LEDGER, AutoReplaySelection, ConsumerGroupDLQSpec, Queue
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
 use crate::kafka::{TopicId, parse_topic_id};
+use crate::ledger::LedgerSnapshot;
 use crate::ledger::{Completeness, Ledger, LedgerError};
+use crate::memory::ClusterMemory;
 use crate::schemas::Payloads;
 use crate::time::Millis;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// A queue resolved to a Kafka connection, a topic and a group.
 #[derive(Clone)]
@@ -101,6 +104,24 @@ impl Queue {
 
     pub fn services(&self) -> &Services {
         &self.connector.services
+    }
+
+    /// Reads the ledger to its current end.
+    pub async fn read_ledger(&self, ledger: Option<&Ledger>) -> Result<LedgerSnapshot, LedgerError> {
+        let Some(ledger) = ledger else { return Ok(LedgerSnapshot::default()) };
+        self.services().ledgers.follower(&self.settings, &self.admin).read(ledger).await
+    }
+
+    /// Like [`Self::read_ledger`], but the result is provisional if a transaction stays open.
+    pub async fn read_ledger_promptly(&self, ledger: Option<&Ledger>) -> Result<LedgerSnapshot, LedgerError> {
+        /// A running replay always has a transaction open, each for less than this.
+        const WAIT: Duration = Duration::from_secs(2);
+        let Some(ledger) = ledger else { return Ok(LedgerSnapshot::default()) };
+        self.services().ledgers.follower(&self.settings, &self.admin).read_within(ledger, WAIT).await
+    }
+
+    pub fn memory(&self) -> ClusterMemory {
+        self.services().memory.of_cluster(&self.cluster_id)
     }
 
     /// Whether the queue has recorded a ledger other than the `current` one.

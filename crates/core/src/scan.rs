@@ -2,6 +2,7 @@
 
 pub mod added_partitions;
 pub mod classifier;
+pub mod closed;
 pub mod edit;
 pub mod identity;
 pub mod message;
@@ -20,5 +21,6 @@ pub mod scope;
 pub mod select;
 pub mod selected;
 mod shifts;
+pub mod stream;
 pub mod timeline;
 pub mod topics;

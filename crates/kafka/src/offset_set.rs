@@ -104,6 +104,10 @@ impl OffsetSet {
         *self.0.bitmap_mut() -= other.0.bitmap().as_ref();
     }
 
+    pub fn intersection(&self, other: &Self) -> Self {
+        Self((self.0.bitmap().as_ref() & other.0.bitmap().as_ref()).into())
+    }
+
     /// Returns the members in `from..until`.
     pub fn within(&self, from: i64, until: i64) -> Self {
         let clamp = |offset: i64| u64::try_from(offset).unwrap_or(0);

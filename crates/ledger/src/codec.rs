@@ -10,13 +10,12 @@ use serde::{Deserialize, Serialize};
 /// The newest format. Each entry is written in the oldest format that holds it, so that a rollback stays possible for longer.
 pub const VERSION: u32 = 3;
 
-/// Why a ledger record can't be decoded. Reading stops at the first error, because an owner that can't read the whole ledger doesn't
-/// know what was sent.
+/// Why a ledger record can't be decoded.
 #[derive(Debug, thiserror::Error)]
 pub enum DecodeError {
     #[error("its key \"{0}\" is not a ledger key")]
     InvalidKey(String),
-    #[error("it has no value")]
+    #[error("it has no value, so it deletes an entry")]
     MissingValue,
     #[error("it has format version {found}, and this operator reads up to {VERSION}: upgrade the operator")]
     UnsupportedVersion { found: u32 },
@@ -26,6 +25,13 @@ pub enum DecodeError {
     KeyMismatch { key: String, value: String },
     #[error("its value is malformed: {0}")]
     InvalidValue(#[from] serde_json::Error),
+}
+
+impl DecodeError {
+    /// Whether a newer operator wrote the record, so that nothing is lost.
+    pub fn needs_upgrade(&self) -> bool {
+        matches!(self, Self::UnsupportedVersion { .. } | Self::UnknownKind(_))
+    }
 }
 
 #[derive(Deserialize)]
@@ -103,52 +109,20 @@ fn envelope<T: Serialize>((v, kind): (u32, &str), entry: &T) -> Vec<u8> {
     json.expect("every entry can be serialized as JSON")
 }
 
-/// Returns the dead-letter topic if `key` belongs to the start entry of the replay with this UID.
-pub fn start_of(uid: &str, key: &[u8]) -> Option<TopicId> {
-    let (topic, rest) = str::from_utf8(key).ok()?.split_once('/')?;
-    if rest.strip_prefix("start/")? != uid {
-        return None;
-    }
-    TopicId::try_parse(topic).ok()
+/// Returns the dead-letter topic that a key is about, or `None` if it is not a ledger key.
+pub fn topic_of(key: &[u8]) -> Option<TopicId> {
+    TopicId::try_parse_ascii(key.split(|byte| *byte == b'/').next()?).ok()
 }
 
-/// Returns `None` if the record is about another dead-letter topic.
-pub fn decode(dlq: TopicId, key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<LedgerEntry>, DecodeError> {
-    let (topic, key_text) = read_key(key)?;
-    if topic != dlq {
-        return Ok(None);
-    }
-    decode_entry(dlq, key_text, value).map(Some)
-}
-
-/// Decodes an entry about any dead-letter topic. Returns `None` unless it has one of these kinds.
-pub fn decode_kinds(
-    kinds: &[&str],
-    key: Option<&[u8]>,
-    value: Option<&[u8]>,
-) -> Result<Option<(TopicId, LedgerEntry)>, DecodeError> {
-    let (topic, key_text) = read_key(key)?;
-    match key_text.split('/').nth(1) {
-        Some(kind) if kinds.contains(&kind) => Ok(Some((topic, decode_entry(topic, key_text, value)?))),
-        _ => Ok(None),
-    }
-}
-
-fn read_key(key: Option<&[u8]>) -> Result<(TopicId, &str), DecodeError> {
-    let key = key.unwrap_or_default();
-    let invalid_key = || DecodeError::InvalidKey(String::from_utf8_lossy(key).into_owned());
-    let key_text = str::from_utf8(key).map_err(|_| invalid_key())?;
-    let topic = key_text.split('/').next().and_then(|id| TopicId::try_parse(id).ok()).ok_or_else(invalid_key)?;
-    Ok((topic, key_text))
-}
-
-fn decode_entry(dlq: TopicId, key_text: &str, value: Option<&[u8]>) -> Result<LedgerEntry, DecodeError> {
+pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<LedgerEntry, DecodeError> {
+    let key_text = || String::from_utf8_lossy(key).into_owned();
+    let dlq = topic_of(key).ok_or_else(|| DecodeError::InvalidKey(key_text()))?;
     let entry = decode_value(value.ok_or(DecodeError::MissingValue)?)?;
     let expected = entry.key(dlq);
-    if key_text == expected {
+    if key == expected.as_bytes() {
         Ok(entry)
     } else {
-        Err(DecodeError::KeyMismatch { key: key_text.to_owned(), value: expected })
+        Err(DecodeError::KeyMismatch { key: key_text(), value: expected })
     }
 }
 

@@ -438,6 +438,14 @@ impl LedgerEntry {
         }
     }
 
+    /// Returns the records that the entry says were written, whether or not they were committed.
+    pub fn moves(&self) -> &[Move] {
+        match self {
+            Self::Outcome(Outcome { moves, .. }) | Self::Uncertain(Uncertain { moves, .. }) => moves,
+            _ => &[],
+        }
+    }
+
     /// Returns the kind's name, as used in keys and values.
     pub fn kind(&self) -> &'static str {
         match self {

@@ -4,6 +4,7 @@ use super::codec::DecodeError;
 use redrive_kafka::admin::{AdminError, BrokerError};
 use redrive_kafka::reader::ReadError;
 use redrive_kafka::{Coordinates, TopicPartition};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Why the ledger can't be used. Nothing may be sent without it.
@@ -38,7 +39,7 @@ pub enum LedgerError {
     #[error("could not read the ledger: {0}")]
     ReadFailed(#[from] ReadError),
     #[error("the ledger's record at {at} can't be read: {source}")]
-    DecodeFailed { at: Coordinates, source: DecodeError },
+    DecodeFailed { at: Coordinates, source: Arc<DecodeError> },
 }
 
 impl LedgerError {

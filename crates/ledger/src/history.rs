@@ -1,25 +1,31 @@
 //! Folds the ledger's entries about one dead-letter topic into the history of what was sent.
 
+mod eviction;
 mod finished;
+mod pages;
 
 pub(super) use self::finished::FinishedReplays;
-use super::archive::{BlockId, Checkpoint};
+use super::archive::{BlockId, BlockMap, Checkpoint};
 use super::entry::{Claim, LedgerEntry};
 use super::replay_history::{ReplayHistory, StartedReplay, merged};
-use crate::{Loss, Position, Rewinds};
+use crate::reread::Connection;
+use crate::{Loss, PartitionMap, Position, Rewinds};
 use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::PartitionSets;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// All entries of one dead-letter topic. Each replay is either in `recent` or in `finished`.
+///
+/// Replays whose dead letters Kafka has deleted may be evicted. A lookup by name needs [`Self::load_named`] first, and one by
+/// message needs [`Self::load_messages`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
     /// The latest claim. Within one installation, the claim with the highest term wins.
     pub claim: Option<Claim>,
     /// The latest loss of an earlier ledger.
     pub loss: Option<Loss>,
-    /// The number of entries read, including superseded ones.
+    /// The number of entries added, including superseded ones.
     pub entries: usize,
     /// By group.
     pub rewinds: BTreeMap<String, Rewinds>,
@@ -28,20 +34,46 @@ pub struct History {
     /// Keyed by the DLQReplay's UID. A new entry clones the history while a reader holds it, so clones share the other replays.
     pub(super) recent: BTreeMap<String, Arc<ReplayHistory>>,
     pub(super) finished: Arc<FinishedReplays>,
+    /// The records that the replays in both have written.
+    pub(super) targets: PartitionMap<Arc<BlockMap>>,
+    /// The name of the dead-letter topic. Older versions did not record it.
+    pub(super) topic: String,
 }
 
 impl History {
-    /// Entries must be added in ledger order.
+    pub(super) fn new(connection: Option<Arc<Connection>>) -> Self {
+        let mut history = Self::default();
+        Arc::make_mut(&mut history.finished).locator.connection = connection;
+        history
+    }
+
+    /// Adds an entry that was not read from Kafka. Entries must be added in ledger order.
     pub fn add(&mut self, entry: LedgerEntry) {
+        self.add_at(entry, 0, self.entries as i64);
+    }
+
+    pub(super) fn add_at(&mut self, entry: LedgerEntry, partition: i32, offset: i64) {
+        let Some(position) = self.finished.locator.position(partition, offset) else {
+            Arc::make_mut(&mut self.finished).locator.switch_to(partition);
+            return self.add_at(entry, partition, offset);
+        };
         self.entries += 1;
+        for sent in entry.moves() {
+            Arc::make_mut(self.targets.get_or_default(sent.target_partition())).add_unarchived(&sent.target_offsets);
+        }
+        if let LedgerEntry::Start(start) = &entry
+            && !start.dead_letter_topic.is_empty()
+        {
+            self.topic.clone_from(&start.dead_letter_topic);
+        }
         if let Some(uid) = entry.uid().map(str::to_owned) {
             let mut replay = self.take(&uid).unwrap_or_default();
-            Arc::make_mut(&mut replay).add(entry, self.entries);
+            Arc::make_mut(&mut replay).add(entry, position);
             if !self.archive(&replay) {
                 self.recent.insert(uid, replay);
             }
         } else if let LedgerEntry::Claim(claim) = entry {
-            self.claim_position = self.entries;
+            self.claim_position = position;
             self.claim = Some(winning_claim(self.claim.take(), claim));
         } else if let LedgerEntry::Rewinds(entry) = entry {
             self.rewinds.insert(entry.group.clone(), entry);
@@ -56,18 +88,19 @@ impl History {
         }
         // This check avoids cloning an archive that a reader holds.
         self.finished.archive.blocks_with(uid).next()?;
-        let has_uid = |replay: &ReplayHistory| replay.start.as_ref().is_some_and(|start| start.uid == uid);
-        Arc::make_mut(&mut self.finished).archive.remove(uid, has_uid).map(Arc::new)
+        Arc::make_mut(&mut self.finished).archive.remove(uid).map(Arc::new)
     }
 
     /// Returns whether the replay was archived. One with an interrupted batch is not, because the state of its messages depends on
     /// earlier replays, and each block is indexed on its own. Neither is one with unsettled messages.
-    fn archive(&mut self, replay: &ReplayHistory) -> bool {
-        let Some(start) = &replay.start else { return false };
-        replay.end.is_some()
-            && replay.uncertain.is_empty()
-            && replay.unsettled().is_empty()
-            && Arc::make_mut(&mut self.finished).add(start, replay)
+    fn archive(&mut self, replay: &Arc<ReplayHistory>) -> bool {
+        let is_final = replay.end.is_some() && replay.uncertain.is_empty() && replay.unsettled().is_empty();
+        let Some(replay) = StartedReplay::new(replay.clone()).filter(|_| is_final) else { return false };
+        let block = Arc::make_mut(&mut self.finished).add(&replay);
+        for (sent, ..) in replay.sent_moves() {
+            Arc::make_mut(self.targets.get_or_default(sent.target_partition())).add(block, &sent.target_offsets);
+        }
+        true
     }
 
     /// Returns true if the topic was never claimed and has no replays.
@@ -79,7 +112,7 @@ impl History {
         if let Some(replay) = self.recent.get(uid) {
             return Some(replay.clone());
         }
-        let mut archived = self.archived(self.finished.archive.blocks_with(uid));
+        let mut archived = self.archived(self.loaded(self.finished.archive.blocks_with(uid)));
         archived.find(|replay| replay.start.as_ref().is_some_and(|start| start.uid == uid))
     }
 
@@ -88,14 +121,14 @@ impl History {
         StartedReplay::new(self.replay(uid)?)
     }
 
-    /// Returns all started replays, in no particular order. This decodes every block, so prefer the narrower lookups.
+    /// Returns the started replays that are not evicted, in no particular order. This decodes every block, so prefer other lookups.
     pub fn replays(&self) -> impl Iterator<Item = StartedReplay> {
-        self.recent_and(self.finished.archive.blocks())
+        self.recent_and(self.loaded(self.finished.archive.blocks()))
     }
 
     /// Returns the replays with this UID or name.
     pub fn named(&self, name: &str) -> impl Iterator<Item = StartedReplay> {
-        let replays = self.recent_and(self.finished.archive.blocks_with(name));
+        let replays = self.recent_and(self.loaded(self.finished.archive.blocks_with(name)));
         replays.filter(move |replay| replay.start().uid == name || replay.start().name == name)
     }
 
@@ -104,7 +137,7 @@ impl History {
         self.named(name).filter(|replay| replay.is_for_group(group)).max_by_key(|replay| replay.start().at)
     }
 
-    /// Returns every replay that selected or handled any of these dead letters, and possibly others.
+    /// Returns every replay that selected or handled any of these dead letters, unless Kafka has deleted them, and possibly others.
     pub fn candidates_for(&self, dead_letters: &PartitionSets) -> impl Iterator<Item = StartedReplay> + use<'_> {
         self.recent_and(self.finished.blocks_at_any(dead_letters).into_iter())
     }
@@ -124,9 +157,10 @@ impl History {
         self.finished.archive.checkpoint()
     }
 
-    /// Returns every replay that has changed since the checkpoint, and possibly others.
-    pub fn candidates_since(&self, checkpoint: &Checkpoint) -> impl Iterator<Item = StartedReplay> + use<'_> {
-        self.recent_and(self.finished.archive.blocks_since(checkpoint).into_iter())
+    /// Returns every replay that has changed since the checkpoint, and possibly others. Returns `None` if some are evicted.
+    pub fn candidates_since(&self, checkpoint: &Checkpoint) -> Option<impl Iterator<Item = StartedReplay> + use<'_>> {
+        let blocks = self.finished.archive.blocks_since(checkpoint);
+        blocks.iter().all(|block| self.finished.is_loaded(*block)).then(|| self.recent_and(blocks.into_iter()))
     }
 
     /// Returns the replays without an end, by UID.
@@ -140,7 +174,11 @@ impl History {
     }
 
     fn archived(&self, blocks: impl Iterator<Item = BlockId>) -> impl Iterator<Item = Arc<ReplayHistory>> {
-        blocks.flat_map(|block| self.finished.archive.read(block)).map(Arc::new)
+        blocks.flat_map(|block| self.finished.archive.block(block).read()).map(Arc::new)
+    }
+
+    fn loaded(&self, blocks: impl Iterator<Item = BlockId>) -> impl Iterator<Item = BlockId> {
+        blocks.filter(|block| self.finished.is_loaded(*block))
     }
 
     /// Returns whether the replay may have a send in flight that no later owner has recovered.

@@ -50,7 +50,8 @@ pub struct Action {
 /// What one group's replays dismissed, or sent to one target. Sending messages to another topic doesn't count as replaying them
 /// to their source, unless the group itself settles them there.
 ///
-/// Archived replays are indexed one block at a time, when a lookup needs them.
+/// Archived replays are indexed one block at a time, when a lookup needs them. A lookup by record needs
+/// [`History::load_messages`] first.
 #[derive(Debug, Default)]
 pub struct ReplayIndex {
     scope: Scope,
@@ -153,7 +154,8 @@ impl ReplayIndex {
     /// Returns the replay with this UID, from a block that is probably decoded already.
     pub fn replay(&self, uid: &str) -> Option<StartedReplay> {
         let find = |table: &ActionTable| table.replays.get(uid).cloned();
-        find(&self.recent).or_else(|| self.finished.archive.blocks_with(uid).find_map(|block| find(&self.table(block))))
+        let mut blocks = self.finished.archive.blocks_with(uid).filter(|block| self.finished.is_loaded(*block));
+        find(&self.recent).or_else(|| blocks.find_map(|block| find(&self.table(block))))
     }
 
     fn archived_actions(&self, partition: i32, offset: i64) -> Vec<Action> {
@@ -200,7 +202,7 @@ impl ReplayIndex {
 
     fn table(&self, block: BlockId) -> Arc<ActionTable> {
         self.blocks.get(block, || {
-            let replays = self.finished.archive.read(block).into_iter().map(Arc::new);
+            let replays = self.finished.archive.block(block).read().into_iter().map(Arc::new);
             // Only a replay with an interrupted batch looks at other replays, and none of those is archived.
             ActionTable::new(replays, &self.scope, &|_, _| Vec::new())
         })

@@ -5,18 +5,19 @@
 //! format version. `docs/design/ledger.md` describes both.
 //!
 //! A replay writes a [`Start`] with its selection, an [`Intent`] before it sends, an [`Outcome`] with each batch, and an [`End`].
-//! An outcome commits together with its records, so the ledger never lists a send that did not happen. Readers fold the entries:
+//! An outcome commits together with its records, so the ledger never lists a send that did not happen. One [`Follower`] for
+//! each connection folds the entries:
 //!
 //! - A [`History`] holds the replays of one dead-letter topic.
 //! - A [`ReplayIndex`] says what one group's replays last did with a dead letter or a message.
 //! - The [`Lineage`] links each replayed record to the record that a producer first wrote.
 //!
 //! ```no_run
-//! # use redrive_kafka::{TopicId, admin::Admin, settings::Settings};
-//! # use redrive_ledger::{HistoryCache, Ledger, LedgerError, ReplayIndex};
-//! # async fn example(cache: &HistoryCache, admin: &Admin, settings: &Settings, dlq: TopicId) -> Result<(), LedgerError> {
+//! # use redrive_kafka::{TopicId, admin::Admin};
+//! # use redrive_ledger::{Follower, Ledger, LedgerError, ReplayIndex};
+//! # async fn example(follower: &Follower, admin: &Admin, dlq: TopicId) -> Result<(), LedgerError> {
 //! let Some(ledger) = Ledger::find(admin, "redrive-ledger").await? else { return Ok(()) };
-//! let history = cache.read(&ledger, admin, settings, dlq).await?;
+//! let history = follower.read(&ledger).await?.history(dlq).await?;
 //! if let Some(action) = ReplayIndex::new(&history, dlq, "billing", None).of_dead_letter(0, 3) {
 //!     println!("dead letter 0@3: {:?} by {}", action.kind, action.replay.name);
 //! }
@@ -25,11 +26,12 @@
 //! ```
 
 mod archive;
-mod cache;
 mod codec;
+mod contents;
 pub mod dead_letter;
 mod entry;
 mod error;
+mod follower;
 mod history;
 mod index;
 mod lineage;
@@ -37,6 +39,7 @@ mod moves;
 mod position;
 mod replay_history;
 mod replay_ref;
+mod reread;
 mod rewinds;
 mod summary;
 #[cfg(test)]
@@ -45,13 +48,14 @@ mod topic;
 mod verdict;
 
 pub use archive::Checkpoint;
-pub use cache::HistoryCache;
 pub use codec::{DecodeError, VERSION};
+pub use contents::{Generation, UnreadableEntry};
 pub use entry::{
     Claim, Destination, Dismissal, Dismissed, Edit, End, Intent, IntentTarget, Invalidation, LedgerEntry, Loss,
     Outcome, Owned, Release, Settled, Start, Uncertain, Unconfirmed, WatchStart,
 };
 pub use error::LedgerError;
+pub use follower::{Follower, LedgerSnapshot};
 pub use history::History;
 pub use index::{Action, ActionKind, MessageStatus, ReplayIndex};
 pub use lineage::{Delivery, Lineage, Link, Recipient};

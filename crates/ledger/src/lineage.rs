@@ -4,65 +4,28 @@
 
 mod writes;
 
-use self::writes::{ReplayWrites, Write, WriteTable};
-use super::archive::{Archive, BlockCache, BlockId, BlockMap};
+use self::writes::{Write, WriteTable};
+use super::archive::{BlockCache, BlockId, BlockMap};
+use super::contents::{Contents, Writer};
 use super::entry::LedgerEntry;
 use super::moves::Move;
-use super::position::{PartitionMap, Position, PositionSet};
+use super::position::{Position, PositionSet};
 use super::replay_ref::ReplayRef;
-use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
+use crate::{History, LedgerError};
+use redrive_kafka::offset_set::OffsetSet;
 use redrive_kafka::{Coordinates, TopicId};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Every record that a replay wrote. Clones share what does not change, but each decodes its own blocks.
+/// Every record that a replay wrote. Clones share the histories, but each decodes its own blocks.
+///
+/// The replay may be evicted, so a lookup of a [`Link`] needs [`Self::load`] first.
 #[derive(Clone, Debug, Default)]
 pub struct Lineage {
-    state: Arc<State>,
-    blocks: BlockCache<WriteTable>,
-}
-
-/// Each replay is either in `recent` or in `finished`.
-#[derive(Clone, Debug, Default)]
-struct State {
-    recent: WriteTable,
-    finished: Arc<Finished>,
-    /// The records of both. Most records were not replayed, and one lookup here rules them out.
-    by_target: PartitionMap<Arc<BlockMap>>,
-    /// The number of moves added, which shows whether anything has changed.
-    revision: u64,
-    /// The number of committed moves to each topic, by their writer.
-    writers: BTreeMap<String, BTreeMap<Writer, u64>>,
-    /// Every topic that has served as a replay topic.
-    replay_topics: BTreeSet<String>,
-    /// The dead letters that each replay took back, by UID.
-    taken_back: Arc<BTreeMap<String, PartitionSets>>,
-}
-
-#[derive(Clone, Debug, Default)]
-struct Finished {
-    /// The key is each replay's UID.
-    archive: Archive<ReplayWrites>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Writer {
-    dlq_id: TopicId,
-    group: String,
-    is_to_source: bool,
-}
-
-impl Writer {
-    fn new(replay: &ReplayRef, sent: &Move) -> Self {
-        let is_to_source = sent.is_to(None) || replay.uses_replay_topic;
-        Self { dlq_id: replay.dlq_id, group: replay.group.clone(), is_to_source }
-    }
-
-    /// Whether this is the queue's own replay to the source or its replay topic, which its history already accounts for.
-    fn is_own(&self, recipient: &Recipient<'_>) -> bool {
-        self.is_to_source && self.dlq_id == recipient.dlq_id && self.group == recipient.group
-    }
+    contents: Arc<Contents>,
+    /// By dead-letter topic and block. `None` stands for the replays that are not archived.
+    tables: BlockCache<WriteTable, (TopicId, Option<BlockId>)>,
 }
 
 /// A queue, and the topics that its group reads.
@@ -96,6 +59,12 @@ impl Link {
         self.write.is_committed
     }
 
+    /// Whether the record failed, and the queue that replayed it has taken the message back.
+    pub fn is_taken_back(&self) -> bool {
+        let Some(taken_back) = &self.write.taken_back else { return false };
+        self.dead_letter().is_some_and(|(_, offset)| taken_back.contains(offset))
+    }
+
     /// `None` if an older version sent the record. Its dead letter then names the previous record.
     pub fn origin(&self) -> Option<Position<'_>> {
         let origins = self.sent().origins.as_ref()?;
@@ -108,54 +77,80 @@ impl Link {
     }
 }
 
-impl Lineage {
-    /// The kinds of entry that [`Self::add`] uses.
-    pub(super) const KINDS: [&str; 5] = ["start", "outcome", "uncertain", "unconfirmed", "end"];
+impl Recipient<'_> {
+    /// Whether this is the queue's own replay to the source or its replay topic, which its history already accounts for.
+    fn is_own(&self, dlq_id: TopicId, writer: &Writer) -> bool {
+        writer.is_to_source && dlq_id == self.dlq_id && writer.group == self.group
+    }
+}
 
-    pub fn add(&mut self, dlq: TopicId, entry: &LedgerEntry) {
-        self.blocks = BlockCache::default();
-        let state = Arc::make_mut(&mut self.state);
-        match entry {
-            LedgerEntry::Start(start) if !start.dismisses => {
-                state.restore(&start.uid);
-                state.replay_topics.extend(start.destination.replay_topics.values().cloned());
-                state.recent.add_replay(ReplayRef::new(dlq, start));
-            }
-            LedgerEntry::Outcome(outcome) => state.add_moves(&outcome.uid, &outcome.moves, true),
-            LedgerEntry::Uncertain(uncertain) => state.add_moves(&uncertain.uid, &uncertain.moves, false),
-            LedgerEntry::Unconfirmed(entry) if !entry.taken_back.is_empty() => {
-                Arc::make_mut(&mut state.taken_back).insert(entry.uid.clone(), entry.taken_back.clone());
-            }
-            LedgerEntry::End(end) => state.archive(&end.uid),
-            _ => {}
-        }
+impl Lineage {
+    pub(super) fn new(contents: Arc<Contents>) -> Self {
+        Self { contents, tables: BlockCache::default() }
     }
 
+    /// Adds an entry that was not read from Kafka.
+    pub fn add(&mut self, dlq: TopicId, entry: &LedgerEntry) {
+        self.tables = BlockCache::default();
+        let offset = self.contents.histories.get(&dlq).map_or(0, |history| history.entries);
+        Arc::make_mut(&mut self.contents).add(dlq, entry.clone(), (0, offset as i64));
+    }
+
+    /// Returns a number that rises with every write.
     pub fn revision(&self) -> u64 {
-        self.state.revision
+        self.contents.moves
+    }
+
+    /// Loads the replays that may have written these records, in any topic that has had the name.
+    pub async fn load(&self, records: &[Position<'_>]) -> Result<(), LedgerError> {
+        let mut blocks = BTreeMap::<TopicId, BTreeSet<BlockId>>::new();
+        for record in records.iter().filter(|_| self.has_evicted()) {
+            for (dlq, history) in self.writers_of(record.topic) {
+                let maps = history.targets.of_any_id(record.topic, record.partition);
+                blocks.entry(dlq).or_default().extend(maps.flat_map(|(_, map)| map.blocks_at(record.offset)));
+            }
+        }
+        for (dlq, blocks) in blocks {
+            self.contents.histories[&dlq].finished.load(blocks).await?;
+        }
+        Ok(())
+    }
+
+    /// Whether [`Self::load`] can have any effect.
+    pub fn has_evicted(&self) -> bool {
+        self.contents.has_evicted
     }
 
     /// Returns `None` unless a replay wrote the record. Records of aborted transactions count, because they can fail too.
     pub fn link(&self, record: Position<'_>) -> Option<Link> {
-        self.link_in(self.state.by_target.get(record.partition())?, record)
-    }
-
-    /// Returns whether the record failed, and the queue that replayed it has taken the message back.
-    pub fn is_taken_back(&self, link: &Link) -> bool {
-        let Some(taken_back) = self.state.taken_back.get(&link.replay.uid) else { return false };
-        link.dead_letter().is_some_and(|(partition, offset)| taken_back.contains(partition, offset))
+        let mut latest: Option<Link> = None;
+        for (dlq, history) in self.writers_of(record.topic) {
+            let target = history.targets.get(record.partition());
+            let Some(target) = target.filter(|target| target.may_contain(record.offset)) else { continue };
+            let recent = (!history.recent.is_empty()).then_some(None);
+            let links = target.blocks_at(record.offset).map(Some).chain(recent);
+            let links = links.filter_map(|block| self.table(dlq, block).link(record));
+            latest = latest.into_iter().chain(links).max_by_key(|link| link.replay.started_at);
+        }
+        latest
     }
 
     /// Returns the replayed records at these coordinates, in every topic that has had the name.
     pub fn links_of_any_id(&self, at: &Coordinates) -> impl Iterator<Item = Link> {
-        let targets = self.state.by_target.of_any_id(&at.topic, at.partition);
-        targets.filter_map(|(id, target)| self.link_in(target, Position::new(at, id)))
+        let targets = self.targets(&at.topic, at.partition).filter(|(_, target)| target.may_contain(at.offset));
+        let ids: BTreeSet<_> = targets.map(|(id, _)| id).collect();
+        ids.into_iter().filter_map(|id| self.link(Position::new(at, id)))
+    }
+
+    /// Whether a replay wrote a record at these coordinates, or may have if it is an old one. This needs nothing loaded.
+    pub fn may_have_written(&self, at: &Coordinates) -> bool {
+        self.targets(&at.topic, at.partition).any(|(_, target)| target.may_contain(at.offset))
     }
 
     /// Returns the topic of a record or, if a replay wrote it to a replay topic, the topic of its origin.
     pub fn main_topic<'a>(&self, record: &'a Coordinates) -> Cow<'a, str> {
-        if self.state.replay_topics.contains(&record.topic)
-            && let Some(link) = self.links_of_any_id(record).max_by_key(|link| link.write.sequence)
+        if self.contents.replay_topics.contains(&record.topic)
+            && let Some(link) = self.links_of_any_id(record).max_by_key(|link| link.replay.started_at)
             && let Some(origin) = link.origin().filter(|_| link.replay.uses_replay_topic)
         {
             return origin.topic.to_owned().into();
@@ -163,88 +158,85 @@ impl Lineage {
         record.topic.as_str().into()
     }
 
-    fn link_in(&self, target: &BlockMap, record: Position<'_>) -> Option<Link> {
-        if !target.offsets().contains(record.offset) {
-            return None;
-        }
-        let archived = target.blocks_at(record.offset).filter_map(|block| self.table(block).link(record));
-        archived.chain(self.state.recent.link(record)).max_by_key(|link| link.write.sequence)
+    /// Returns the offsets that replays wrote to this partition, in every topic that has had the name. It omits those that are older
+    /// than the dead letters that Kafka still holds.
+    pub fn offsets_of_any_id<'a>(&'a self, topic: &'a str, partition: i32) -> impl Iterator<Item = &'a OffsetSet> {
+        self.targets(topic, partition).map(|(_, target)| target.offsets())
     }
 
-    fn table(&self, block: BlockId) -> Arc<WriteTable> {
-        self.blocks.get(block, || self.state.finished.archive.read(block).into_iter().collect())
-    }
-
-    /// Returns the offsets that replays wrote to this partition, in every topic that has had the name.
-    pub fn offsets_of_any_id(&self, topic: &str, partition: i32) -> impl Iterator<Item = &OffsetSet> + use<'_> {
-        self.state.by_target.of_any_id(topic, partition).map(|(_, target)| target.offsets())
-    }
-
-    /// Returns whether a replay wrote any of these records.
+    /// Returns whether a recent replay wrote any of these records.
     pub fn wrote_any(&self, records: &PositionSet) -> bool {
-        let by_target = &self.state.by_target;
-        records
-            .iter()
-            .any(|(at, offsets)| by_target.get(at).is_some_and(|target| !target.offsets().is_disjoint(offsets)))
+        records.iter().any(|(at, offsets)| {
+            let mut targets = self.targets(at.topic, at.partition);
+            targets.any(|(id, target)| id == at.id && !target.offsets().is_disjoint(offsets))
+        })
     }
 
     /// Returns a number that rises with [`Self::deliveries`], without decoding a block.
     pub fn delivery_count(&self, recipient: &Recipient<'_>) -> u64 {
-        let writers = recipient.topics.iter().filter_map(|topic| self.state.writers.get(*topic)).flatten();
-        writers.filter(|(writer, _)| !writer.is_own(recipient)).map(|(_, moves)| moves).sum()
+        self.deliverers(recipient).values().sum()
     }
 
-    /// Returns the committed deliveries in ledger order. This decodes every block.
+    /// Loads the replays that may have delivered the message of a record in `failed`. Such a replay mentions that record or a later one.
+    pub async fn load_deliveries(&self, recipient: &Recipient<'_>, failed: &PositionSet) -> Result<(), LedgerError> {
+        for dlq in self.deliverers(recipient).into_keys() {
+            let history = &self.contents.histories[&dlq];
+            let mut blocks = BTreeSet::new();
+            for (at, offsets) in failed.iter() {
+                let messages = history.finished.messages.of_any_id(at.topic, at.partition).map(|(_, map)| map);
+                let targets = history.targets.of_any_id(at.topic, at.partition).map(|(_, map)| map.as_ref());
+                blocks.extend(messages.chain(targets).flat_map(|map| map.blocks_from(offsets.first().unwrap_or(0))));
+            }
+            history.finished.load(blocks).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the committed deliveries of the replays that are loaded, oldest first.
     pub fn deliveries(&self, recipient: &Recipient<'_>) -> Vec<Delivery> {
-        let mut deliveries = BTreeMap::new();
-        let archived = self.state.finished.archive.blocks().map(|block| self.table(block));
-        for table in archived.chain([Arc::new(self.state.recent.clone())]) {
-            for (replay, Write { sent, sequence, .. }) in table.committed() {
-                if recipient.topics.contains(sent.target.topic.as_str()) && !Writer::new(replay, sent).is_own(recipient)
-                {
-                    deliveries.insert(*sequence, Delivery { replay: replay.clone(), sent: sent.clone() });
+        let mut deliveries = Vec::new();
+        for dlq in self.deliverers(recipient).into_keys() {
+            let finished = &self.contents.histories[&dlq].finished;
+            for block in finished.archive.blocks().filter(|block| finished.is_loaded(*block)).map(Some).chain([None]) {
+                for Write { replay, sent, .. } in self.table(dlq, block).committed() {
+                    let writer = Writer::new(&replay.group, replay.uses_replay_topic, sent);
+                    if recipient.topics.contains(sent.target.topic.as_str()) && !recipient.is_own(dlq, &writer) {
+                        deliveries.push(Delivery { replay: replay.clone(), sent: sent.clone() });
+                    }
                 }
             }
         }
-        deliveries.into_values().collect()
+        deliveries.sort_by_key(|delivery| delivery.replay.started_at);
+        deliveries
     }
-}
 
-impl State {
-    fn add_moves(&mut self, uid: &str, moves: &[Move], is_committed: bool) {
-        self.restore(uid);
-        for sent in moves {
-            self.revision += 1;
-            if is_committed && let Some(replay) = self.recent.replay(uid) {
-                *self
-                    .writers
-                    .entry(sent.target.topic.clone())
-                    .or_default()
-                    .entry(Writer::new(replay, sent))
-                    .or_default() += 1;
+    /// Counts the deliveries by the dead-letter topic of their replay.
+    fn deliverers(&self, recipient: &Recipient<'_>) -> BTreeMap<TopicId, u64> {
+        let mut counts = BTreeMap::new();
+        for (dlq, writers) in recipient.topics.iter().filter_map(|topic| self.contents.writers.get(*topic)).flatten() {
+            for (_, moves) in writers.iter().filter(|(writer, _)| !recipient.is_own(*dlq, writer)) {
+                *counts.entry(*dlq).or_default() += moves;
             }
-            Arc::make_mut(self.by_target.get_or_default(sent.target_partition())).add_unarchived(&sent.target_offsets);
-            self.recent.add_write(Write { uid: uid.into(), is_committed, sequence: self.revision, sent: sent.clone() });
         }
+        counts
     }
 
-    fn archive(&mut self, uid: &str) {
-        let Some(replay) = self.recent.remove(uid) else { return };
-        let finished = Arc::make_mut(&mut self.finished);
-        let Some(block) = finished.archive.add(&replay, &[uid]) else { return self.recent.insert(replay) };
-        for Write { sent, .. } in &replay.writes {
-            Arc::make_mut(self.by_target.get_or_default(sent.target_partition())).add(block, &sent.target_offsets);
-        }
+    /// Returns the histories whose replays have written to a topic.
+    fn writers_of(&self, topic: &str) -> impl Iterator<Item = (TopicId, &History)> + use<'_> {
+        let dlqs = self.contents.writers.get(topic).into_iter().flat_map(BTreeMap::keys);
+        dlqs.map(|dlq| (*dlq, self.contents.histories[dlq].as_ref()))
     }
 
-    /// Takes a replay out of the archive, for an entry that follows its end.
-    fn restore(&mut self, uid: &str) {
-        if self.recent.replay(uid).is_some() || self.finished.archive.blocks_with(uid).next().is_none() {
-            return;
-        }
-        let archive = &mut Arc::make_mut(&mut self.finished).archive;
-        if let Some(replay) = archive.remove(uid, |archived| archived.replay.uid == uid) {
-            self.recent.insert(replay);
-        }
+    fn targets<'a>(&'a self, topic: &'a str, partition: i32) -> impl Iterator<Item = (TopicId, &'a BlockMap)> {
+        let maps = self.writers_of(topic).flat_map(move |(_, history)| history.targets.of_any_id(topic, partition));
+        maps.map(|(id, map)| (id, map.as_ref()))
+    }
+
+    fn table(&self, dlq: TopicId, block: Option<BlockId>) -> Arc<WriteTable> {
+        let history = &self.contents.histories[&dlq];
+        self.tables.get((dlq, block), || match block {
+            Some(block) => WriteTable::new(dlq, history.finished.archive.block(block).read().into_iter()),
+            None => WriteTable::new(dlq, history.recent.values().cloned()),
+        })
     }
 }

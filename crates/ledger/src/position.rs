@@ -123,12 +123,8 @@ impl<T> PartitionMap<T> {
         partitions.entry((at.partition, at.id)).or_default()
     }
 
-    /// Removes the values for which `keep` returns false.
-    pub fn retain(&mut self, mut keep: impl FnMut(&mut T) -> bool) {
-        self.0.retain(|_, partitions| {
-            partitions.retain(|_, value| keep(value));
-            !partitions.is_empty()
-        });
+    pub fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.0.values_mut().flat_map(BTreeMap::values_mut)
     }
 
     pub fn iter(&self) -> impl Iterator<Item = (Partition<'_>, &T)> {

@@ -19,6 +19,8 @@ pub struct ReplayHistory {
     /// The positions of the start, and of the latest entry that sent or dismissed messages.
     pub(super) start_position: usize,
     last_action_position: usize,
+    /// The positions of all entries, by which an evicted replay is read again.
+    pub(super) entries: OffsetSet,
     /// Sorted by step and batch.
     pub outcomes: Vec<Outcome>,
     /// Sorted by step and number.
@@ -63,6 +65,7 @@ impl ReplayHistory {
     }
 
     pub(super) fn add(&mut self, entry: LedgerEntry, position: usize) {
+        self.entries.insert(position as i64);
         match entry {
             LedgerEntry::Claim(_) | LedgerEntry::Owned(_) | LedgerEntry::Loss(_) | LedgerEntry::Rewinds(_) => {}
             LedgerEntry::Start(start) => self.add_start(start, position),

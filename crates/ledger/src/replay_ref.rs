@@ -2,10 +2,9 @@
 
 use super::entry::Start;
 use redrive_kafka::TopicId;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplayRef {
     pub uid: String,
     /// `namespace/name` of the DLQReplay.

@@ -48,8 +48,11 @@ impl Rewind {
         *lowest = offset.min(*lowest);
     }
 
-    /// Whether the group receives this record again.
+    /// Whether the group receives this record again, or may if it is unknown which topic held it.
     pub fn covers(&self, record: Position<'_>) -> bool {
+        if record.id.is_nil() {
+            return self.offsets.keys().any(|id| self.reaches(*id, record.partition, record.offset));
+        }
         self.reaches(record.id, record.partition, record.offset)
     }
 
@@ -103,6 +106,6 @@ mod tests {
         let entry = LedgerEntry::Rewinds(all);
         let value = codec::encode(&entry);
         assert!(value.starts_with(br#"{"v":3,"#));
-        assert_eq!(codec::decode(ID, Some(entry.key(ID).as_bytes()), Some(&value)).unwrap(), Some(entry));
+        assert_eq!(codec::decode(entry.key(ID).as_bytes(), Some(&value)).unwrap(), entry);
     }
 }

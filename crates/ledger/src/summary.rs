@@ -1,34 +1,11 @@
-//! A summary of the whole ledger: which topics have new entries, and which Redrive manages. It is updated incrementally.
+//! A summary of the whole ledger: which topics have new entries, and which Redrive manages. Pure.
 
-use super::codec;
 use super::entry::{LedgerEntry, Owned};
-use super::error::LedgerError;
-use super::topic::Ledger;
-use redrive_kafka::admin::Admin;
-use redrive_kafka::reader::{Order, Reader};
-use redrive_kafka::settings::Settings;
-use redrive_kafka::{Coordinates, Isolation, Span, TopicId};
-use std::collections::{BTreeMap, HashMap};
-
-/// The kinds of entry that can close, settle or reopen a message, and `owned`.
-const KINDS: [&str; 11] = [
-    "start",
-    "intent",
-    "outcome",
-    "uncertain",
-    "unconfirmed",
-    "dismissed",
-    "reopened",
-    "end",
-    "loss",
-    "rewinds",
-    "owned",
-];
+use redrive_kafka::TopicId;
+use std::collections::HashMap;
 
 #[derive(Clone, Debug, Default)]
 pub struct LedgerSummary {
-    /// The next offset to read, by ledger partition.
-    read_until: BTreeMap<i32, i64>,
     revisions: HashMap<TopicId, i64>,
     /// The ledger offset after the last outcome that wrote to each topic.
     writes: HashMap<String, i64>,
@@ -36,23 +13,25 @@ pub struct LedgerSummary {
 }
 
 impl LedgerSummary {
-    /// Reads what was committed since the last call, and returns the number of records. It stops at open transactions instead of
-    /// waiting.
-    pub async fn catch_up(
-        &mut self,
-        ledger: &Ledger,
-        admin: &Admin,
-        settings: &Settings,
-    ) -> Result<usize, LedgerError> {
-        let spans = ledger.committed_since(admin, &self.read_until).await?;
-        let mut record_count = 0;
-        if !spans.is_empty() {
-            let until: Vec<_> = spans.iter().map(|span| (span.partition, span.until)).collect();
-            record_count = self.read(ledger, settings, spans).await?;
-            ledger.check_not_recreated(admin).await?;
-            self.read_until.extend(until);
+    pub(super) fn add(&mut self, dlq: TopicId, entry: &LedgerEntry, offset: i64) {
+        match entry {
+            LedgerEntry::Owned(owned) => _ = self.owned.insert(dlq, owned.clone()),
+            LedgerEntry::Claim(_) | LedgerEntry::Release(_) => {}
+            // An outcome follows such an intent.
+            LedgerEntry::Intent(intent) if !intent.dlq_offsets.is_empty() => {}
+            LedgerEntry::Outcome(outcome) => {
+                for sent in &outcome.moves {
+                    let latest = self.writes.entry(sent.target.topic.clone()).or_default();
+                    *latest = (offset + 1).max(*latest);
+                }
+                self.note_change(dlq, offset);
+            }
+            _ => self.note_change(dlq, offset),
         }
-        Ok(record_count)
+    }
+
+    pub(super) fn note_change(&mut self, dlq: TopicId, offset: i64) {
+        self.revisions.insert(dlq, offset + 1);
     }
 
     /// Returns a number that rises with each entry that can close or reopen a message of this dead-letter topic. It is the ledger
@@ -69,37 +48,5 @@ impl LedgerSummary {
     /// Returns the ownership entry if Redrive manages this dead-letter topic.
     pub fn owned(&self, dlq: TopicId) -> Option<&Owned> {
         self.owned.get(&dlq)
-    }
-
-    pub fn set_owned(&mut self, dlq: TopicId, owned: Owned) {
-        self.owned.insert(dlq, owned);
-    }
-
-    async fn read(&mut self, ledger: &Ledger, settings: &Settings, spans: Vec<Span>) -> Result<usize, LedgerError> {
-        let mut reader = Reader::open(settings, &ledger.topic, spans, Isolation::ReadCommitted, Order::ByPartition);
-        let mut record_count = 0;
-        while let Some(batch) = reader.next_batch().await {
-            for record in batch? {
-                record_count += 1;
-                let position = || Coordinates::new(&ledger.topic, record.partition, record.offset);
-                let entry = codec::decode_kinds(&KINDS, record.key.as_deref(), record.value.as_deref());
-                match entry.map_err(|source| LedgerError::DecodeFailed { at: position(), source })? {
-                    Some((dlq, LedgerEntry::Owned(owned))) => self.set_owned(dlq, owned),
-                    // An outcome follows such an intent.
-                    Some((_, LedgerEntry::Intent(intent))) if !intent.dlq_offsets.is_empty() => {}
-                    Some((dlq, entry)) => {
-                        if let LedgerEntry::Outcome(outcome) = entry {
-                            for sent in outcome.moves {
-                                let latest = self.writes.entry(sent.target.topic).or_default();
-                                *latest = (record.offset + 1).max(*latest);
-                            }
-                        }
-                        self.revisions.insert(dlq, record.offset + 1);
-                    }
-                    None => {}
-                }
-            }
-        }
-        Ok(record_count)
     }
 }

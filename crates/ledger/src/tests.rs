@@ -112,10 +112,10 @@ fn owned() -> LedgerEntry {
 #[test]
 fn ownership_entry_is_not_a_send() {
     assert!(history(vec![owned()]).is_empty());
-    let decoded = codec::decode(DLQ, Some(owned().key(DLQ).as_bytes()), Some(&codec::encode(&owned())));
-    assert_eq!(decoded.unwrap(), Some(owned()));
+    let decoded = codec::decode(owned().key(DLQ).as_bytes(), Some(&codec::encode(&owned())));
+    assert_eq!(decoded.unwrap(), owned());
     let mut summary = LedgerSummary::default();
-    summary.set_owned(DLQ, Owned { topic: "dlq.orders".into(), adopted: false, at: 0 });
+    summary.add(DLQ, &LedgerEntry::Owned(Owned { topic: "dlq.orders".into(), adopted: false, at: 0 }), 0);
     assert_eq!(summary.owned(DLQ).map(|owned| owned.topic.as_str()), Some("dlq.orders"));
     assert_eq!((summary.owned(TopicId::from_u128(8)), summary.revision(DLQ)), (None, 0));
 }
@@ -147,8 +147,8 @@ fn default_fields_are_omitted() {
     for entry in [LedgerEntry::Start(plain.clone()), LedgerEntry::Intent(intent)] {
         let text = String::from_utf8(codec::encode(&entry)).unwrap();
         assert!(!text.contains("destination") && !text.contains("settled\""), "{text}");
-        let decoded = codec::decode(DLQ, Some(entry.key(DLQ).as_bytes()), Some(text.as_bytes())).unwrap();
-        assert_eq!(decoded, Some(entry));
+        let decoded = codec::decode(entry.key(DLQ).as_bytes(), Some(text.as_bytes())).unwrap();
+        assert_eq!(decoded, entry);
     }
     let destination = Destination { topic: Some("scratch".into()), error_headers: true, ..Destination::default() };
     let text = String::from_utf8(codec::encode(&LedgerEntry::Start(Start { destination, ..plain }))).unwrap();
@@ -158,14 +158,12 @@ fn default_fields_are_omitted() {
 #[test]
 fn invalid_record_names_the_cause() {
     let key = claim("a", 1).key(DLQ);
-    let decode = |key: &str, value: &str| codec::decode(DLQ, Some(key.as_bytes()), Some(value.as_bytes()));
+    let decode = |key: &str, value: &str| codec::decode(key.as_bytes(), Some(value.as_bytes()));
     let valid = String::from_utf8(codec::encode(&claim("a", 1))).unwrap();
-    assert!(decode(&key, &valid).unwrap().is_some());
-    assert!(decode(&key.replace(&DLQ.to_string(), &TopicId::nil().to_string()), "anything").unwrap().is_none());
+    assert!(decode(&key, &valid).is_ok());
 
     assert!(matches!(decode("claim", &valid), Err(DecodeError::InvalidKey(_))));
-    assert!(matches!(codec::decode(DLQ, None, Some(b"{}")), Err(DecodeError::InvalidKey(_))));
-    assert!(matches!(codec::decode(DLQ, Some(key.as_bytes()), None), Err(DecodeError::MissingValue)));
+    assert!(matches!(codec::decode(key.as_bytes(), None), Err(DecodeError::MissingValue)));
     assert!(matches!(decode(&format!("{DLQ}/start/u"), &valid), Err(DecodeError::KeyMismatch { .. })));
     let newer = valid.replace("\"v\":1", "\"v\":4");
     assert!(matches!(decode(&key, &newer), Err(DecodeError::UnsupportedVersion { found: 4 })));
@@ -273,21 +271,13 @@ fn dismissals_are_indexed_by_source() {
 }
 
 #[test]
-fn start_is_found_by_key_on_any_topic() {
-    let key = LedgerEntry::Start(start("u", "g")).key(DLQ);
-    assert_eq!(codec::start_of("u", key.as_bytes()), Some(DLQ));
-    let others = [key.replace("/start/", "/end/"), key.replace("/u", "/uu"), "start/u".into(), String::new()];
-    assert!(others.iter().all(|key| codec::start_of("u", key.as_bytes()).is_none()));
-}
-
-#[test]
 fn older_entries_decode() {
     let (key, text) =
         (LedgerEntry::Start(start("u", "g")).key(DLQ), codec::encode(&LedgerEntry::Start(start("u", "g"))));
     let text = String::from_utf8(text).unwrap();
     assert!(!["dismisses", "skipped", "tails", "dead_letter_topic"].iter().any(|field| text.contains(field)), "{text}");
-    let decoded = codec::decode(DLQ, Some(key.as_bytes()), Some(text.as_bytes())).unwrap();
-    assert_eq!(decoded, Some(LedgerEntry::Start(start("u", "g"))));
+    let decoded = codec::decode(key.as_bytes(), Some(text.as_bytes())).unwrap();
+    assert_eq!(decoded, LedgerEntry::Start(start("u", "g")));
 }
 
 #[test]
@@ -478,7 +468,7 @@ proptest! {
     fn entries_round_trip(entry in any_entry(), dlq in any::<u128>()) {
         let dlq = TopicId::from_u128(dlq);
         let (key, value) = (entry.key(dlq), codec::encode(&entry));
-        prop_assert_eq!(codec::decode(dlq, Some(key.as_bytes()), Some(&value)).unwrap(), Some(entry));
+        prop_assert_eq!(codec::decode(key.as_bytes(), Some(&value)).unwrap(), entry);
     }
 
     /// However the dead letters are ordered and split into batches, merged moves pair each with the record that it was sent to.

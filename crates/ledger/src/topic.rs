@@ -1,13 +1,10 @@
-//! Finds, creates, checks and reads the ledger topic.
+//! Finds, creates and checks the ledger topic.
 
 mod creation;
 
-use super::codec;
 use super::error::LedgerError;
 use redrive_kafka::admin::{Admin, Configs, OffsetSpec, Topic, TopicLookup};
 use redrive_kafka::config;
-use redrive_kafka::reader::{Order, Reader};
-use redrive_kafka::settings::Settings;
 use redrive_kafka::{Isolation, Span, TopicId, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -16,9 +13,6 @@ use std::time::{Duration, Instant};
 pub const MAX_ENTRY_BYTES: usize = 8 << 20;
 const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The coordinator aborts a dead owner's transaction on its first check after the timeout, which runs every 10 s by default. Until
-/// then, committed entries after that transaction can't be read.
-const OPEN_TRANSACTION_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// The settings for creating the ledger topic if it doesn't exist.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -98,51 +92,9 @@ impl Ledger {
         i32::try_from(dlq.as_u128() % u128::from(self.partitions.max(1).unsigned_abs())).unwrap_or(0)
     }
 
-    /// Returns the dead-letter topic on which the replay with this UID started, even if that topic no longer exists.
-    pub async fn find_start(
-        &self,
-        admin: &Admin,
-        settings: &Settings,
-        uid: &str,
-    ) -> Result<Option<TopicId>, LedgerError> {
-        let mut reader = self.open(settings, self.spans(admin).await?);
-        let mut dlq = None;
-        while let Some(batch) = reader.next_batch().await {
-            let keys = batch?.into_iter().filter_map(|record| record.key);
-            dlq = dlq.or(keys.filter_map(|key| codec::start_of(uid, &key)).next());
-        }
-        self.check_not_recreated(admin).await?;
-        Ok(dlq)
-    }
-
-    pub(super) fn open(&self, settings: &Settings, spans: Vec<Span>) -> Reader {
-        Reader::open_with_timeout(
-            settings,
-            &self.topic,
-            spans,
-            Isolation::ReadCommitted,
-            Order::ByTime,
-            OPEN_TRANSACTION_TIMEOUT,
-        )
-    }
-
-    /// Returns the ranges committed after `read_until`, up to each partition's first open transaction.
-    pub(super) async fn committed_since(
-        &self,
-        admin: &Admin,
-        read_until: &BTreeMap<i32, i64>,
-    ) -> Result<Vec<Span>, LedgerError> {
-        let ends = self.offsets(admin, OffsetSpec::Latest, Isolation::ReadCommitted).await?;
-        let has_more = |(partition, end): (&i32, &i64)| read_until.get(partition).is_none_or(|until| until < end);
-        if !ends.iter().any(has_more) {
-            return Ok(vec![]);
-        }
-        let starts = self.offsets(admin, OffsetSpec::Earliest, Isolation::ReadCommitted).await?;
-        let span = |(partition, until): (i32, i64)| {
-            let from = read_until.get(&partition).max(starts.get(&partition)).copied().unwrap_or(0);
-            (from < until).then_some(Span { partition, from, until })
-        };
-        Ok(ends.into_iter().filter_map(span).collect())
+    /// Returns the offset of each partition's first open transaction, or else its end.
+    pub(super) async fn stable_ends(&self, admin: &Admin) -> Result<BTreeMap<i32, i64>, LedgerError> {
+        self.offsets(admin, OffsetSpec::Latest, Isolation::ReadCommitted).await
     }
 
     /// Returns the full range of every partition, because the partition count may have grown since an entry was written.

@@ -53,6 +53,7 @@ use redrive_core::queue::Queue;
 use redrive_core::scan::edit::Editor;
 use redrive_core::scan::select::Matcher;
 use serde::de::DeserializeOwned;
+use std::collections::HashMap;
 use std::collections::HashSet;
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -83,6 +84,8 @@ pub(super) struct Controller {
     dlq_reads: Semaphore,
     /// The UIDs of objects whose status the current reconcile has written.
     written: Mutex<HashSet<String>>,
+    /// The resource versions that the last reconcile has written over, by namespace and name.
+    replaced_versions: Mutex<HashMap<(String, String), Vec<Option<String>>>>,
 }
 
 /// Runs until `shutdown`, at which point running replays hand over to the next owner.
@@ -100,6 +103,7 @@ pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
         limits: ClusterLimits::default(),
         dlq_reads: Semaphore::new(MAX_CONCURRENT_DLQ_READS),
         written: Mutex::default(),
+        replaced_versions: Mutex::default(),
     });
     let release = async {
         shutdown.cancelled().await;
@@ -164,6 +168,10 @@ impl Reconciler for Controller {
         result
     }
 
+    fn forget(&self, namespace: &str, name: &str) {
+        self.replaced_versions.lock().remove(&(namespace.to_owned(), name.to_owned()));
+    }
+
     fn on_error(&self, object: &Guarded, error: &ReconcileError, backoff: Duration) -> Duration {
         let ReconcileError::StatusRejected(cause) = error else { return backoff };
         writer::report_rejected_status(&self.context, object, cause);
@@ -207,13 +215,34 @@ impl Controller {
                 }
             };
             let reference = DlqRef { kind, name: queue.name_any() };
-            let mut replays = referring_to((queue.namespace(), &reference), &self.objects.stores[watch], |_| true);
+            let is_affected = |replay: &DLQReplay| self.needs_queue(replay);
+            let mut replays = referring_to((queue.namespace(), &reference), &self.objects.stores[watch], is_affected);
             // The store's order depends on memory addresses, which would make a simulation unrepeatable.
             replays.sort_by_cached_key(|replay| replay.name_any());
             for replay in replays {
                 self.objects.enqueue(watch, ObjectRef::from_obj(&*replay));
             }
         }
+    }
+
+    /// Whether the queue makes any difference to a replay. Most replays have long finished.
+    fn needs_queue(&self, object: &DLQReplay) -> bool {
+        !reason_of(object).is_some_and(Reason::is_final)
+            || is_in_doubt(object)
+            || watch::is_active(object)
+            || self.runs.holds_slot(&object.uid().unwrap_or_default())
+    }
+
+    /// A change to the queue requests a reconcile that can begin before the cache has the status that the last one wrote. That
+    /// would repeat its scan.
+    fn is_stale(&self, object: &DLQReplay) -> bool {
+        let key = (object.namespace().unwrap_or_default(), object.name_any());
+        let mut replaced = self.replaced_versions.lock();
+        if replaced.get(&key).is_some_and(|versions| versions.contains(&object.resource_version())) {
+            return true;
+        }
+        replaced.remove(&key);
+        false
     }
 
     async fn reconcile_replay(&self, object: &DLQReplay) -> Result<Action, ReconcileError> {
@@ -226,6 +255,12 @@ impl Controller {
         if is_from_newer_operator(object) {
             tracing::info!(replay = %object.name_any(), "skipping a DLQReplay whose status was written by a newer operator");
             return Ok(Action::await_change());
+        }
+        if self.is_stale(object) {
+            return Ok(Action::requeue(SHORT_REQUEUE));
+        }
+        if !self.needs_queue(object) {
+            return self.reconcile_finished(object, None).await;
         }
         let dlq = self.dlq_of(object).await?;
         let dlq = dlq.as_deref();
@@ -451,6 +486,10 @@ impl Controller {
             emit_transition(&self.context, object, reason, &message);
         }
         self.written.lock().insert(object.uid().unwrap_or_default());
+        if written.resource_version() != object.resource_version() {
+            let key = (object.namespace().unwrap_or_default(), object.name_any());
+            self.replaced_versions.lock().entry(key).or_default().push(object.resource_version());
+        }
         Ok(written)
     }
 }

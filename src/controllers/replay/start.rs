@@ -140,6 +140,7 @@ pub async fn record_empty_run(
     preview: &Preview,
 ) -> Result<(), StartError> {
     let start = start_entry(queue, object, &object.spec, preview);
+    observed.history.load_named(&start.name).await?;
     if observed
         .history
         .named(&start.name)

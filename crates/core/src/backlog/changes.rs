@@ -1,8 +1,8 @@
 //! Decides which chunks are out of date. Pure.
 
 use super::chunk::Chunk;
-use crate::kafka::offset_set::PartitionSets;
-use crate::ledger::{Checkpoint, History, Lineage, PositionSet, ReplayHistory};
+use crate::kafka::offset_set::{OffsetSet, PartitionSets};
+use crate::ledger::{Checkpoint, History, Lineage, PositionSet, ReplayHistory, StartedReplay};
 use crate::scan::topics::{LogRange, TopicInfo};
 use crate::time::Millis;
 use std::collections::BTreeMap;
@@ -30,7 +30,7 @@ impl Revision {
 }
 
 /// The state of a group's replays at the time of a count.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub struct Revisions {
     checkpoint: Checkpoint,
     /// The replays that the checkpoint does not cover, by UID.
@@ -40,7 +40,8 @@ pub struct Revisions {
 impl Revisions {
     pub fn new(history: &History, group: &str) -> Self {
         let checkpoint = history.checkpoint();
-        let replays = history.candidates_since(&checkpoint).filter(|replay| replay.is_for_group(group));
+        let replays = history.candidates_since(&checkpoint).into_iter().flatten();
+        let replays = replays.filter(|replay| replay.is_for_group(group));
         let replays = replays.map(|replay| (replay.start().uid.clone(), Revision::new(&replay))).collect();
         Self { checkpoint, replays }
     }
@@ -49,26 +50,35 @@ impl Revisions {
 /// What the replays that have changed may have closed or opened again.
 #[derive(Default)]
 pub struct LedgerChanges<'a> {
+    sent: PartitionSets,
+    dismissed: PartitionSets,
+    /// These include the sent and the dismissed ones.
     handled_dead_letters: PartitionSets,
-    handled_messages: PositionSet,
+    pub handled_messages: PositionSet,
     open_again: PartitionSets,
-    /// A chunk does not know its closed messages, so a reopening may affect any.
+    /// A chunk does not know the messages of its duplicates, so a reopening may affect any.
     has_reopening: bool,
+    /// Whether one of the replays has not ended.
+    pub is_ongoing: bool,
     /// Set if it has grown. A dead letter can be read before the ledger entry that explains it.
     lineage: Option<&'a Lineage>,
 }
 
 impl<'a> LedgerChanges<'a> {
-    pub fn new(history: &History, group: &str, before: &Revisions, lineage: Option<&'a Lineage>) -> Self {
+    /// Returns `None` if so much has happened that some of it is already evicted.
+    pub fn new(history: &History, group: &str, before: &Revisions, lineage: Option<&'a Lineage>) -> Option<Self> {
         let mut changes = Self { lineage, ..Self::default() };
-        for replay in history.candidates_since(&before.checkpoint).filter(|replay| replay.is_for_group(group)) {
+        for replay in history.candidates_since(&before.checkpoint)?.filter(|replay| replay.is_for_group(group)) {
             let revision = Revision::new(&replay);
             let previous = before.replays.get(&replay.start().uid);
             if previous == Some(&revision) {
                 continue;
             }
             changes.add_handled(&replay);
+            changes.is_ongoing |= replay.end.is_none();
             changes.has_reopening |= !replay.reopened.is_empty();
+            changes.open_again.add(&replay.reopened());
+            changes.open_again.add(&replay.uncertain_offsets());
             if let Some(entry) = &replay.unconfirmed
                 && previous.and_then(|previous| previous.unconfirmed_at) != revision.unconfirmed_at
             {
@@ -77,17 +87,36 @@ impl<'a> LedgerChanges<'a> {
                 changes.open_again.add(&entry.taken_back);
             }
         }
-        changes
+        Some(changes)
     }
 
-    fn add_handled(&mut self, replay: &ReplayHistory) {
-        let redundant = replay.start.iter().map(|start| &start.redundant);
-        for handled in [&replay.sent(), &replay.uncertain_offsets(), &replay.dismissed()].into_iter().chain(redundant) {
+    fn add_handled(&mut self, replay: &StartedReplay) {
+        let (sent, dismissed) = (replay.sent(), replay.dismissed());
+        for handled in [&sent, &dismissed, &replay.uncertain_offsets(), &replay.start().redundant] {
             self.handled_dead_letters.add(handled);
         }
+        self.sent.add(&sent);
+        self.dismissed.add(&dismissed);
         for (partition, offsets) in replay.messages() {
             self.handled_messages.add(partition, offsets);
         }
+    }
+
+    /// Returns those of the `sent` and `dismissed` dead letters whose state may have changed.
+    pub fn outdated(&self, partition: i32, sent: &OffsetSet, dismissed: &OffsetSet) -> OffsetSet {
+        let mut outdated = OffsetSet::new();
+        for (closed, changed) in
+            [(sent, &self.open_again), (sent, &self.dismissed), (dismissed, &self.open_again), (dismissed, &self.sent)]
+        {
+            if let Some(changed) = changed.get(&partition) {
+                outdated.union_with(&closed.intersection(changed));
+            }
+        }
+        outdated
+    }
+
+    pub fn handled_among(&self, partition: i32, offsets: &OffsetSet) -> OffsetSet {
+        self.handled_dead_letters.get(&partition).map(|handled| offsets.intersection(handled)).unwrap_or_default()
     }
 
     pub fn affect(&self, chunk: &Chunk) -> bool {
@@ -105,14 +134,8 @@ impl<'a> LedgerChanges<'a> {
 }
 
 /// Whether Kafka may have deleted a dead letter or a needed original of the chunk since it was scanned.
-pub fn has_lost_records(
-    chunk: &Chunk,
-    dlq: Option<&LogRange>,
-    topics: &BTreeMap<String, TopicInfo>,
-    now: Millis,
-) -> bool {
-    let Some(dlq) = dlq else { return true };
-    if chunk.span.until > dlq.end || chunk.dead_letters.first().is_some_and(|first| first < dlq.start) {
+pub fn has_lost_records(chunk: &Chunk, dlq: &LogRange, topics: &BTreeMap<String, TopicInfo>, now: Millis) -> bool {
+    if chunk.dead_letters.first().is_some_and(|first| first < dlq.start) {
         return true;
     }
     let age = Duration::from_millis(u64::try_from(now - chunk.scanned_at).unwrap_or(0));

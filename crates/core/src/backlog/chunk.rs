@@ -1,6 +1,8 @@
 //! What is open in one range of a dead-letter partition. Pure.
 
 use super::attempts::{AttemptTally, Candidate};
+use super::changes::LedgerChanges;
+use super::closed::Closed;
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::{Coordinates, Span, TopicId};
 use crate::ledger::{Position, PositionSet};
@@ -9,10 +11,18 @@ use crate::scan::message::{Message, State, state_after};
 use crate::scan::resolve::PayloadSource;
 use crate::time::Millis;
 
+/// Fewer open dead letters are simply read again.
+const MIN_OPEN_TO_ESTIMATE: u64 = 500;
+
 #[derive(Debug)]
 pub struct Chunk {
     pub span: Span,
     pub scanned_at: Millis,
+    pub closed: Closed,
+    /// Whether the unclosed dead letters have to be read again.
+    pub is_outdated: bool,
+    /// Whether messages were removed without a read, so that the oldest times may be too early.
+    pub is_estimate: bool,
     /// A message in `pending` counts as neither of the other two. An unconfirmed one can be lost too.
     pub pending: MessageSet,
     pub unconfirmed: MessageSet,
@@ -40,6 +50,9 @@ impl Chunk {
         Self {
             span,
             scanned_at,
+            closed: Closed::default(),
+            is_outdated: false,
+            is_estimate: false,
             pending: MessageSet::default(),
             unconfirmed: MessageSet::default(),
             lost: MessageSet::default(),
@@ -108,6 +121,7 @@ impl Chunk {
         let oldest = |a: Option<Millis>, b: Option<Millis>| a.into_iter().chain(b).min();
         self.span.until = next.span.until;
         self.scanned_at = self.scanned_at.min(next.scanned_at);
+        self.closed.append(&next.closed);
         self.has_duplicates |= next.has_duplicates;
         self.pending.add(&next.pending);
         self.unconfirmed.add(&next.unconfirmed);
@@ -123,18 +137,38 @@ impl Chunk {
         self.first_unreadable = self.first_unreadable.take().or_else(|| next.first_unreadable.clone());
     }
 
-    /// A replay closes whole chunks, which then need not be read again.
-    pub fn clear_if_closed(&mut self, is_closed: impl Fn(i64) -> bool) {
-        if self.dead_letters.iter().all(is_closed) {
-            let failed = std::mem::take(&mut self.failed);
-            let first_unreadable = self.first_unreadable.take();
+    /// Returns what stays true of the chunk if its unclosed dead letters are read again.
+    pub fn without_unclosed(&self, scanned_at: Millis) -> Self {
+        let mut closed = self.closed.clone();
+        closed.unclosed = OffsetSet::new();
+        let failed = self.failed.clone();
+        Self { closed, failed, newest_failure: self.newest_failure, ..Self::new(self.span, scanned_at) }
+    }
+
+    /// Removes the messages that were closed, if that is possible without reading anything. A replay closes whole chunks, and
+    /// reading the one that it is working on after each batch would cost more than the replay itself.
+    pub fn remove_closed(&mut self, changes: &LedgerChanges<'_>) {
+        let open = self.dead_letters.intersection(&self.closed.unclosed);
+        if open.is_empty() {
             *self = Self {
-                failed,
-                first_unreadable,
+                closed: std::mem::take(&mut self.closed),
+                failed: std::mem::take(&mut self.failed),
+                first_unreadable: self.first_unreadable.take(),
                 newest_failure: self.newest_failure,
                 has_duplicates: self.has_duplicates,
+                is_outdated: self.is_outdated,
                 ..Self::new(self.span, self.scanned_at)
             };
+            return;
+        }
+        let is_simple = self.pending.count() == self.dead_letters.len()
+            && self.unconfirmed.count() + self.lost.count() == 0
+            && self.attempts.size() == 0;
+        if changes.is_ongoing && is_simple && (MIN_OPEN_TO_ESTIMATE..self.dead_letters.len()).contains(&open.len()) {
+            let pending = self.pending.without(&changes.handled_messages);
+            if pending.count() == open.len() {
+                (self.pending, self.dead_letters, self.is_estimate) = (pending, open, true);
+            }
         }
     }
 
@@ -143,7 +177,7 @@ impl Chunk {
         let messages: usize = self.open_sets().iter().map(|set| set.size()).sum();
         let dead_letters = self.dead_letters.size() + self.unconfirmed_dead_letters.size();
         let records = self.needed_originals.size() + self.failed.size();
-        size_of::<Self>() + messages + dead_letters + records + self.attempts.size()
+        size_of::<Self>() + messages + dead_letters + records + self.closed.size() + self.attempts.size()
     }
 
     pub fn open_sets(&self) -> [&MessageSet; 3] {
@@ -171,7 +205,7 @@ mod tests {
         };
         let mut both = chunk(0, 7);
         both.append(&chunk(1, 9));
-        both.clear_if_closed(|_| true);
+        both.remove_closed(&LedgerChanges::default());
         assert_eq!(both.failed.iter().map(|(_, offsets)| offsets.to_ranges()).collect::<Vec<_>>(), ["7,9"]);
     }
 }

@@ -2,24 +2,23 @@
 
 use super::Backlogs;
 use super::OpenMessages;
-use super::attempts::{AttemptTally, Candidate};
+use super::attempts::AttemptTally;
 use super::changes::{self, LedgerChanges, Revisions};
 use super::chunk::Chunk;
+use super::closed_index::ClosedIndex;
 use super::deadline::{self, OriginalTimes};
+use super::reading::{ReadChunk, read_chunks};
 use super::uncounted::{OpenTransactions, OtherOwners, held_back};
-use crate::kafka::reader::{Order, Reader};
-use crate::kafka::record::Record;
 use crate::kafka::{Span, TopicId};
-use crate::ledger::{Ledger, PositionSet};
+use crate::ledger::{Generation, Ledger, PositionSet};
 use crate::queue::Queue;
 use crate::scan::classifier::Classifier;
+use crate::scan::closed::{ClosedDeadLetters, runs};
 use crate::scan::identity::MessageSet;
 use crate::scan::past::Past;
-use crate::scan::record_summary::{RecordSummary, SummaryOptions};
-use crate::scan::resolve::fingerprint;
 use crate::scan::scope::{ScanError, Scope};
 use crate::scan::select::Matcher;
-use crate::scan::timeline::Age;
+use crate::scan::stream::length;
 use crate::scan::topics::{LogRange, TopicInfo, look_up, readable};
 use crate::time::now;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +26,7 @@ use std::sync::Arc;
 
 /// A chunk covers at most this many offsets, and starts at a multiple of it or at the log start.
 const CHUNK_OFFSETS: i64 = 50_000;
-/// A smaller last chunk is simply read again with the dead letters after it.
+/// The unclosed dead letters of a smaller last chunk are simply read again with the ones after it.
 const MIN_CHUNK_OFFSETS: i64 = 1000;
 /// One read covers at most this many offsets, after which other queues get a turn.
 const OFFSETS_PER_READ: i64 = 200_000;
@@ -37,7 +36,7 @@ const MAX_BYTES: usize = 64 << 20;
 #[derive(Default)]
 pub struct Counter {
     basis: Basis,
-    revisions: Revisions,
+    revisions: Arc<Revisions>,
     lineage_revision: u64,
     redelivery_revision: u64,
     /// By partition and first offset. A range without a chunk has yet to be read.
@@ -52,7 +51,7 @@ pub struct Counter {
 #[derive(Default, PartialEq, Eq)]
 struct Basis {
     dlq_id: TopicId,
-    ledger_id: Option<TopicId>,
+    ledger: Option<Generation>,
     /// The recorded ID of each source topic, its current one, and whether it can be read.
     sources: Vec<(String, Option<TopicId>, bool)>,
 }
@@ -104,41 +103,69 @@ impl Counter {
                 Some(topic) => Ledger::find(admin, topic).await?,
                 None => None,
             };
-            let past = Past::read(&scope, dlq_id, ledger.as_ref(), &queue.connector.services.histories).await?;
-            Ok((ledger.map(|ledger| ledger.id), past))
+            Past::read(&scope, dlq_id, queue.read_ledger_promptly(ledger.as_ref()).await?).await
         };
-        let (sources, (ledger_id, mut past)) = tokio::try_join!(look_up(admin, &source_names), read_past)?;
+        let (sources, mut past) = tokio::try_join!(look_up(admin, &source_names), read_past)?;
         topics.extend(sources);
-        past.redeliveries = {
-            let _permit = backlogs.readers.acquire().await;
-            backlogs.tracker(queue, dlq_id).read(queue, &past, log).await?
-        };
+        past.redeliveries = backlogs.tracker(queue, dlq_id).read(queue, &past, log).await?;
 
-        self.set_basis(Basis { dlq_id, ledger_id, sources: source_basis(queue, &topics) });
-        self.drop_outdated(&past, &queue.group, log, &topics);
+        self.set_basis(Basis { dlq_id, ledger: past.ledger, sources: source_basis(queue, &topics) });
+        self.mark_outdated(&past, &queue.group, log, &topics);
         let mut classifier = Classifier::new(&scope, &past);
         classifier.topics = topics;
         classifier.traces_first_failure = true;
         let auto_replay = queue.auto_replay.as_ref().map(|selection| Matcher::new(Some(&selection.to_selection())));
         let auto_replay = auto_replay.transpose()?;
         loop {
-            let spans = self.next_spans(log);
-            if spans.is_empty() {
+            let (chunks, spans) = self.next_read(log);
+            if chunks.is_empty() {
                 break;
             }
             self.check_size(MAX_BYTES)?;
-            let _permit = backlogs.readers.acquire().await;
-            let mut other_owners = BTreeMap::new();
-            for (key, chunk) in read(&mut classifier, spans, auto_replay.as_ref(), &mut other_owners).await? {
-                let merged_key = self.add_chunk(chunk);
-                if let Some(owners) = other_owners.get(&key) {
-                    self.other_owners.entry(merged_key).or_default().merge(owners);
+            for ReadChunk { chunk, other_owners } in
+                read_chunks(&mut classifier, chunks, spans, auto_replay.as_ref()).await?
+            {
+                let key = self.add_chunk(chunk);
+                if other_owners.count() > 0 {
+                    self.other_owners.entry(key).or_default().merge(&other_owners);
                 }
             }
             AttemptTally::limit(self.chunks.values_mut().map(|chunk| &mut chunk.attempts));
         }
         let unsettled = past.history.unsettled(&queue.group).count();
-        Ok(OpenMessages { unsettled, ..self.add_up(queue, &classifier.topics).await? })
+        Ok(OpenMessages {
+            unsettled,
+            is_provisional: past.is_provisional,
+            ..self.add_up(queue, &classifier.topics).await?
+        })
+    }
+
+    /// Returns what the last count has found closed.
+    pub fn closed_index(&self) -> ClosedIndex {
+        let mut closed = ClosedDeadLetters::default();
+        for chunk in self.chunks.values() {
+            chunk.closed.add_to(chunk.span, &mut closed);
+            closed.newest_failure = closed.newest_failure.max(chunk.newest_failure);
+        }
+        ClosedIndex { dlq_id: self.basis.dlq_id, ledger: self.basis.ledger, revisions: self.revisions.clone(), closed }
+    }
+
+    /// Returns the chunks to fill next, and the offsets to read for them. Outdated chunks come before new ones.
+    fn next_read(&self, log: &BTreeMap<i32, LogRange>) -> (Vec<Chunk>, Vec<Span>) {
+        let (mut chunks, mut spans) = (Vec::new(), Vec::new());
+        for chunk in self.chunks.values().filter(|chunk| chunk.is_outdated) {
+            if length(&spans) >= OFFSETS_PER_READ {
+                break;
+            }
+            let partition = chunk.span.partition;
+            spans.extend(runs(partition, &chunk.closed.unclosed.within(log[&partition].start, i64::MAX)));
+            chunks.push(chunk.without_unclosed(now()));
+        }
+        if chunks.is_empty() {
+            spans = self.next_spans(log);
+            chunks.extend(spans.iter().map(|span| Chunk::new(*span, now())));
+        }
+        (chunks, spans)
     }
 
     fn reset(&mut self, basis: Basis) {
@@ -157,7 +184,7 @@ impl Counter {
     /// small chunks take several times more memory for each message. Returns the key that the chunk ends up under.
     fn add_chunk(&mut self, chunk: Chunk) -> (i32, i64) {
         let Span { partition, from, .. } = chunk.span;
-        match chunk_at(&mut self.chunks, partition, from) {
+        match self.chunks.range_mut((partition, 0)..=(partition, from)).next_back().map(|(_, chunk)| chunk) {
             Some(previous) if previous.span.until == from && from % CHUNK_OFFSETS != 0 => {
                 previous.append(&chunk);
                 (partition, previous.span.from)
@@ -177,39 +204,50 @@ impl Counter {
 
     fn set_basis(&mut self, basis: Basis) {
         // The first replay creates the ledger, which changes nothing by itself.
-        self.basis.ledger_id = self.basis.ledger_id.or(basis.ledger_id);
+        self.basis.ledger = self.basis.ledger.or(basis.ledger);
         if self.basis != basis {
             self.reset(basis);
         }
     }
 
-    fn drop_outdated(
+    fn mark_outdated(
         &mut self,
         past: &Past,
         group: &str,
         log: &BTreeMap<i32, LogRange>,
         topics: &BTreeMap<String, TopicInfo>,
     ) {
-        if std::mem::replace(&mut self.redelivery_revision, past.redeliveries.revision) != past.redeliveries.revision {
-            self.chunks.retain(|_, chunk| chunk.dead_letters.is_empty() && !chunk.has_duplicates);
-        }
-        let lineage = (past.lineage.revision() != self.lineage_revision).then_some(&*past.lineage);
-        let changes = LedgerChanges::new(&past.history, group, &self.revisions, lineage);
-        let now = now();
-        self.chunks.retain(|(partition, _), chunk| {
-            chunk.clear_if_closed(|offset| past.closed_by(*partition, offset).is_some());
-            let Span { from, until, .. } = chunk.span;
-            let log = log.get(partition);
-            let has_other_owners = self.other_owners.contains_key(&(*partition, from));
-            let is_deleted = log.is_some_and(|log| until <= log.start || (has_other_owners && from < log.start));
-            let can_grow = until - from < MIN_CHUNK_OFFSETS
-                && until % CHUNK_OFFSETS != 0
-                && log.is_some_and(|log| until < log.end);
-            !is_deleted && !can_grow && !changes.affect(chunk) && !changes::has_lost_records(chunk, log, topics, now)
+        self.chunks.retain(|(partition, from), chunk| {
+            // The dead letters of other groups are only counted, so a deletion among them needs a new read.
+            let until = if self.other_owners.contains_key(&(*partition, *from)) { from + 1 } else { chunk.span.until };
+            log.get(partition).is_some_and(|log| log.start < until && chunk.span.until <= log.end)
         });
+        let lineage = (past.lineage.revision() != self.lineage_revision).then_some(&*past.lineage);
+        let changes = if self.chunks.is_empty() {
+            None
+        } else {
+            LedgerChanges::new(&past.history, group, &self.revisions, lineage)
+        };
+        if changes.is_none() {
+            self.chunks.clear();
+        }
+        let changes = changes.unwrap_or_default();
+        let has_new_evidence = self.redelivery_revision != past.redeliveries.revision;
+        for chunk in self.chunks.values_mut() {
+            let Span { partition, from, until } = chunk.span;
+            chunk.is_outdated |= chunk.closed.update(partition, &changes, |offset| past.closed_by(partition, offset));
+            chunk.remove_closed(&changes);
+            let log = &log[&partition];
+            chunk.is_outdated |= (has_new_evidence && (!chunk.dead_letters.is_empty() || chunk.has_duplicates))
+                || (until - from < MIN_CHUNK_OFFSETS && until % CHUNK_OFFSETS != 0 && until < log.end)
+                || (chunk.is_estimate && !changes.is_ongoing)
+                || changes.affect(chunk)
+                || changes::has_lost_records(chunk, log, topics, now());
+        }
         self.other_owners.retain(|key, _| self.chunks.contains_key(key));
-        self.revisions = Revisions::new(&past.history, group);
+        self.revisions = Revisions::new(&past.history, group).into();
         self.lineage_revision = past.lineage.revision();
+        self.redelivery_revision = past.redeliveries.revision;
     }
 
     /// Returns the next ranges without a chunk, each within the bounds of one.
@@ -293,68 +331,6 @@ fn union<'a>(sets: impl Iterator<Item = &'a MessageSet>) -> MessageSet {
     let mut all = MessageSet::default();
     sets.for_each(|set| all.add(set));
     all
-}
-
-async fn read(
-    classifier: &mut Classifier<'_>,
-    spans: Vec<Span>,
-    auto_replay: Option<&Matcher>,
-    other_owners: &mut BTreeMap<(i32, i64), OtherOwners>,
-) -> Result<BTreeMap<(i32, i64), Chunk>, ScanError> {
-    let scope = classifier.scope;
-    let mut chunks: BTreeMap<_, _> =
-        spans.iter().map(|span| ((span.partition, span.from), Chunk::new(*span, now()))).collect();
-    let mut reader =
-        Reader::open(scope.settings, scope.dead_letter_topic, spans, scope.format.isolation(), Order::ByPartition);
-    while let Some(records) = reader.next_batch().await {
-        let mut dead_letters = Vec::new();
-        let mut open_records: Vec<Record> = Vec::new();
-        for record in records? {
-            let Some(chunk) = chunk_at(&mut chunks, record.partition, record.offset) else { continue };
-            let dead_letter = match scope.format.parse(&record) {
-                Ok(dead_letter) if dead_letter.group == scope.group => dead_letter,
-                Ok(other) => {
-                    other_owners.entry((record.partition, chunk.span.from)).or_default().add(&other.group, 1);
-                    continue;
-                }
-                Err(error) => {
-                    chunk
-                        .first_unreadable
-                        .get_or_insert_with(|| format!("{}@{}: {error}", record.partition, record.offset));
-                    continue;
-                }
-            };
-            let is_closed = classifier.rules().closed_by(&dead_letter).is_some();
-            chunk.note_failure(record.timestamp);
-            if is_closed && classifier.rules().age(&dead_letter) != Age::Earlier {
-                chunk.note_failed_record(dead_letter.source.record());
-            }
-            if !is_closed {
-                dead_letters.push(dead_letter);
-                open_records.push(record);
-            }
-        }
-        classifier.look_up_sources(&dead_letters).await?;
-        let needs_fingerprints = dead_letters.iter().any(|dead_letter| dead_letter.has_payload);
-        let options = SummaryOptions { fingerprint: needs_fingerprints, hashes: false, max_bytes: usize::MAX };
-        let summarize = |record: &Record| RecordSummary::new(record, None, options);
-        let fetch = Candidate::fetch(auto_replay, &dead_letters);
-        let originals = classifier.fetch_originals(&dead_letters, fetch, summarize).await?;
-        let embedded = |index: usize| Some(fingerprint(&open_records[index]));
-        let messages = classifier.classify(dead_letters, embedded, &originals, fetch).await?;
-        for (message, record) in messages.iter().zip(&open_records) {
-            let candidate =
-                auto_replay.map(|selection| Candidate::new(selection, scope.format, message, record, &originals));
-            if let Some(chunk) = chunk_at(&mut chunks, message.dead_letter.partition, message.dead_letter.offset) {
-                chunk.add(message, candidate);
-            }
-        }
-    }
-    Ok(chunks)
-}
-
-fn chunk_at(chunks: &mut BTreeMap<(i32, i64), Chunk>, partition: i32, offset: i64) -> Option<&mut Chunk> {
-    chunks.range_mut((partition, 0)..=(partition, offset)).next_back().map(|(_, chunk)| chunk)
 }
 
 #[cfg(test)]

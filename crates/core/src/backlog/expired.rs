@@ -65,9 +65,8 @@ impl LastCount {
         if self.dlq_id != Some(open.dlq_id) || self.ranges.iter().all(|range| log_start(open, range) <= range.from) {
             return Ok(self.expired);
         }
-        let services = queue.services();
-        let ledger = Ledger::find(&queue.admin, &services.ledger.topic).await?;
-        let past = Past::read(&Scope::new(queue), open.dlq_id, ledger.as_ref(), &services.histories).await?;
+        let ledger = Ledger::find(&queue.admin, &queue.services().ledger.topic).await?;
+        let past = Past::read(&Scope::new(queue), open.dlq_id, queue.read_ledger(ledger.as_ref()).await?).await?;
         let deleted = self.deleted_since(open, |partition, offset| past.closed_by(partition, offset).is_some());
         if deleted == 0 {
             return Ok(self.expired);

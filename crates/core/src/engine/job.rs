@@ -14,7 +14,9 @@ use crate::api::outcome::Reason;
 use crate::evidence::need::Redeliveries;
 use crate::kafka::TopicId;
 use crate::leadership::Leadership;
+use crate::ledger::PositionSet;
 use crate::ledger::{Lineage, ReplayIndex, Start};
+use crate::memory::ClusterMemory;
 use crate::queue::corrections::Corrections;
 use crate::queue::directory::Directory;
 use crate::queue::handle::QueueHandle;
@@ -65,6 +67,9 @@ pub struct Job {
     /// What earlier replays did, to continue the attempts of a message that was taken back.
     pub earlier: Arc<ReplayIndex>,
     pub directory: Arc<dyn Directory>,
+    pub memory: ClusterMemory,
+    /// The origins of all selected messages, if the scan has found them. They save a pass over the dead letters.
+    pub origins: Option<PositionSet>,
 }
 
 impl Job {

@@ -65,6 +65,12 @@ impl Run {
         }
         let max_size = if steps.send_singly > 0 { 1 } else { steps.rate_limiter.batch_size(requests.per_second) };
         let size = rate::avoid_full_fetch_size(max_size.min(at_most).min(steps.intended)) as usize;
+        let bytes = steps.builder.memory_for(size);
+        let share = steps.builder.share.get_or_insert_with(|| self.job.memory.request(bytes));
+        // The replay keeps its place in line while it polls the group and reads its requests again.
+        if tokio::time::timeout(POLL_INTERVAL, share.granted()).await.is_err() {
+            return Ok(());
+        }
         let operation = self.progress.begin_operation("reading the original messages");
         let routing = routing(&self.job, &self.limits);
         let mut batch = steps.builder.next(routing, size).await?;
@@ -90,7 +96,11 @@ impl Run {
         if !self.screen(&mut batch)? {
             return Ok(());
         }
-        self.send_batch(batch, remaining, intent, requests).await
+        self.send_batch(batch, remaining, intent, requests).await?;
+        if let Some(steps) = self.phase.steps_mut() {
+            steps.builder.release_unused_memory(size);
+        }
+        Ok(())
     }
 
     /// Leaves out what must not be sent. Returns false if the replay has ended instead.

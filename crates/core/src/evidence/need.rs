@@ -63,6 +63,10 @@ pub struct Redeliveries {
 #[derive(Clone, Debug)]
 struct Resent {
     source: (i32, i64),
+    /// How many failures its headers name. A copy of a copy names more.
+    depth: usize,
+    /// The topic of its dead letter, which may belong to another queue of the group.
+    dlq_id: TopicId,
     dead_letter: (i32, i64),
     key_hash: Option<u64>,
     content: Fingerprint,
@@ -77,7 +81,13 @@ impl Resent {
             return false;
         };
         let (partition, offset) = self.dead_letter;
-        replayed.replay.dlq_ends.get(&partition).is_some_and(|end| offset < *end)
+        replayed.replay.dlq_id == self.dlq_id
+            && replayed.replay.dlq_ends.get(&partition).is_some_and(|end| offset < *end)
+    }
+
+    /// Orders the copies of one failure. Each queue of the group must arrive at the same order, whichever topic it reads first.
+    fn rank(&self) -> (usize, (i32, i64)) {
+        (self.depth, self.source)
     }
 }
 
@@ -128,6 +138,19 @@ impl Redeliveries {
         !self.resent.is_empty()
     }
 
+    /// The records that have a dead letter.
+    pub fn failed(&self) -> &PositionSet {
+        &self.failed
+    }
+
+    pub fn delivery_count(&self) -> u64 {
+        self.deliveries
+            .iter()
+            .flat_map(|(_, deliveries)| deliveries)
+            .map(|delivery| delivery.sent.target_offsets.len())
+            .sum()
+    }
+
     pub fn highest_failure(&self, at: &TopicPartition) -> Option<i64> {
         self.failed.of_any_id(&at.topic, at.partition).find_map(|(_, offsets)| offsets.last())
     }
@@ -141,7 +164,9 @@ impl Redeliveries {
     fn rewind(&self, source: Position<'_>, (partition, offset): (i32, i64)) -> Option<Redelivery> {
         let (rewind, failed_since) = self.rewinds.iter().rfind(|(rewind, _)| rewind.covers(source))?;
         let record = Coordinates::new(source.topic, source.partition, source.offset);
-        (rewind.follows(partition, offset) && !failed_since.contains(any_id(&record))).then_some(Redelivery {
+        // Without a topic ID, a later failure of the record counts as another message, so this one must not be sent as well.
+        let is_needed_again = !source.id.is_nil() && failed_since.contains(any_id(&record));
+        (rewind.follows(partition, offset) && !is_needed_again).then_some(Redelivery {
             cause: RedeliveryCause::Rewound,
             record,
             replay: None,
@@ -210,33 +235,47 @@ impl Redeliveries {
         self.revision += u64::from(is_replayed && !self.deliveries.is_empty());
     }
 
-    /// Notes that the headers of a dead letter with this `content` also name the `earlier` failure.
-    pub fn add_resent(&mut self, dead_letter: &DeadLetter, content: Fingerprint, earlier: Coordinates) {
+    /// Notes that the headers of a dead letter with this `content` also name the `earlier` failures. It is in the topic `dlq_id`.
+    pub fn add_resent(
+        &mut self,
+        dlq_id: TopicId,
+        dead_letter: &DeadLetter,
+        content: Fingerprint,
+        earlier: Vec<Coordinates>,
+    ) {
         let source = dead_letter.source.record();
-        // Each message must keep a dead letter that nothing replaces, even if the headers form a cycle.
-        let is_replaced = self.resent.contains_key(source);
-        if earlier.topic != source.topic || earlier == *source || is_replaced || self.resent.len() >= MAX_RESENT {
-            return;
-        }
         let resent = Resent {
             source: (source.partition, source.offset),
+            depth: earlier.len(),
+            dlq_id,
             dead_letter: (dead_letter.partition, dead_letter.offset),
             key_hash: dead_letter.key_hash,
             content,
         };
-        // A script that ran twice made two copies of one dead letter.
-        if let Some(other) = self.resent.insert(earlier, resent.clone())
-            && other.source != resent.source
-        {
-            self.resent.entry(Coordinates::new(&source.topic, other.source.0, other.source.1)).or_insert(resent);
+        for earlier in earlier.into_iter().filter(|earlier| earlier.topic == source.topic && earlier != source) {
+            // Each message must keep a dead letter that nothing replaces, even if the headers form a cycle.
+            if self.resent.contains_key(source) || self.resent.len() >= MAX_RESENT {
+                return;
+            }
+            let mut latest = resent.clone();
+            // A script that ran twice made two copies of one dead letter.
+            if let Some(mut other) = self.resent.remove(&earlier).filter(|other| other.source != resent.source) {
+                if other.rank() > latest.rank() {
+                    std::mem::swap(&mut other, &mut latest);
+                }
+                self.resent
+                    .entry(Coordinates::new(&source.topic, other.source.0, other.source.1))
+                    .or_insert(latest.clone());
+            }
+            self.resent.insert(earlier, latest);
+            self.revision += 1;
         }
-        self.revision += 1;
     }
 
     /// A dead letter that retention has deleted no longer stands for an earlier one.
-    pub fn forget_deleted(&mut self, partition: i32, log_start: i64) {
+    pub fn forget_deleted(&mut self, dlq_id: TopicId, is_deleted: impl Fn((i32, i64)) -> bool) {
         let before = self.resent.len();
-        self.resent.retain(|_, resent| resent.dead_letter.0 != partition || resent.dead_letter.1 >= log_start);
+        self.resent.retain(|_, resent| resent.dlq_id != dlq_id || !is_deleted(resent.dead_letter));
         self.revision += u64::from(self.resent.len() != before);
     }
 }

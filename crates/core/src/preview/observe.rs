@@ -11,6 +11,7 @@ pub mod samples;
 pub use self::application::Application;
 pub use self::groups::{GroupInfo, dead_letter_topic_of};
 pub use self::required_headers::RequiredHeaders;
+use crate::api;
 use crate::backlog::{Attempts, Backlogs, OpenMessages, held_back};
 use crate::evidence::need::Redeliveries;
 use crate::kafka::admin::share_groups::ShareOffsets;
@@ -22,6 +23,7 @@ use crate::queue::Queue;
 use crate::queue::format::Format;
 use crate::queue::internal_topics::{RequiredTopic, UncreatableTopic, uncreatable_topics};
 use crate::replayable::verification;
+use crate::scan::edit::{EditKey, Editor, queue_name};
 use crate::scan::newer_records::{Search, Superseded};
 use crate::scan::past::Past;
 use crate::scan::result::ScanResult;
@@ -48,6 +50,8 @@ pub struct Request<'a> {
     pub settling_group: Option<&'a str>,
     /// An automatic replay looks for newer records however long that takes.
     pub is_automatic: bool,
+    /// An edit to try on the selected messages, and the key that opens its new value.
+    pub edit: Option<(&'a api::Edit, &'a EditKey)>,
 }
 
 /// The state of Kafka that a preview is planned from.
@@ -130,7 +134,7 @@ pub async fn observe(
     backlogs: &Backlogs,
     queue: &Queue,
 ) -> Result<PreviewObservation, ScanError> {
-    let Request { mut scope, matcher, bounds, settling_group, is_automatic } = request;
+    let Request { mut scope, matcher, bounds, settling_group, is_automatic, edit } = request;
     let admin = scope.admin;
     let services = queue.services();
     let cluster = admin.cluster().await?;
@@ -141,7 +145,9 @@ pub async fn observe(
     let held_back = held_back(&log, scope.format.isolation());
     let log = readable(log, scope.format.isolation());
     select_open_for_own_group(&mut scope, settling_group).await?;
-    let mut past = Past::read(&scope, dead_letter_topic.id, ledger.as_ref(), &services.histories).await?;
+    let mut past = Past::read(&scope, dead_letter_topic.id, queue.read_ledger(ledger.as_ref()).await?).await?;
+    past.load_named(&matcher).await?;
+    past.closed = backlogs.closed(queue, &past);
     keep_unsent_skips(&mut scope, &past.history);
     let bounds = bounds.unwrap_or_else(|| full_spans(&log));
     let spans = clip(&bounds, &log);
@@ -149,7 +155,9 @@ pub async fn observe(
     let commits = scope.settlement.commits().is_some();
     let committed = add_redeliveries(&mut past, backlogs, queue, &log).await?;
     let scope = Scope { committed: Some(&committed), ..scope };
-    let (scanner, skipped) = scan(&scope, matcher.clone(), &past, spans.clone()).await?;
+    let name = queue_name(&queue.connector.namespace, dead_letter_topic.id, &queue.group);
+    let editor = edit.map(|(edit, key)| Editor::new(edit, key, &name)).transpose()?;
+    let (scanner, skipped) = Box::pin(scan(&scope, matcher.clone(), editor, &past, spans.clone())).await?;
     let topics = scanner.classifier.topics;
     let scan = scanner.result;
     let others = if scans_all && scan.skipped.unconfirmed + scan.skipped.in_doubt == 0 {
@@ -229,25 +237,27 @@ async fn add_redeliveries(
 async fn scan<'a>(
     scope: &'a Scope<'a>,
     matcher: Matcher,
+    editor: Option<Editor>,
     past: &'a Past,
     spans: Vec<Span>,
 ) -> Result<(Scanner<'a>, Option<Superseded>), ScanError> {
-    let skipped = if matcher.skips_superseded() {
-        Some(Scanner::new(scope, matcher.clone(), past)?.find_superseded(&spans).await?)
-    } else {
-        None
-    };
     let republished = if matcher.skips_republished() {
         Some(Box::pin(Scanner::new(scope, matcher.clone(), past)?.find_republished(&spans)).await?)
     } else {
         None
     };
-    let mut scanner = Scanner::new(scope, matcher, past)?;
+    let mut scanner = Scanner::new(scope, matcher.clone(), past)?;
     if let Some(republished) = &republished {
         scanner.exclude(&republished.dead_letters).await?;
     }
-    if let Some(skipped) = &skipped {
-        scanner.exclude(&skipped.dead_letters).await?;
+    let mut skipped = None;
+    if matcher.skips_superseded() {
+        let mut earlier = Scanner::new(scope, matcher, past)?;
+        let superseded = skipped.insert(earlier.find_superseded(&spans).await?);
+        scanner.exclude_superseded(earlier, superseded).await?;
+    }
+    if let Some(editor) = editor {
+        scanner.try_edit(editor.into());
     }
     if let Some(target) = scope.routing().fixed_target() {
         scanner.classifier.topics.extend(look_up(scope.admin, &BTreeSet::from([target.to_string()])).await?);

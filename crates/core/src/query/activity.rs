@@ -1,4 +1,4 @@
-//! Answers `spec.activity` from the ledger: who replayed or dismissed what. Pure.
+//! Answers `spec.activity` from the ledger: who replayed or dismissed what.
 
 use super::error::QueryError;
 use super::page::{Page, first_ranges, fit};
@@ -9,45 +9,31 @@ use crate::api::dlq_query::{
     Activity, ActivityAnswer, ActivityEdit, ActivityEnd, ActivityQuestion, DEFAULT_LIMIT, Recipient,
 };
 use crate::ledger::{Edit, End, StartedReplay};
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::scan::scope::ScanError;
+use std::collections::BTreeSet;
 
 /// The cursor is the UID of the next replay.
-pub fn answer(
+pub async fn answer(
     snapshot: &Snapshot<'_>,
     request: &ActivityQuestion,
     recipient: Option<&Recipient>,
 ) -> Result<Page, QueryError> {
-    let history = &snapshot.past.history;
-    let group = snapshot.scope.group;
-    let find = |uid| history.started(uid).filter(|replay| replay.is_for_group(group)).ok_or(QueryError::InvalidCursor);
-    let first = request.cursor.as_deref().map(find).transpose()?.as_ref().map(sort_key);
+    let first = match &request.cursor {
+        Some(uid) => Some(snapshot.replay(uid).await.map_err(|error| match error {
+            QueryError::ReplayNotFound(_) => QueryError::InvalidCursor,
+            other => other,
+        })?),
+        None => None,
+    };
     let limit = request.limit.unwrap_or(DEFAULT_LIMIT) as usize;
-    // Only the page and the replay after it are kept, because a queue can have any number of replays.
-    let mut newest = BTreeMap::new();
-    let mut total = 0;
-    for replay in history.replays().filter(|replay| replay.is_for_group(group)) {
-        let key = sort_key(&replay);
-        if first.as_ref().is_none_or(|first| key >= *first) {
-            total += 1;
-            newest.insert(key, replay);
-            if newest.len() > limit + 1 {
-                newest.pop_last();
-            }
-        }
-    }
-    let replays: Vec<_> = newest.into_values().collect();
+    let page = snapshot.past.history.page(snapshot.scope.group, first.as_ref(), limit + 1).await;
+    let (replays, total) = page.map_err(ScanError::from)?;
     fit(recipient, total.min(limit), |rows| Page {
         answer: ActivityAnswer { replays: replays[..rows].iter().map(row).collect() },
         cursor: replays.get(rows).map(|replay| replay.start().uid.clone()),
         scanned: rows as i64,
         remaining: (total - rows) as i64,
     })
-}
-
-/// Sorts the newest replay first.
-fn sort_key(replay: &StartedReplay) -> (Reverse<i64>, String) {
-    (Reverse(replay.start().at), replay.start().uid.clone())
 }
 
 pub fn edit(Edit { by, digest, description, changed }: Edit) -> ActivityEdit {

@@ -5,17 +5,21 @@ use super::error::QueryError;
 use crate::api::dlq_query::Order;
 use crate::kafka::Span;
 use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cursor {
     pub order: Order,
     pub spans: Vec<Span>,
+    /// For each span, the ranges to jump over, in ascending order. It is empty if there are none.
+    gaps: Arc<[Vec<Range<i64>>]>,
 }
 
 impl Cursor {
     /// `full_range` has one span per partition. `text` is the cursor of the previous page, if any.
     pub fn new(order: Order, full_range: Vec<Span>, text: Option<&str>) -> Result<Self, QueryError> {
-        let Some(text) = text else { return Ok(Self { order, spans: full_range }) };
+        let Some(text) = text else { return Ok(Self { order, spans: full_range, gaps: Arc::default() }) };
         let boundaries: BTreeMap<i32, i64> = text.split(',').map(parse_position).collect::<Result<_, _>>()?;
         let remainder = |span: Span| {
             let boundary = *boundaries.get(&span.partition)?.clamp(&span.from, &span.until);
@@ -25,7 +29,30 @@ impl Cursor {
             })
         };
         let spans: Vec<_> = full_range.into_iter().filter_map(remainder).collect();
-        if spans.len() == boundaries.len() { Ok(Self { order, spans }) } else { Err(QueryError::InvalidCursor) }
+        if spans.len() == boundaries.len() {
+            Ok(Self { order, spans, gaps: Arc::default() })
+        } else {
+            Err(QueryError::InvalidCursor)
+        }
+    }
+
+    /// From now on, leaves out these ranges of each span.
+    pub fn skip(&mut self, gaps: Vec<Vec<Range<i64>>>) {
+        self.gaps = gaps.into();
+        (0..self.spans.len()).for_each(|index| self.jump(index));
+    }
+
+    /// Moves past the gap that the span's next offset is in, if any.
+    fn jump(&mut self, index: usize) {
+        let (span, Some(gaps)) = (&mut self.spans[index], self.gaps.get(index)) else { return };
+        let next = if self.order == Order::Newest { span.until - 1 } else { span.from };
+        let Some(gap) = gaps.get(gaps.partition_point(|gap| gap.end <= next)).filter(|gap| gap.start <= next) else {
+            return;
+        };
+        match self.order {
+            Order::Newest => span.until = gap.start.max(span.from),
+            Order::Oldest => span.from = gap.end.min(span.until),
+        }
     }
 
     /// Returns `None` once nothing remains.
@@ -38,7 +65,7 @@ impl Cursor {
 
     /// The end offset of each partition that has offsets left, in the text form of a cursor.
     pub fn ends(&self) -> String {
-        Self { order: Order::Newest, spans: self.spans.clone() }.text().unwrap_or_default()
+        Self { order: Order::Newest, ..self.clone() }.text().unwrap_or_default()
     }
 
     /// Leaves out the offsets that were appended since `ends`.
@@ -51,7 +78,16 @@ impl Cursor {
     }
 
     pub fn remaining(&self) -> i64 {
-        self.spans.iter().map(|span| span.until - span.from).sum()
+        let mut remaining = self.spans.iter().map(|span| span.until - span.from).sum();
+        for (span, gaps) in self.spans.iter().zip(self.gaps.iter()) {
+            remaining -=
+                gaps.iter().map(|gap| (gap.end.min(span.until) - gap.start.max(span.from)).max(0)).sum::<i64>();
+        }
+        remaining
+    }
+
+    pub fn is_finished(&self) -> bool {
+        self.spans.iter().all(|span| span.from >= span.until)
     }
 
     pub fn has_more(&self, index: usize) -> bool {
@@ -65,6 +101,7 @@ impl Cursor {
         let next = if self.order == Order::Newest { remaining.next_back() } else { remaining.next() };
         span.from = remaining.start;
         span.until = remaining.end;
+        self.jump(index);
         next
     }
 }

@@ -30,7 +30,7 @@ pub async fn answer(
     let at = snapshot.coordinates(request.partition, request.offset);
     let not_found = |cause| QueryError::MessageNotFound { group: snapshot.scope.group.into(), at: at.clone(), cause };
     check_in_log(snapshot, &at).map_err(not_found)?;
-    let mut scanner = snapshot.scanner(Matcher::default())?;
+    let mut scanner = snapshot.scanner(Matcher::default()).await?;
     scanner.keep_traces();
     let resolved = scanner.resolve(std::slice::from_ref(&at), Record::clone).await?.pop().flatten();
     let resolved = resolved
@@ -108,7 +108,7 @@ async fn attempts(
 }
 
 fn previous_dead_letter(snapshot: &Snapshot<'_>, message: &Message) -> Option<Coordinates> {
-    let replay = snapshot.replay(&message.returned_from()?.uid).ok()?;
+    let replay = snapshot.past.history.find(snapshot.scope.group, &message.returned_from()?.uid)?;
     dead_letter_sent_to(snapshot, &replay, message.dead_letter.source.record())
 }
 

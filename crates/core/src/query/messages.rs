@@ -23,7 +23,10 @@ pub async fn answer(
 ) -> Result<Page, QueryError> {
     let selection = selection(request)?;
     let view = view(request, &selection)?;
-    let replay = request.returned_from.as_deref().map(|name| snapshot.replay(name)).transpose()?;
+    let replay = match &request.returned_from {
+        Some(name) => Some(snapshot.replay(name).await?),
+        None => None,
+    };
     let editor = |edit| Editor::new(edit, snapshot.edit_key, &snapshot.queue_name());
     let editor = request.edit.as_ref().map(editor).transpose()?;
     let rows = async {

@@ -78,11 +78,12 @@ impl<'a> OrderedScan<'a> {
         order: Order,
         cursor: Option<&str>,
     ) -> Result<Self, QueryError> {
-        let mut scanner = snapshot.scanner(Matcher::new(Some(selection))?)?;
+        let mut scanner = snapshot.scanner(Matcher::new(Some(selection))?).await?;
         if selection.skip_superseded || selection.skip_republished {
             scanner.exclude(&superseded::find(snapshot, selection, cursor.is_none()).await?.messages);
         }
-        let cursor = Cursor::new(order, selected_spans(snapshot, selection).await?, cursor)?;
+        let mut cursor = Cursor::new(order, selected_spans(snapshot, selection).await?, cursor)?;
+        cursor.skip(cursor.spans.iter().map(|span| scanner.gaps(*span)).collect());
         scanner.load_exclusions(&snapshot.spans).await?;
         let buffers = cursor.spans.iter().map(|_| VecDeque::new()).collect();
         let unread = cursor.clone();
@@ -120,7 +121,7 @@ impl<'a> OrderedScan<'a> {
                 return Ok(Some(message));
             }
             self.round = None;
-            if self.cursor.remaining() == 0 {
+            if self.cursor.is_finished() {
                 return Ok(None);
             }
             let deadline = self.started + self.timeout;
@@ -138,7 +139,7 @@ impl<'a> OrderedScan<'a> {
     }
 
     pub fn is_finished(&self) -> bool {
-        self.cursor.remaining() == 0
+        self.cursor.is_finished()
     }
 
     pub fn position(&self) -> Position {

@@ -1,4 +1,4 @@
-//! Answers `spec.sent` from the ledger: what happened to each dead letter that a replay selected. Pure.
+//! Answers `spec.sent` from the ledger: what happened to each dead letter that a replay selected.
 
 use super::cursor::parse_position;
 use super::error::QueryError;
@@ -14,12 +14,12 @@ use crate::ledger::{Move, ReplayHistory};
 const MAX_PAGE_SIZE: u64 = 100_000;
 
 /// The cursor is the `partition@offset` of the next dead letter.
-pub fn answer(
+pub async fn answer(
     snapshot: &Snapshot<'_>,
     request: &SentQuestion,
     recipient: Option<&Recipient>,
 ) -> Result<Page, QueryError> {
-    let replay = snapshot.replay(&request.replay)?;
+    let replay = snapshot.replay(&request.replay).await?;
     let (partition, offset) = request.cursor.as_deref().map_or(Ok((0, 0)), parse_position)?;
     let mut pending = PartitionSets::new();
     for (&next, set) in replay.start().selected.range(partition..) {

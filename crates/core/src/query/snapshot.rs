@@ -11,6 +11,7 @@ use crate::backlog::{Backlogs, LastCount, OpenMessages};
 use crate::kafka::record::Record;
 use crate::kafka::share_groups::ShareOffsets;
 use crate::kafka::{Coordinates, ErrorKind, Span, TopicId};
+use crate::ledger::LedgerSnapshot;
 use crate::ledger::{Ledger, LedgerError, StartedReplay};
 use crate::queue::Queue;
 use crate::scan::edit::{self, EditKey};
@@ -60,13 +61,19 @@ async fn read_past(queue: &Queue, dlq_id: TopicId, needs_ledger: bool) -> Result
     let services = queue.services();
     let read = async {
         let ledger = Ledger::find(&queue.admin, &services.ledger.topic).await?;
-        let past = Past::read(&scope, dlq_id, ledger.as_ref(), &services.histories).await?;
+        // An answer from the ledger alone has no way to say that it is provisional.
+        let snapshot = if needs_ledger {
+            queue.read_ledger(ledger.as_ref()).await?
+        } else {
+            queue.read_ledger_promptly(ledger.as_ref()).await?
+        };
+        let past = Past::read(&scope, dlq_id, snapshot).await?;
         let is_lost = queue.has_lost_ledger(ledger.as_ref());
         Ok((past, if is_lost { LedgerState::Lost } else { LedgerState::Complete }))
     };
     match read.await {
         Err(ScanError::ReadLedger(error)) if is_denied(&error) && !needs_ledger => {
-            Ok((Past::read(&scope, dlq_id, None, &services.histories).await?, LedgerState::Denied))
+            Ok((Past::read(&scope, dlq_id, LedgerSnapshot::default()).await?, LedgerState::Denied))
         }
         result => result,
     }
@@ -113,6 +120,9 @@ impl<'a> Snapshot<'a> {
         let tracker = backlogs.tracker(queue, topic.id);
         let read = tokio::time::timeout(REDELIVERY_TIMEOUT, tracker.read(queue, &past, &log)).await;
         past.redeliveries = read.unwrap_or_else(|_| Ok(tracker.latest()))?;
+        if ledger != LedgerState::Denied {
+            past.closed = backlogs.closed(queue, &past);
+        }
         let has_original_timestamps = has_original_timestamps(&scope).await?;
         Ok(Self {
             scope,
@@ -129,7 +139,8 @@ impl<'a> Snapshot<'a> {
         })
     }
 
-    pub fn scanner(&self, matcher: Matcher) -> Result<IncrementalScanner<'_>, QueryError> {
+    pub async fn scanner(&self, matcher: Matcher) -> Result<IncrementalScanner<'_>, QueryError> {
+        self.past.load_named(&matcher).await?;
         Ok(IncrementalScanner::new(&self.scope, matcher, &self.past, &self.sources)?)
     }
 
@@ -156,7 +167,7 @@ impl<'a> Snapshot<'a> {
 
     /// Whether messages that were replayed or dismissed may appear as open.
     pub fn are_states_unknown(&self) -> bool {
-        self.ledger != LedgerState::Complete
+        self.ledger != LedgerState::Complete || self.past.is_provisional
     }
 
     pub async fn group_offsets(&self) -> Result<ShareOffsets, ScanError> {
@@ -168,7 +179,7 @@ impl<'a> Snapshot<'a> {
         if self.ledger == LedgerState::Denied {
             return self.backlogs.count_without_ledger(self.queue).await;
         }
-        self.backlogs.count(self.queue).await
+        self.backlogs.count_provisionally(self.queue).await
     }
 
     /// Counts the open and the unconfirmed messages. Both are `None` if they are unknown, or would hold up the query.
@@ -208,7 +219,8 @@ impl<'a> Snapshot<'a> {
     }
 
     /// Finds a replay by UID, or the latest one with that name.
-    pub fn replay(&self, name: &str) -> Result<StartedReplay, QueryError> {
+    pub async fn replay(&self, name: &str) -> Result<StartedReplay, QueryError> {
+        self.past.history.load_named(name).await.map_err(ScanError::from)?;
         self.past.history.find(self.scope.group, name).ok_or_else(|| QueryError::ReplayNotFound(name.into()))
     }
 }

@@ -25,7 +25,7 @@ use redrive_payload::explain::{self, Explanation, Failed, Neighbor, Sample};
 pub async fn answer(snapshot: &Snapshot<'_>, request: &WhyQuestion, recipient: &Recipient) -> Result<Page, QueryError> {
     let selection = request.selection.clone().unwrap_or_default();
     let matcher = Matcher::new(Some(&selection))?;
-    let mut scanner = snapshot.scanner(matcher.clone())?;
+    let mut scanner = snapshot.scanner(matcher.clone()).await?;
     if selection.skip_superseded || selection.skip_republished {
         scanner.exclude(&superseded::find(snapshot, &selection, true).await?.messages);
     }

@@ -1,13 +1,17 @@
 //! A queue bound to its ledger and topic ID, with a Kafka connection that follows changes to the spec and credentials.
 
+use super::directory::Directory;
 use super::observations::Observations;
 use super::pool::AdminPool;
+use super::pool::LedgerPool;
 use super::resolver::Resolver;
 use crate::api::Kafka;
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
-use crate::ledger::{History, HistoryCache, Ledger, LedgerEntry, LedgerError, LedgerSpec, Lineage};
+use crate::ledger::LedgerSnapshot;
+use crate::ledger::{History, Ledger, LedgerEntry, LedgerError, LedgerSpec};
+use crate::memory::MemoryBudget;
 use crate::schemas::{Payloads, SchemaStore};
 use crate::time::now;
 use parking_lot::Mutex;
@@ -18,7 +22,9 @@ pub struct Services {
     pub resolver: Arc<dyn Resolver>,
     pub ledger: LedgerSpec,
     pub clusters: AdminPool,
-    pub histories: HistoryCache,
+    pub ledgers: LedgerPool,
+    pub memory: MemoryBudget,
+    pub directory: Arc<dyn Directory>,
     pub observations: Observations,
     pub schemas: SchemaStore,
 }
@@ -35,17 +41,20 @@ pub struct QueueHandle {
 }
 
 impl QueueHandle {
-    /// Reads the topic's current history from the ledger.
-    pub async fn history(&self) -> Result<Arc<History>, LedgerError> {
-        self.connector
-            .services
-            .histories
-            .read(&self.ledger, &self.admin, &self.settings, self.dead_letter_topic_id)
-            .await
+    /// Reads the ledger to its current end.
+    pub async fn read_ledger(&self) -> Result<LedgerSnapshot, LedgerError> {
+        self.connector.services.ledgers.follower(&self.settings, &self.admin).read(&self.ledger).await
     }
 
-    pub async fn lineage(&self) -> Result<Arc<Lineage>, LedgerError> {
-        self.connector.services.histories.lineage(&self.ledger, &self.admin, &self.settings).await
+    pub async fn history(&self) -> Result<Arc<History>, LedgerError> {
+        self.read_ledger().await?.history(self.dead_letter_topic_id).await
+    }
+
+    /// Like [`Self::history`], with the replay of this UID however old it is.
+    pub async fn history_with(&self, uid: &str) -> Result<Arc<History>, LedgerError> {
+        let history = self.history().await?;
+        history.load_named(uid).await?;
+        Ok(history)
     }
 
     /// Writes an entry outside any transaction, which does not fence a running replay.

@@ -12,8 +12,10 @@ use super::resolve::Fingerprint;
 use super::scope::{ScanError, Scope};
 use super::topics::{TopicInfo, look_up};
 use crate::kafka::Coordinates;
+use crate::kafka::TopicId;
 use crate::kafka::reader::{Fetched, Fetcher};
 use crate::kafka::record::Record;
+use crate::ledger::Position;
 use crate::ledger::dead_letter::DeadLetter;
 use crate::time::{Millis, now};
 use bytes::BytesMut;
@@ -82,8 +84,18 @@ impl<'a> Classifier<'a> {
         }
     }
 
+    /// Loads the evicted replays that may have written the records that failed. [`Self::rules`] needs them.
+    pub async fn load_lineage(&self, dead_letters: &[DeadLetter]) -> Result<(), ScanError> {
+        if self.past.lineage.has_evicted() {
+            let records: Vec<_> = dead_letters.iter().map(any_source).collect();
+            self.past.lineage.load(&records).await?;
+        }
+        Ok(())
+    }
+
     /// Must be called for each batch before [`Self::classify`].
     pub async fn look_up_sources(&mut self, dead_letters: &[DeadLetter]) -> Result<(), ScanError> {
+        self.load_lineage(dead_letters).await?;
         let names = dead_letters.iter().map(|dead_letter| &dead_letter.source.record().topic);
         let mut new_topics: BTreeSet<_> = names.filter(|name| !self.topics.contains_key(*name)).cloned().collect();
         if !new_topics.is_empty() && self.topics.len() + new_topics.len() > MAX_SOURCE_TOPICS {
@@ -135,6 +147,10 @@ impl<'a> Classifier<'a> {
         let identify = |(index, dead_letter)| rules.identify(dead_letter, || embedded(index), originals, fetch);
         let mut messages: Vec<_> = dead_letters.into_iter().enumerate().map(identify).collect();
         self.trace_origins(&mut messages).await?;
+        if self.past.history.has_evicted() {
+            let records: Vec<_> = messages.iter().flat_map(|message| [message.source(), message.origin()]).collect();
+            self.past.history.load_messages(&records).await?;
+        }
         self.recheck_log_starts(&messages, originals, fetch).await?;
         let rules = self.rules();
         messages.iter_mut().for_each(|message| rules.decide(message, originals, fetch));
@@ -181,6 +197,10 @@ impl<'a> Classifier<'a> {
         }
         Ok(())
     }
+}
+
+fn any_source(dead_letter: &DeadLetter) -> Position<'_> {
+    Position::new(dead_letter.source.record(), TopicId::nil())
 }
 
 /// The log ends stay as they are, because nothing beyond them was fetched.

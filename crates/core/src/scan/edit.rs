@@ -1,9 +1,10 @@
 //! Applies `spec.edit` to records. Previews, diffs and the engine all use [`Editor::apply`], so they agree on every byte.
 
-pub mod pass;
 #[cfg(test)]
 mod tests;
+mod trial;
 
+pub use self::trial::{EditResult, EditTrial, KeptOriginal};
 use super::prepare::EDITED;
 use crate::api::dlq_query::{AnswerKey, NewValue};
 use crate::api::{self, HeaderEditError, NewHeader};

@@ -54,6 +54,15 @@ impl MessageSet {
         }
     }
 
+    /// Returns the messages that are not at these positions.
+    pub fn without(&self, positions: &PositionSet) -> Self {
+        let mut rest = self.clone();
+        for (partition, offsets) in positions.iter().filter(|(partition, _)| self.positions.get(*partition).is_some()) {
+            rest.positions.get_or_default(partition).subtract(offsets);
+        }
+        rest
+    }
+
     /// Estimates the memory in bytes.
     pub fn size(&self) -> usize {
         let words: usize = self.fingerprints.iter().map(|(_, words)| words.capacity()).sum();

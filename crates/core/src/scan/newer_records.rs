@@ -271,6 +271,9 @@ impl NewerRecords {
                         partition: record.partition,
                         offset: record.offset,
                     };
+                    if lineage.has_evicted() && self.follows_key_of(&record) {
+                        lineage.load(&[at]).await?;
+                    }
                     self.add(&record, at, lineage);
                 }
                 on_response();
@@ -278,6 +281,10 @@ impl NewerRecords {
         }
         self.positions.extend(unread.iter().map(|span| (span.partition, span.until)));
         Ok(())
+    }
+
+    fn follows_key_of(&self, record: &Record) -> bool {
+        KeyDigest::from_record(record).is_some_and(|key| self.newest.contains_key(&key))
     }
 
     fn add(&mut self, record: &Record, at: Position<'_>, lineage: &Lineage) {

@@ -1,11 +1,13 @@
 //! Reads what is known about a queue before its dead letters are scanned: the ledger, and the IDs of its source topics.
 
+use super::closed::ClosedDeadLetters;
 use super::message::state_after;
 use super::scope::{ScanError, Scope};
+use super::select::Matcher;
 use super::timeline::{self, Timeline};
 use crate::evidence::need::Redeliveries;
 use crate::kafka::{TopicId, parse_topic_id};
-use crate::ledger::{Action, History, HistoryCache, Ledger, Lineage, ReplayIndex};
+use crate::ledger::{Action, Generation, History, LedgerSnapshot, Lineage, ReplayIndex};
 use crate::time::now;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,6 +17,12 @@ pub struct Past {
     pub dlq_id: TopicId,
     pub history: Arc<History>,
     pub lineage: Arc<Lineage>,
+    /// `None` without a ledger.
+    pub ledger: Option<Generation>,
+    /// Whether an open transaction may hide ledger entries.
+    pub is_provisional: bool,
+    /// The caller sets this from the queue's last count. Without it, a scan reads every dead letter.
+    pub closed: ClosedDeadLetters,
     /// The caller sets this from the queue's tracker.
     pub redeliveries: Arc<Redeliveries>,
     /// The actions of the scope's group on the scope's target.
@@ -24,22 +32,12 @@ pub struct Past {
 }
 
 impl Past {
-    pub async fn read(
-        scope: &Scope<'_>,
-        dlq_id: TopicId,
-        ledger: Option<&Ledger>,
-        histories: &HistoryCache,
-    ) -> Result<Self, ScanError> {
-        let Scope { admin, settings, .. } = *scope;
-        let (history, lineage) = match ledger {
-            Some(ledger) => tokio::try_join!(
-                histories.read(ledger, admin, settings, dlq_id),
-                histories.lineage(ledger, admin, settings)
-            )?,
-            None => Default::default(),
-        };
+    pub async fn read(scope: &Scope<'_>, dlq_id: TopicId, ledger: LedgerSnapshot) -> Result<Self, ScanError> {
+        let history = ledger.history(dlq_id).await?;
         let names = scope.sources.iter().map(|source| source.topic.clone()).chain(history.topics()).collect();
-        let mut past = Self::new(scope, dlq_id, history, lineage, &admin.topic_ids(&names).await?);
+        let mut past = Self::new(scope, dlq_id, history, ledger.lineage(), &scope.admin.topic_ids(&names).await?);
+        past.ledger = ledger.generation();
+        past.is_provisional = ledger.is_provisional();
         past.add_unrecorded_recreations(scope).await?;
         Ok(past)
     }
@@ -57,7 +55,15 @@ impl Past {
             timelines.entry(topic.clone()).or_default().trust();
         }
         let index = ReplayIndex::new(&history, dlq_id, scope.group, scope.copies_to());
-        Self { dlq_id, history, lineage, redeliveries: Arc::default(), index, timelines }
+        Self { dlq_id, history, lineage, index, timelines, ..Self::default() }
+    }
+
+    /// Loads the replays that a selection names, however old they are.
+    pub async fn load_named(&self, matcher: &Matcher) -> Result<(), ScanError> {
+        for name in [matcher.remainder_of(), matcher.dismissed_by()].into_iter().flatten() {
+            self.history.load_named(name).await?;
+        }
+        Ok(())
     }
 
     /// Returns the action that sent or dismissed this exact dead letter. Nothing else needs to be looked up about it.

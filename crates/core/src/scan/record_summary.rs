@@ -1,5 +1,6 @@
 //! The fixed-size summary that a scan keeps of a record, however large the record is. Pure.
 
+use super::edit::KeptOriginal;
 use super::prepare::TargetLimits;
 use super::resolve::RecordInfo;
 use super::select::Filter;
@@ -13,6 +14,8 @@ pub struct RecordSummary {
     pub miss: Option<Filter>,
     /// The key's hashes in the order of [`KeyHash::ALL`], if they were requested.
     pub hashes: Option<[u32; 3]>,
+    /// Set if the record itself is kept, so that an edit can be tried on it.
+    pub kept: Option<KeptOriginal>,
     /// The compressed size, computed only if the record may not fit uncompressed.
     compressed: Option<usize>,
 }
@@ -36,7 +39,7 @@ impl RecordSummary {
         };
         let may_not_fit = info.size > options.max_bytes && miss.is_none();
         let compressed = if may_not_fit { compressed_size(record, options.max_bytes) } else { None };
-        Self { info, miss, hashes, compressed }
+        Self { info, miss, hashes, kept: None, compressed }
     }
 
     /// Whether the target accepts the record after a replay has added `overhead` bytes.

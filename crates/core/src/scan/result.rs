@@ -8,7 +8,7 @@ mod targets;
 
 pub use self::breakdown::{Breakdown, BreakdownGroup};
 use super::added_partitions::{AddedPartitions, HashedKey};
-use super::edit::pass::EditResult;
+use super::edit::EditResult;
 use super::identity::MessageSet;
 use super::message::{Message, State};
 use super::newer_records::{Keyed, KeyedMessages, first_offset};
@@ -19,6 +19,7 @@ use super::select::misses::Misses;
 use crate::api::{FilterReport, Reopening};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, TopicPartition};
+use crate::ledger::PositionSet;
 use crate::ledger::dead_letter::{Cause, DeadLetter};
 use crate::ledger::{Action, Position, ReplayRef};
 use std::collections::BTreeMap;
@@ -107,6 +108,8 @@ pub struct ScanResult {
     pub selected: PartitionSets,
     /// The selected messages.
     pub seen: MessageSet,
+    /// Whether any of them cannot be traced to an origin in a current topic.
+    pub has_unknown_origin: bool,
     /// The selected dead letters that may not come from the current topic of their source's name.
     pub from_other_topics: PartitionSets,
     /// The selected dead letters that name no source.
@@ -265,6 +268,7 @@ impl ScanResult {
     pub fn add(&mut self, message: &Message, findings: Findings) {
         let dead_letter = &message.dead_letter;
         self.seen.insert(message);
+        self.has_unknown_origin |= message.origin_to_send().id.is_nil();
         self.dead_letters += 1;
         self.messages += 1;
         self.earlier.add(message);
@@ -302,6 +306,11 @@ impl ScanResult {
         if self.samples.len() < MAX_SAMPLES {
             self.samples.push(message.clone());
         }
+    }
+
+    /// Returns the origins of the selected messages, unless some are unknown.
+    pub fn origins(&self) -> Option<&PositionSet> {
+        (!self.has_unknown_origin).then(|| self.seen.positions())
     }
 
     /// Counts a selected message by the state that it would have after a reopening.

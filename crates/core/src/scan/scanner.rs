@@ -8,16 +8,17 @@ mod exclusions;
 pub mod incremental;
 mod limit;
 mod matching;
-mod reading;
+mod skipping;
 #[cfg(test)]
 mod tests;
 
 pub use self::content::Audience;
 use self::content::ContentScan;
-use self::limit::{Limit, LimitPlanner};
+use self::limit::{Limit, LimitPlanner, Survey};
 use self::matching::{Remainder, find_dismissal};
-use self::reading::{Batcher, ParsedReader, read_groups};
 use super::classifier::{Classifier, Fetch, MAX_SOURCE_PARTITIONS, MAX_SOURCE_TOPICS, Originals};
+use super::closed;
+use super::edit::{EditTrial, Editor};
 use super::identity::MessageSet;
 use super::message::{Message, State};
 use super::past::Past;
@@ -28,14 +29,16 @@ use super::result::ScanResult;
 use super::scope::{ScanError, Scope};
 use super::select::{Matcher, Verdict};
 use super::shifts::Shifts;
+use super::stream::{DeadLetterStream, Kept};
 use super::timeline::Age;
 use crate::evidence::Answer;
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::reader::{Fetcher, Order, Reader};
+use crate::kafka::reader::{Fetcher, Order};
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
 use crate::ledger::PositionSet;
 use crate::ledger::dead_letter::DeadLetter;
+use std::sync::Arc;
 
 /// Limits the whole dead letters that the search for wrong positions holds in memory.
 const NEARBY_PER_FETCH: usize = 25;
@@ -50,6 +53,13 @@ pub struct Scanner<'a> {
     limit: Option<Limit>,
     /// The messages that the selection excludes through any of their dead letters.
     excluded: MessageSet,
+    /// Excluded dead letters whose messages are known to have no other.
+    excluded_dead_letters: PartitionSets,
+    /// The matches of a scan without the limit, from which that can be planned without reading them again.
+    survey: Option<Survey>,
+    /// Set while the scan makes that survey.
+    is_surveying: bool,
+    edit: Option<EditTrial>,
     /// Messages that a replay may have sent without the ledger knowing their origin. Their duplicates must wait too.
     held: MessageSet,
     /// Dead letters that are selected only if their message has no better one, by [`priority`].
@@ -71,6 +81,12 @@ struct Content {
     verdict: Option<Verdict>,
     /// The size of the context headers that a replay would forward.
     context_bytes: usize,
+}
+
+impl Kept for Content {
+    fn holds_response(&self) -> bool {
+        self.embedded.is_some()
+    }
 }
 
 /// A dead letter that passes every filter that needs only its context headers.
@@ -100,6 +116,10 @@ impl<'a> Scanner<'a> {
             matcher,
             limit: None,
             excluded: MessageSet::default(),
+            excluded_dead_letters: PartitionSets::new(),
+            survey: None,
+            is_surveying: false,
+            edit: None,
             held: MessageSet::default(),
             deferred: Default::default(),
             named: PositionSet::default(),
@@ -109,26 +129,87 @@ impl<'a> Scanner<'a> {
         })
     }
 
+    /// Makes the scan try an edit on every message that it selects.
+    pub fn try_edit(&mut self, editor: Arc<Editor>) {
+        self.edit = Some(EditTrial::new(editor, self.classifier.scope.settings));
+    }
+
     pub async fn scan(&mut self, spans: Vec<Span>) -> Result<(), ScanError> {
         self.scan_excluded(&spans).await?;
-        if let Some(limit) = self.matcher.limit() {
-            self.limit = self.plan_limit(spans.clone(), limit).await?;
-        }
-        if self.limit.is_some() {
-            self.scan_spans(spans.clone(), Order::ByTime).await?;
-        } else {
-            for spans in read_groups(spans.clone()) {
-                self.scan_spans(spans, Order::ByPartition).await?;
-            }
-        }
-        for priority in 1..=self.deferred.len() {
-            self.scan_deferred(priority).await?;
+        let skipped = self.skippable(&spans);
+        self.select(&spans, &skipped).await?;
+        if !self.count_skipped(&skipped) {
+            self.start_over();
+            self.select(&spans, &PartitionSets::new()).await?;
         }
         self.result.matching.misses.similar_header = self.content.similar_header();
         self.result.matching.filters = self.content.report(&self.result.matching.misses, Audience::Public);
-        self.result.matching.unmatched_addresses = self.matcher.unmatched_addresses(&self.named);
+        if let Some(edit) = self.edit.take() {
+            self.result.add_edit(edit.result);
+        }
         // This comes last, so that the unselected records that it reads stay out of the filter report.
         self.find_shifts(&spans).await
+    }
+
+    /// Selects among the dead letters in `spans`, without reading the `skipped` ones.
+    async fn select(&mut self, spans: &[Span], skipped: &PartitionSets) -> Result<(), ScanError> {
+        let unclosed = closed::without(spans, skipped);
+        if let Some(limit) = self.matcher.limit() {
+            let mut planner = match self.survey.take() {
+                Some(survey) => survey.plan(limit, &self.excluded_dead_letters),
+                None => self.plan_limit(unclosed.clone(), limit).await?,
+            };
+            // A skipped dead letter can hold back the rest of its partition in the merge by time.
+            if planner.depends_on_order() && !skipped.is_empty() {
+                planner = self.plan_limit(spans.to_vec(), limit).await?;
+            }
+            self.limit = planner.finish();
+        }
+        let order = if self.limit.is_some() || self.is_surveying { Order::ByTime } else { Order::ByPartition };
+        self.select_from(unclosed, order, None, 0).await?;
+        for priority in 1..=self.deferred.len() {
+            let offsets = std::mem::take(&mut self.deferred[priority - 1]);
+            // Time order makes the choice among several dead letters of a message repeatable.
+            self.select_from(offsets.spans(), Order::ByTime, Some(&offsets), priority).await?;
+        }
+        self.result.matching.unmatched_addresses = self.matcher.unmatched_addresses(&self.named);
+        Ok(())
+    }
+
+    /// Selects among the dead letters in `spans`, or `only` some of them.
+    async fn select_from(
+        &mut self,
+        spans: Vec<Span>,
+        order: Order,
+        only: Option<&PartitionSets>,
+        max_priority: usize,
+    ) -> Result<(), ScanError> {
+        let mut stream = DeadLetterStream::new(self.classifier.scope, spans, order);
+        let is_wanted = |record: &Record| only.is_none_or(|only| only.contains(record.partition, record.offset));
+        while !self.is_full()
+            && let Some(candidates) = stream
+                .next_batch(|record, parsed| is_wanted(&record).then(|| self.prefilter_parsed(&record, parsed))?)
+                .await?
+        {
+            let batch = self.classify(candidates, Fetch::All).await?;
+            self.add_batch(batch, max_priority)?;
+            if let Some(edit) = &mut self.edit {
+                Box::pin(edit.apply(self.classifier.scope, &self.classifier.topics)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn start_over(&mut self) {
+        self.result = ScanResult::default();
+        self.limit = None;
+        self.held = MessageSet::default();
+        self.shifts = Shifts::default();
+        self.survey = self.is_surveying.then(Survey::default);
+        self.copies = self.copies.as_ref().map(|_| CopySearch::default());
+        if let Some(edit) = &mut self.edit {
+            edit.start_over();
+        }
     }
 
     /// Classifying the dead letters near the unproven ones notes those with a wrong position.
@@ -171,50 +252,22 @@ impl<'a> Scanner<'a> {
         }
     }
 
-    async fn scan_spans(&mut self, spans: Vec<Span>, order: Order) -> Result<(), ScanError> {
-        let mut reader = ParsedReader::start(self.open(spans, order), self.classifier.scope.format.clone());
-        let mut batcher = Batcher::default();
-        while !self.is_full()
-            && let Some(batch) = reader.next_batch().await
-        {
-            let (records, parsed) = batch?;
-            let mut candidates = Vec::with_capacity(records.len());
-            for (record, parsed) in records.into_iter().zip(parsed) {
-                candidates.extend(self.prefilter_parsed(&record, parsed));
-            }
-            if let Some(candidates) = batcher.push(candidates) {
-                let batch = self.classify(candidates, Fetch::All).await?;
-                self.add_batch(batch, 0)?;
-            }
-        }
-        let batch = self.classify(batcher.finish(), Fetch::All).await?;
-        self.add_batch(batch, 0)?;
-        Ok(())
-    }
-
-    fn open(&self, spans: Vec<Span>, order: Order) -> Reader {
-        let scope = self.classifier.scope;
-        Reader::open(scope.settings, scope.dead_letter_topic, spans, scope.format.isolation(), order)
-    }
-
     fn is_full(&self) -> bool {
         self.limit.as_ref().is_some_and(Limit::is_reached)
     }
 
-    /// Reads the whole topic, because the message with the lowest origin may have the newest dead letter. Returns `None` if the
-    /// limit leaves nothing out.
-    async fn plan_limit(&mut self, spans: Vec<Span>, limit: u64) -> Result<Option<Limit>, ScanError> {
+    /// Reads the whole topic, because the message with the lowest origin may have the newest dead letter.
+    async fn plan_limit(&mut self, spans: Vec<Span>, limit: u64) -> Result<LimitPlanner, ScanError> {
         let fetch = if self.matcher.needs_content() { Fetch::All } else { Fetch::Needed };
         let mut planner = LimitPlanner::new(limit);
-        let mut reader = self.open(spans, Order::ByTime);
-        while let Some(records) = reader.next_batch().await {
-            let candidates = records?.iter().filter_map(|record| self.prefilter(record)).collect();
+        let mut stream = DeadLetterStream::new(self.classifier.scope, spans, Order::ByTime);
+        while let Some(candidates) = stream.next_batch(|record, parsed| self.prefilter_parsed(&record, parsed)).await? {
             let batch = self.classify(candidates, fetch).await?;
             self.add_to_plan(batch, &mut planner);
             check_partitions(planner.partitions())?;
         }
         self.result = ScanResult::default();
-        Ok(planner.finish())
+        Ok(planner)
     }
 
     fn add_to_plan(&mut self, Batch { messages, originals, options }: Batch, planner: &mut LimitPlanner) {
@@ -224,22 +277,6 @@ impl<'a> Scanner<'a> {
                 planner.add(&message);
             }
         }
-    }
-
-    async fn scan_deferred(&mut self, priority: usize) -> Result<(), ScanError> {
-        let offsets = std::mem::take(&mut self.deferred[priority - 1]);
-        // Time order makes the choice among several dead letters of a message repeatable.
-        let mut reader = self.open(offsets.spans(), Order::ByTime);
-        while !self.is_full()
-            && let Some(records) = reader.next_batch().await
-        {
-            let mut records = records?;
-            records.retain(|record| offsets.contains(record.partition, record.offset));
-            let candidates = records.iter().filter_map(|record| self.prefilter(record)).collect();
-            let batch = self.classify(candidates, Fetch::All).await?;
-            self.add_batch(batch, priority)?;
-        }
-        Ok(())
     }
 
     fn content(&self, record: &Record) -> Content {
@@ -254,6 +291,9 @@ impl<'a> Scanner<'a> {
         let (dead_letters, mut contents): (Vec<_>, Vec<_>) = candidates.into_iter().unzip();
         self.classifier.look_up_sources(&dead_letters).await?;
         let options = self.summary_options(&contents);
+        if let Some(edit) = &mut self.edit {
+            edit.forget_originals();
+        }
         let originals = self.match_originals(&dead_letters, fetch, options).await?;
         let embedded = |index: usize| contents[index].embedded.as_ref().map(fingerprint);
         let messages = self.classifier.classify(dead_letters, embedded, &originals, fetch).await?;
@@ -292,6 +332,9 @@ impl<'a> Scanner<'a> {
                 continue;
             }
             let DeadLetter { partition, offset, .. } = message.dead_letter;
+            if let Some(survey) = self.survey.as_mut().filter(|_| max_priority == 0) {
+                survey.add(&message);
+            }
             let priority = if self.was_dismissed_directly(&message) { 0 } else { priority(&message) };
             if priority > max_priority {
                 self.deferred[priority - 1].insert(partition, offset);
@@ -308,6 +351,9 @@ impl<'a> Scanner<'a> {
                 }
                 let findings = self.examine(&message, &content, record, &originals, &limits);
                 self.result.add(&message, findings);
+                if let Some(edit) = &mut self.edit {
+                    edit.add(&message, record.and_then(|record| record.kept), content.embedded);
+                }
                 if self.matcher.selects_dismissed() {
                     self.result.add_reopening(self.classifier.rules().state_after_reopening(&message, &originals));
                 }

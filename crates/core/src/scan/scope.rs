@@ -1,5 +1,6 @@
 //! The inputs and errors of a scan.
 
+use super::edit::InvalidEdit;
 use super::select::ParseSelectionError;
 use crate::api::SourceStatus;
 use crate::kafka::TopicPartition;
@@ -9,6 +10,7 @@ use crate::kafka::reader::ReadError;
 use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::ShareOffsets;
 use crate::ledger::LedgerError;
+use crate::memory::ClusterMemory;
 use crate::queue::Queue;
 use crate::queue::format::Format;
 use crate::queue::routing::Routing;
@@ -26,6 +28,8 @@ pub enum ScanError {
     ReadLedger(#[from] LedgerError),
     #[error(transparent)]
     InvalidSelection(#[from] ParseSelectionError),
+    #[error(transparent)]
+    InvalidEdit(#[from] InvalidEdit),
     #[error("cannot load the schemas that the filters need: {0}")]
     LoadSchemas(#[from] PayloadError),
     #[error("cannot load the schemas that the edit needs: {0}")]
@@ -65,6 +69,7 @@ pub struct Scope<'a> {
     /// The group's committed offsets, if the scan is to find the messages that it has not passed.
     pub committed: Option<&'a ShareOffsets>,
     pub payloads: &'a Payloads,
+    pub memory: ClusterMemory,
     /// The recorded IDs of the source topics.
     pub sources: &'a [SourceStatus],
     /// When those IDs were last seen to be current, if that is known.
@@ -111,6 +116,7 @@ impl<'a> Scope<'a> {
             settlement: &queue.settlement,
             committed: None,
             payloads: &queue.payloads,
+            memory: queue.memory(),
             sources: &queue.sources,
             sources_checked_at: queue.sources_checked_at,
             declared_at: queue.declared_at,

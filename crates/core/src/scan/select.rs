@@ -168,6 +168,25 @@ impl Matcher {
         ])
     }
 
+    /// Whether any filter applies before a dead letter's state is looked up.
+    pub fn filters_headers(&self) -> bool {
+        let selection = &self.selection;
+        let lists = [selection.causes.len(), selection.source_topics.len(), selection.source_partitions.len()];
+        lists != [0; 3]
+            || !self.offsets.is_empty()
+            || !self.excluded.is_empty()
+            || self.in_error.is_some()
+            || selection.message_contains.is_some()
+            || selection.min_deliveries.is_some()
+            || selection.dead_lettered.is_some()
+            || selection.remainder_of.is_some()
+    }
+
+    /// The parts of `spans` that `offsets` covers.
+    pub fn addressed(&self, spans: &[Span]) -> Vec<Span> {
+        self.offsets.clip(spans)
+    }
+
     /// Applies `errorContains`. `details` holds an application's error texts, which are too large to keep with the dead letter.
     pub fn error_miss<'r>(
         &self,

@@ -86,6 +86,13 @@ impl PartitionSets {
         self.remove_empty_partitions();
     }
 
+    /// Omits the partitions that share no offset.
+    pub fn intersection(&self, other: &Self) -> Self {
+        let shared =
+            self.iter().filter_map(|(partition, set)| Some((*partition, set.intersection(other.get(partition)?))));
+        shared.filter(|(_, set)| !set.is_empty()).collect()
+    }
+
     pub fn remove_empty_partitions(&mut self) {
         self.0.retain(|_, set| !set.is_empty());
     }

@@ -79,6 +79,11 @@ impl Batch {
         }))
     }
 
+    /// The size on the wire.
+    pub(super) fn size(&self) -> usize {
+        MAGIC_POSITION + 1 + size_of_val(&self.checksum) + self.checksummed.len()
+    }
+
     pub(super) fn is_transactional(&self) -> bool {
         self.attributes & TRANSACTIONAL != 0
     }

@@ -26,6 +26,11 @@ impl OffsetRanges {
         self.0.get(self.0.partition_point(|range| range.1 <= offset)).copied()
     }
 
+    /// The offset after the last wanted one.
+    pub(super) fn end(&self) -> i64 {
+        self.0.last().map_or(0, |range| range.1)
+    }
+
     pub(super) fn contains(&self, offset: i64) -> bool {
         self.after(offset).is_some_and(|range| range.0 <= offset)
     }

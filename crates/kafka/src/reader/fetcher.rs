@@ -2,19 +2,28 @@
 
 use super::cursor::Cursor;
 use super::log_client::LogClient;
+use super::partition::LastFetch;
 use super::partition::{OutOfRangePolicy, PartitionReader, ReadOptions};
 use super::{IDLE_TIMEOUT, ReadError};
+use crate::TopicPartition;
 use crate::record::Record;
 use crate::settings::Settings;
 use crate::{Coordinates, Isolation, Span};
 use bytes::BytesMut;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 use tokio::sync::Notify;
 
 const MAX_CONCURRENT_PARTITIONS: usize = 8;
+const MIN_BULK_RECORDS: usize = 32;
+const MAX_REMEMBERED_PARTITIONS: usize = 256;
+const MAX_SURPLUS_BYTES: usize = 8 << 20;
+/// Kafka may have deleted older records since.
+const MAX_SURPLUS_AGE: Duration = Duration::from_secs(2);
 const OPTIONS: ReadOptions =
     ReadOptions { out_of_range: OutOfRangePolicy::Skip, max_bytes: 1 << 20, idle_timeout: IDLE_TIMEOUT };
 
@@ -23,6 +32,34 @@ const OPTIONS: ReadOptions =
 pub struct Fetcher {
     settings: Settings,
     client: Arc<LogClient>,
+    /// Consecutive calls mostly want consecutive records, which would otherwise be fetched several times.
+    last_fetches: Mutex<LastFetches>,
+}
+
+#[derive(Default)]
+struct LastFetches(BTreeMap<TopicPartition, LastFetch>);
+
+impl LastFetches {
+    fn take(&mut self, at: &TopicPartition) -> LastFetch {
+        let mut last = self.0.remove(at).unwrap_or_default();
+        last.surplus.take_if(|surplus| surplus.fetched_at.elapsed() > MAX_SURPLUS_AGE);
+        last
+    }
+
+    /// Only a bulk read keeps its surplus, and only if there is room.
+    fn keep(&mut self, at: TopicPartition, mut last: LastFetch, records: usize) {
+        if records < MIN_BULK_RECORDS {
+            return;
+        }
+        for other in self.0.values_mut() {
+            other.surplus.take_if(|surplus| surplus.fetched_at.elapsed() > MAX_SURPLUS_AGE);
+        }
+        let kept: usize = self.0.values().filter_map(|other| other.surplus.as_ref()).map(|surplus| surplus.bytes).sum();
+        last.surplus.take_if(|surplus| kept + surplus.bytes > MAX_SURPLUS_BYTES);
+        if self.0.len() < MAX_REMEMBERED_PARTITIONS {
+            self.0.insert(at, last);
+        }
+    }
 }
 
 /// Fetched records by coordinates. They are grouped by topic, so that each topic name is stored only once.
@@ -46,7 +83,11 @@ impl Fetcher {
     }
 
     fn with_isolation(settings: &Settings, isolation: Isolation) -> Self {
-        Self { settings: settings.clone(), client: Arc::new(LogClient::new(settings, isolation)) }
+        Self {
+            settings: settings.clone(),
+            client: Arc::new(LogClient::new(settings, isolation)),
+            last_fetches: Mutex::default(),
+        }
     }
 
     /// Switches to new connection settings, keeping the pinned topic IDs.
@@ -100,8 +141,15 @@ impl Fetcher {
     ) -> Result<Fetched<T>, ReadError> {
         let extract = &extract;
         let readers = by_partition(wanted).into_iter().map(|((topic, partition), cursor)| {
-            let reader = PartitionReader::new(&self.client, topic, partition, cursor, OPTIONS);
-            async move { Ok((topic, partition, read(reader, extract).await?)) }.boxed()
+            let mut reader = PartitionReader::new(&self.client, topic, partition, cursor, OPTIONS);
+            async move {
+                let at = TopicPartition::new(topic, partition);
+                reader.last_fetch = self.last_fetches.lock().take(&at);
+                let records = read(&mut reader, extract).await?;
+                self.last_fetches.lock().keep(at, reader.last_fetch, records.len());
+                Ok((topic, partition, records))
+            }
+            .boxed()
         });
         // Collect the futures first, because the compiler cannot infer their lifetimes through the stream.
         let readers: Vec<_> = readers.collect();
@@ -126,7 +174,7 @@ fn by_partition<'w>(wanted: impl IntoIterator<Item = &'w Coordinates>) -> BTreeM
 }
 
 async fn read<T>(
-    mut reader: PartitionReader,
+    reader: &mut PartitionReader,
     extract: &(impl Fn(Record, &mut BytesMut) -> T + Sync),
 ) -> Result<Slots<T>, ReadError> {
     let mut fetched = Vec::new();

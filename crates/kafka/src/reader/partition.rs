@@ -50,8 +50,33 @@ pub(super) struct PartitionReader {
     partition: i32,
     cursor: Cursor,
     options: ReadOptions,
-    /// The average size per offset in the last fetch.
+    pub(super) last_fetch: LastFetch,
+}
+
+/// What the last response showed. The next reader of the partition can start with it.
+pub(super) struct LastFetch {
+    /// The average size per offset.
     bytes_per_offset: i64,
+    /// The size of the largest record batch.
+    batch_bytes: usize,
+    pub surplus: Option<Surplus>,
+}
+
+/// The part of a response that lies beyond the wanted offsets.
+pub(super) struct Surplus {
+    /// The batches hold all records from this offset to their end.
+    from: i64,
+    /// Each comes with whether it holds readable records.
+    batches: Vec<(Batch, bool)>,
+    /// The size of the response that they keep in memory.
+    pub bytes: usize,
+    pub fetched_at: Instant,
+}
+
+impl Default for LastFetch {
+    fn default() -> Self {
+        Self { bytes_per_offset: INITIAL_BYTES_PER_OFFSET, batch_bytes: 0, surplus: None }
+    }
 }
 
 /// The record batches from one fetch that contain wanted offsets.
@@ -86,7 +111,7 @@ impl PartitionReader {
             partition,
             cursor,
             options,
-            bytes_per_offset: INITIAL_BYTES_PER_OFFSET,
+            last_fetch: LastFetch::default(),
         }
     }
 
@@ -97,6 +122,13 @@ impl PartitionReader {
     /// Returns the next chunk, or `None` once all wanted offsets are read. This is not cancel safe: dropping it can
     /// lose a chunk.
     pub(super) async fn next(&mut self) -> Result<Option<Chunk>, ReadError> {
+        if !self.cursor.is_done()
+            && let Some(surplus) =
+                self.last_fetch.surplus.take().filter(|surplus| surplus.from <= self.cursor.position())
+            && let Some(chunk) = self.take_wanted(surplus)
+        {
+            return Ok(Some(chunk));
+        }
         let mut stall = Stall { since: Instant::now(), cause: None, throttled: 0 };
         while !self.cursor.is_done() {
             let at = self.position();
@@ -128,11 +160,16 @@ impl PartitionReader {
 
     /// Halves the fetch size for each throttled response, because a quota allows either the whole fetch or nothing.
     fn fetch_limits(&self, throttled: u32) -> FetchLimits {
-        let max_offsets = i64::try_from(self.options.max_bytes).unwrap_or(i64::MAX) / self.bytes_per_offset;
-        let offsets = self.cursor.fetch_length(MAX_GAP_BYTES / self.bytes_per_offset, max_offsets.max(1));
+        let LastFetch { bytes_per_offset, batch_bytes, .. } = self.last_fetch;
+        let max_offsets = i64::try_from(self.options.max_bytes).unwrap_or(i64::MAX) / bytes_per_offset;
+        let offsets = self.cursor.fetch_length(MAX_GAP_BYTES / bytes_per_offset, max_offsets.max(1));
         // Add a quarter, because batches are fetched whole and record sizes vary.
-        let bytes = usize::try_from(offsets * self.bytes_per_offset * 5 / 4).unwrap_or(self.options.max_bytes);
-        let bytes = bytes.min(self.options.max_bytes).checked_shr(throttled).unwrap_or(0);
+        let bytes = usize::try_from(offsets * bytes_per_offset * 5 / 4).unwrap_or(self.options.max_bytes);
+        let mut bytes = bytes.min(self.options.max_bytes).checked_shr(throttled).unwrap_or(0);
+        if batch_bytes > MIN_FETCH_BYTES {
+            // A broker cuts off the last batch at the limit, and that part has to be fetched again.
+            bytes = bytes.min(bytes / batch_bytes * batch_bytes + batch_bytes / 32);
+        }
         let wait = if self.options.out_of_range == OutOfRangePolicy::Strict { RETRY_DELAY } else { Duration::ZERO };
         FetchLimits {
             max_bytes: bytes.clamp(MIN_FETCH_BYTES.min(self.options.max_bytes), self.options.max_bytes),
@@ -142,26 +179,45 @@ impl PartitionReader {
 
     fn build_chunk(&mut self, data: LogData) -> Result<Option<Chunk>, BatchError> {
         let LogData { mut log, aborted, .. } = data;
-        let from = self.cursor.position();
         let bytes = log.len();
         let mut aborted = AbortedTransactions::new(aborted);
-        let mut batches = VecDeque::new();
+        let mut batches = Vec::new();
         while let Some(batch) = Batch::split_first(&mut log)? {
-            let is_skipped = aborted.is_aborted(&batch)? || batch.is_control();
+            let has_records = !aborted.is_aborted(&batch)? && !batch.is_control();
+            batches.push((batch, has_records));
+        }
+        if let (Some((first, _)), Some((last, _))) = (batches.first(), batches.last())
+            && batches.iter().any(|(_, has_records)| *has_records)
+        {
+            let offsets = (last.last_offset + 1 - first.base_offset).max(1);
+            let bytes = i64::try_from(bytes - log.len()).unwrap_or(i64::MAX);
+            self.last_fetch.bytes_per_offset = (bytes / offsets).clamp(1, MAX_GAP_BYTES);
+            self.last_fetch.batch_bytes = batches.iter().map(|(batch, _)| batch.size()).max().unwrap_or(0);
+        }
+        Ok(self.take_wanted(Surplus { from: self.cursor.position(), batches, bytes, fetched_at: Instant::now() }))
+    }
+
+    /// Moves past the batches, and keeps those that reach beyond the last wanted offset.
+    fn take_wanted(&mut self, mut fetched: Surplus) -> Option<Chunk> {
+        let from = self.cursor.position();
+        let wanted = self.cursor.wanted().clone();
+        let mut batches = VecDeque::new();
+        for (batch, has_records) in fetched.batches.iter().filter(|(batch, _)| batch.last_offset >= from) {
             self.cursor.advance_to(batch.last_offset + 1);
-            if !is_skipped && self.cursor.wanted().has_any(batch.base_offset.max(from), batch.last_offset) {
-                batches.push_back(batch);
+            if *has_records && wanted.has_any(batch.base_offset.max(from), batch.last_offset) {
+                batches.push_back(batch.clone());
             }
         }
-        if let Some(batch) = batches.back() {
-            let offsets = (batch.last_offset + 1 - from).max(1);
-            self.bytes_per_offset = (i64::try_from(bytes).unwrap_or(i64::MAX) / offsets).clamp(1, MAX_GAP_BYTES);
-        }
-        if batches.is_empty() {
-            return Ok(None);
-        }
-        let wanted = self.cursor.wanted().clone();
-        Ok(Some(Chunk { topic: self.topic.clone(), partition: self.partition, wanted, from, batches }))
+        fetched.from = wanted.end();
+        fetched.batches.retain(|(batch, _)| batch.last_offset >= wanted.end());
+        self.last_fetch.surplus = Some(fetched).filter(|surplus| !surplus.batches.is_empty());
+        (!batches.is_empty()).then(|| Chunk {
+            topic: self.topic.clone(),
+            partition: self.partition,
+            wanted,
+            from,
+            batches,
+        })
     }
 
     /// Skips offsets below the log start or past its end. A newly elected leader may not know its end offset yet, but

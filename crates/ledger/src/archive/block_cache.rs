@@ -7,23 +7,24 @@ use super::BlockId;
 use parking_lot::Mutex;
 use std::collections::{HashMap, VecDeque};
 use std::fmt;
+use std::hash::Hash;
 use std::sync::Arc;
 
 const CAPACITY: usize = 3;
 const MAX_DECODES: u8 = 8;
 
 /// A clone starts empty.
-pub struct BlockCache<T>(Mutex<Blocks<T>>);
+pub struct BlockCache<T, K = BlockId>(Mutex<Blocks<T, K>>);
 
-struct Blocks<T> {
+struct Blocks<T, K> {
     /// The most recently used block comes first.
-    recent: VecDeque<(BlockId, Arc<T>)>,
-    pinned: HashMap<BlockId, Arc<T>>,
-    decodes: HashMap<BlockId, u8>,
+    recent: VecDeque<(K, Arc<T>)>,
+    pinned: HashMap<K, Arc<T>>,
+    decodes: HashMap<K, u8>,
 }
 
-impl<T> BlockCache<T> {
-    pub fn get(&self, block: BlockId, decode: impl FnOnce() -> T) -> Arc<T> {
+impl<T, K: Copy + Eq + Hash> BlockCache<T, K> {
+    pub fn get(&self, block: K, decode: impl FnOnce() -> T) -> Arc<T> {
         let blocks = &mut *self.0.lock();
         if let Some(value) = blocks.find(block) {
             return value;
@@ -41,8 +42,8 @@ impl<T> BlockCache<T> {
     }
 }
 
-impl<T> Blocks<T> {
-    fn find(&mut self, block: BlockId) -> Option<Arc<T>> {
+impl<T, K: Copy + Eq + Hash> Blocks<T, K> {
+    fn find(&mut self, block: K) -> Option<Arc<T>> {
         let Some(index) = self.recent.iter().position(|(recent, _)| *recent == block) else {
             return self.pinned.get(&block).cloned();
         };
@@ -52,19 +53,19 @@ impl<T> Blocks<T> {
     }
 }
 
-impl<T> Default for BlockCache<T> {
+impl<T, K> Default for BlockCache<T, K> {
     fn default() -> Self {
         Self(Mutex::new(Blocks { recent: VecDeque::new(), pinned: HashMap::new(), decodes: HashMap::new() }))
     }
 }
 
-impl<T> Clone for BlockCache<T> {
+impl<T, K> Clone for BlockCache<T, K> {
     fn clone(&self) -> Self {
         Self::default()
     }
 }
 
-impl<T> fmt::Debug for BlockCache<T> {
+impl<T, K> fmt::Debug for BlockCache<T, K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("BlockCache").finish_non_exhaustive()
     }
@@ -76,7 +77,7 @@ mod tests {
 
     /// Returns the number of decodes, and how many blocks are still in memory.
     fn look_up(blocks: impl Iterator<Item = BlockId>) -> (usize, usize) {
-        let cache = BlockCache::default();
+        let cache = BlockCache::<_>::default();
         let marker = Arc::new(());
         let mut decodes = 0;
         for block in blocks {

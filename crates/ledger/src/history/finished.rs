@@ -1,28 +1,32 @@
 //! The archived replays of one dead-letter topic, and what must be known about them without reading a block.
 
+use crate::LedgerError;
 use crate::archive::{Archive, BlockId, BlockMap};
-use crate::entry::Start;
 use crate::position::PartitionMap;
-use crate::replay_history::ReplayHistory;
+use crate::replay_history::StartedReplay;
+use crate::reread::EntryLocator;
 use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::PartitionSets;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FinishedReplays {
-    /// The keys are each replay's UID and name.
-    pub archive: Archive<ReplayHistory>,
+    pub archive: Archive,
+    /// It omits the expired blocks.
     pub dead_letters: BTreeMap<i32, BlockMap>,
     /// The source and origin positions of the messages that were sent or dismissed.
     pub messages: PartitionMap<BlockMap>,
     /// The earliest and the latest start that recorded each topic with each ID.
     pub topics: BTreeMap<(String, TopicId), (i64, i64)>,
+    /// Whether any block was ever evicted. Until then, nothing needs to be loaded.
+    pub has_evicted: bool,
+    pub locator: EntryLocator,
 }
 
 impl FinishedReplays {
-    /// Returns false if the replay is too large to archive.
-    pub fn add(&mut self, start: &Start, replay: &ReplayHistory) -> bool {
-        let Some(block) = self.archive.add(replay, &[&start.uid, &start.name]) else { return false };
+    pub fn add(&mut self, replay: &StartedReplay) -> BlockId {
+        let start = replay.start();
+        let block = self.archive.add(replay);
         let dead_letters = [&start.selected, &start.redundant, &replay.sent(), &replay.dismissed(), &replay.reopened()];
         for (partition, offsets) in dead_letters.into_iter().flatten() {
             self.dead_letters.entry(*partition).or_default().add(block, offsets);
@@ -35,12 +39,37 @@ impl FinishedReplays {
             *first = start.at.min(*first);
             *last = start.at.max(*last);
         }
-        true
+        block
     }
 
     /// Returns the blocks that may mention any of these dead letters.
     pub fn blocks_at_any(&self, dead_letters: &PartitionSets) -> BTreeSet<BlockId> {
         let known = dead_letters.iter().filter_map(|(partition, set)| Some((self.dead_letters.get(partition)?, set)));
         known.flat_map(|(map, offsets)| map.blocks_at_any(offsets)).collect()
+    }
+
+    /// Returns the blocks that may mention a message at these coordinates, in any topic that has had the name.
+    pub fn blocks_at_message(
+        &self,
+        topic: &str,
+        partition: i32,
+        offset: i64,
+    ) -> impl Iterator<Item = BlockId> + use<'_> {
+        self.messages.of_any_id(topic, partition).flat_map(move |(_, map)| map.blocks_at(offset))
+    }
+
+    pub fn is_loaded(&self, block: BlockId) -> bool {
+        self.archive.block(block).is_loaded()
+    }
+
+    /// Reads those of the blocks that are evicted from the ledger. They stay until the next eviction.
+    pub async fn load(&self, blocks: BTreeSet<BlockId>) -> Result<(), LedgerError> {
+        for block in blocks {
+            let block = self.archive.block(block);
+            if !block.is_loaded() {
+                block.restore(&Box::pin(self.locator.read(&block.entries)).await?);
+            }
+        }
+        Ok(())
     }
 }

@@ -143,7 +143,7 @@ proptest! {
     #[test]
     fn changes_since_a_checkpoint_are_found(entries in any_ledger(), split in any::<prop::sample::Index>()) {
         let (before, after) = entries.split_at(split.index(entries.len()));
-        let changed = uids(history(entries.clone()).candidates_since(&history(before.to_vec()).checkpoint()));
+        let changed = uids(history(entries.clone()).candidates_since(&history(before.to_vec()).checkpoint()).unwrap());
         for uid in after.iter().filter(|entry| !matches!(entry, LedgerEntry::Start(_))).filter_map(LedgerEntry::uid) {
             prop_assert!(changed.iter().any(|changed| changed == uid), "{} is missing", uid);
         }

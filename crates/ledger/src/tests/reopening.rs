@@ -90,6 +90,6 @@ fn reopening_is_written_in_format_3() {
     for entry in [start, entries("r", Step::Reopen).remove(1)] {
         let value = codec::encode(&entry);
         assert!(value.starts_with(br#"{"v":3,"#));
-        assert_eq!(codec::decode(DLQ, Some(entry.key(DLQ).as_bytes()), Some(&value)).unwrap(), Some(entry));
+        assert_eq!(codec::decode(entry.key(DLQ).as_bytes(), Some(&value)).unwrap(), entry);
     }
 }

@@ -12,6 +12,7 @@ pub mod open_counts;
 pub mod owners;
 pub mod snapshot;
 pub mod sources;
+mod unreadable;
 
 use self::access::AccessCache;
 use self::arrivals::Arrivals;
@@ -22,6 +23,7 @@ use self::owners::AllQueues;
 use self::snapshot::{OpenCount, OpenSummary, QueueState};
 use super::auto_replay::ledger_loss::LedgerLosses;
 use crate::api::QueueResource;
+use crate::api::Time;
 use crate::controllers::context::Context;
 use crate::kafka::settings::Settings;
 use redrive_core::backlog::LastCount;
@@ -73,9 +75,8 @@ impl CountService {
             self.forget(object);
             return None;
         };
-        let admin = context.clusters.admin(settings);
         let sources = object.queue_status().map_or(&[][..], |status| &status.sources);
-        let view = self.ledgers.view(settings, &admin, &context.config.ledger_topic, topic.id, sources).await;
+        let view = self.ledgers.view(context, settings, topic.id, sources).await;
         if let Err(error) = &view {
             tracing::warn!(topic = topic.name, %error, "cannot count the open dead letters");
             context.metrics.failed(object.queue_kind().singular(), "ReadLedger");
@@ -99,6 +100,9 @@ impl CountService {
             group: object.group_id().into(),
         };
         self.arrivals.record(name.clone(), &settings, &topic.name, &stats.spans);
+        if let Some(entry) = &view.unreadable {
+            return unreadable::observe(context, object, &settings, (topic.id, stats), entry).await;
+        }
         if !self.ledger_losses.record(context, object, &settings, kafka).await {
             return OpenCount::Unknown;
         }
@@ -122,6 +126,7 @@ impl CountService {
                 recorded_sources: queue.sources.clone(),
                 source_ids: kafka.source_ids.clone(),
                 needed_sources: BTreeMap::new(),
+                other_queues: other_queues(context, object),
             };
             let count = self.open_counts.get(context, name.clone(), queue.clone(), topic.id, inputs, last_count).await;
             let has_open = !matches!(&count, OpenCount::Counted { summary, .. } if summary.count == 0);
@@ -138,6 +143,20 @@ impl CountService {
     pub fn forget(&self, object: &dyn QueueResource) {
         self.open_counts.forget(object.queue_kind(), object.queue_namespace(), object.queue_name());
     }
+}
+
+/// Returns the size and the newest time of each other topic to which the application writes dead letters.
+fn other_queues(context: &Context, object: &dyn QueueResource) -> Vec<(i64, Option<Time>)> {
+    if object.application().is_none() {
+        return Vec::new();
+    }
+    let others = context.queues.filter(|other| {
+        other.group_id() == object.group_id()
+            && other.queue_namespace() == object.queue_namespace()
+            && other.dlq_ref() != object.dlq_ref()
+    });
+    let backlogs = others.iter().filter_map(|other| other.queue_status()?.backlog.as_ref());
+    backlogs.map(|backlog| (backlog.messages, backlog.newest_time.clone())).collect()
 }
 
 pub async fn schema_health(context: &Context, object: &dyn QueueResource) -> SchemaHealth {

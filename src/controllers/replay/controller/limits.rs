@@ -6,7 +6,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-const MAX_CONCURRENT_PER_CLUSTER: usize = 16;
+/// Most large ones only wait for memory, and must leave permits for the small ones.
+const MAX_CONCURRENT_PER_CLUSTER: usize = 64;
 
 /// One semaphore per cluster ID.
 #[derive(Default)]

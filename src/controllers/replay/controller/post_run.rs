@@ -145,7 +145,7 @@ impl Controller {
         if job.settling_group.is_none() {
             return Err(PollError::NoSettlingGroup);
         }
-        let history = job.queue.history().await.map_err(StartError::from)?;
+        let history = job.queue.history_with(&job.start.uid).await.map_err(StartError::from)?;
         let replay = history.replay(&job.start.uid).ok_or(PollError::LedgerEntryMissing)?;
         let gap = if was_recreated(dlq, &job.start) { Gap::QueueRecreated } else { Gap::None };
         Ok(PostRunWatch::new(job, &replay, Checkpoint { gap, ..watch::checkpoint(status) }))

@@ -1,41 +1,17 @@
-//! Connects `spec.edit` to a replay: tries it for a preview, records it in the ledger, and gives it to the engine.
+//! Connects `spec.edit` to a replay: records it in the ledger, and gives it to the engine.
 
-use super::error::StartError;
-use crate::api::{self, Action, DLQReplay, DLQReplaySpec, Preview};
+use crate::api::{self, DLQReplay, DLQReplaySpec, Preview};
 use crate::controllers::context::Context;
 use crate::kafka::TopicId;
 use crate::ledger::{self, Start};
 use kube::ResourceExt;
 use redrive_core::preview::observe::PreviewObservation;
 use redrive_core::queue::Queue;
-use redrive_core::scan::edit::pass::EditPass;
 use redrive_core::scan::edit::{Editor, InvalidEdit, queue_name};
-use redrive_core::scan::scope::{Scope, SendOptions};
 use std::sync::Arc;
 
 fn editor(context: &Context, queue: &Queue, topic: TopicId, edit: &api::Edit) -> Result<Editor, InvalidEdit> {
     Editor::new(edit, &context.edit_key, &queue_name(&queue.connector.namespace, topic, &queue.group))
-}
-
-/// Tries the edit on the selected messages. A dismissal sends nothing, so it ignores the edit.
-pub async fn try_on_selection(
-    context: &Context,
-    queue: &Queue,
-    spec: &DLQReplaySpec,
-    send: SendOptions<'_>,
-    observed: &mut PreviewObservation,
-) -> Result<(), StartError> {
-    let Some(edit) = spec.edit.as_ref().filter(|_| spec.action != Action::Dismiss) else { return Ok(()) };
-    let pass = EditPass {
-        editor: editor(context, queue, observed.dead_letter_topic.id, edit)?.into(),
-        scope: &Scope { send: Some(send), ..Scope::new(queue) },
-        scan: &observed.scan,
-        topics: &observed.topics,
-        lineage: &observed.lineage,
-    };
-    let result = pass.run().await?;
-    observed.scan.add_edit(result);
-    Ok(())
 }
 
 /// Explains why the edit no longer does what the preview showed, which a changed schema can cause.

@@ -5,7 +5,6 @@ use crate::kafka::admin::AdminError;
 use crate::ledger::LedgerError;
 use redrive_core::engine::ownership::claim::OwnershipError;
 use redrive_core::preview::plan::TokenError;
-use redrive_core::scan::edit::InvalidEdit;
 use redrive_core::scan::scope::ScanError;
 
 #[derive(Debug, thiserror::Error)]
@@ -18,8 +17,6 @@ pub enum StartError {
     ReadLedger(#[from] LedgerError),
     #[error(transparent)]
     Token(#[from] TokenError),
-    #[error(transparent)]
-    InvalidEdit(#[from] InvalidEdit),
     #[error(transparent)]
     Recovery(#[from] OwnershipError),
     #[error("{0}")]
@@ -39,10 +36,12 @@ impl StartError {
     pub fn is_terminal(&self) -> bool {
         matches!(
             self,
-            Self::InvalidEdit(_)
-                | Self::Scan(
-                    ScanError::TooManySources { .. } | ScanError::ReplayNotFound(_) | ScanError::DismissalNotFound(_)
-                )
+            Self::Scan(
+                ScanError::InvalidEdit(_)
+                    | ScanError::TooManySources { .. }
+                    | ScanError::ReplayNotFound(_)
+                    | ScanError::DismissalNotFound(_)
+            )
         )
     }
 
@@ -52,11 +51,7 @@ impl StartError {
             Self::Scan(error) => error.is_unreachable(),
             Self::Admin(error) => error.is_unreachable(),
             Self::ReadLedger(error) => error.is_unreachable(),
-            Self::Token(_)
-            | Self::InvalidEdit(_)
-            | Self::Recovery(_)
-            | Self::ClusterNotReady(_)
-            | Self::ClusterChanged { .. } => false,
+            Self::Token(_) | Self::Recovery(_) | Self::ClusterNotReady(_) | Self::ClusterChanged { .. } => false,
         }
     }
 }

@@ -9,6 +9,7 @@ use crate::controllers::replay::status::state::{has_started, reason_of};
 use crate::kafka::TopicId;
 use crate::kafka::admin::AdminError;
 use crate::kafka::offset_set::PartitionSets;
+use crate::ledger::PositionSet;
 use crate::ledger::{Destination, History, Ledger, Lineage, ReplayIndex, Start};
 use kube::ResourceExt;
 use redrive_core::engine::accounting::Account;
@@ -84,6 +85,7 @@ pub async fn new_job(
         is_resumed: false,
         redeliveries: observed.redeliveries.clone(),
         is_cancelled: false,
+        origins: observed.scan.origins().cloned(),
     };
     let queue_handle = queue.bind(ledger, observed.dead_letter_topic.id);
     Ok(job(context, queue, spec, queue_handle, start, &observed.history, inputs))
@@ -112,14 +114,25 @@ pub async fn resumed_job(
         return Err(StartError::ClusterChanged { original: queue.cluster_id.clone(), current: cluster });
     }
     let Some(ledger) = Ledger::find(&queue.admin, &context.config.ledger_topic).await? else { return Ok(None) };
-    let Some(queue_handle) = find_start(queue, ledger, uid).await? else { return Ok(None) };
-    let history = queue_handle.history().await?;
+    // The topic on which it started may since have been deleted or recreated.
+    let snapshot = queue.read_ledger(Some(&ledger)).await?;
+    let Some(topic) = snapshot.find_start(uid).await? else {
+        // An unreadable entry may be the replay's start.
+        if !queue.dead_letter_topic.is_empty()
+            && let Some(topic) = queue.admin.topic(&queue.dead_letter_topic).await?.found()
+        {
+            snapshot.history(topic.id).await?;
+        }
+        return Ok(None);
+    };
+    let queue_handle = queue.bind(ledger, topic);
+    let history = snapshot.history(topic).await?;
     let Some(mut start) = history.started(uid).map(|replay| replay.start().clone()) else { return Ok(None) };
     if start.destination.is_source() {
         start.destination = destination(spec);
     }
     tracing::info!(replay = %object.name_any(), "found the replay in the ledger; an earlier owner started it");
-    let inputs = resumed_inputs(queue, object, &start, queue_handle.lineage().await?).await?;
+    let inputs = resumed_inputs(queue, object, &start, snapshot.lineage()).await?;
     Ok(Some(job(context, queue, spec, queue_handle, start, &history, inputs)))
 }
 
@@ -135,23 +148,6 @@ pub async fn watch_job(
     let object = DLQReplay::new(&start.name, DLQReplaySpec::preview_of(dlq_ref));
     let inputs = resumed_inputs(queue, &object, &start, Arc::default()).await?;
     Ok(job(context, queue, &object.spec, handle, start, history, inputs))
-}
-
-/// Finds the dead-letter topic on which the replay started. The current one is tried first, as its history is needed anyway.
-async fn find_start(queue: &Queue, ledger: Ledger, uid: &str) -> Result<Option<QueueHandle>, StartError> {
-    if !queue.dead_letter_topic.is_empty()
-        && let Some(topic) = queue.admin.topic(&queue.dead_letter_topic).await?.found()
-    {
-        let current = queue.bind(ledger.clone(), topic.id);
-        // Both read the whole ledger after a takeover, so they run side by side and fill the cache.
-        let (history, _) = tokio::try_join!(current.history(), current.lineage())?;
-        if history.replay(uid).is_some() {
-            return Ok(Some(current));
-        }
-    }
-    // The topic may since have been deleted or recreated.
-    let topic = ledger.find_start(&queue.admin, &queue.settings, uid).await?;
-    Ok(topic.map(|topic| queue.bind(ledger, topic)))
 }
 
 async fn resumed_inputs(
@@ -181,6 +177,7 @@ async fn resumed_inputs(
         is_resumed: true,
         redeliveries: Arc::default(),
         is_cancelled: reason_of(object) == Some(Reason::Cancelled),
+        origins: None,
     })
 }
 
@@ -194,6 +191,7 @@ struct JobInputs {
     is_resumed: bool,
     redeliveries: Arc<Redeliveries>,
     is_cancelled: bool,
+    origins: Option<PositionSet>,
 }
 
 fn job(
@@ -231,6 +229,8 @@ fn job(
         editor: edit::for_job(context, queue, queue_handle.dead_letter_topic_id, spec, &start),
         earlier: Arc::new(ReplayIndex::new(history, queue_handle.dead_letter_topic_id, &queue.group, None)),
         directory: Arc::new(context.queues.clone()),
+        memory: queue.memory(),
+        origins: inputs.origins,
         tracker: context.backlogs.tracker(queue, queue_handle.dead_letter_topic_id),
         redeliveries: inputs.redeliveries,
         queue: queue_handle,

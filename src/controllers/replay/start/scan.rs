@@ -1,6 +1,5 @@
 //! Scans a queue for a DLQReplay and plans the result, either as a new preview or to verify an earlier one.
 
-use super::edit;
 use super::error::StartError;
 use crate::api::{self, DLQReplaySpec, Preview};
 use crate::controllers::context::Context;
@@ -115,9 +114,14 @@ impl PreviewScan<'_> {
             bounds: earlier.map(|preview| preview.bounds.iter().map(span).collect()),
             settling_group: spec.target.as_ref().and_then(|target| target.settling_group()),
             is_automatic: self.is_automatic,
+            // A dismissal sends nothing, so it ignores the edit.
+            edit: spec
+                .edit
+                .as_ref()
+                .filter(|_| spec.action != api::Action::Dismiss)
+                .map(|edit| (edit, &context.edit_key)),
         };
-        let mut observed = observe::observe(request, &context.backlogs, queue).boxed().await?;
-        edit::try_on_selection(context, queue, spec, send, &mut observed).boxed().await?;
+        let observed = observe::observe(request, &context.backlogs, queue).boxed().await?;
         let topics = observed.topics.keys().cloned().collect();
         let dead_letter_topics =
             context.queues.dead_letter_topics(&observed.cluster_id, &queue.dead_letter_topic, &topics);

@@ -27,6 +27,9 @@ impl Run {
             LimitsByTopic::fetch(&queue.admin, &self.job.targets()).await.map_err(sampler::WatchError::from)?;
         let (owner, history, previous_claim) =
             Owner::acquire(queue, leadership, &self.job.ownerships, self.limits.smallest()).await?;
+        for name in [&self.job.start.uid, &self.job.start.name] {
+            history.load_named(name).await.map_err(OwnershipError::from)?;
+        }
         self.owner = Some(owner);
         let replay = history.started(&self.job.start.uid);
         let replay = replay.as_deref();

@@ -13,6 +13,7 @@ use crate::kafka::reader::{Fetcher, ReadError};
 use crate::kafka::sender::{Acknowledgment, OutgoingRecord};
 use crate::kafka::settings::Settings;
 use crate::ledger::Move;
+use crate::memory::Share;
 use crate::scan::prepare::{RecordBuilder, original_timestamp};
 use crate::scan::scope::ScanError;
 use crate::scan::selected::SelectedDeadLetter;
@@ -27,6 +28,8 @@ const MAX_BATCH_BYTES: usize = 32 << 20;
 const MAX_FETCH_BYTES: usize = 2 * MAX_BATCH_BYTES;
 /// The assumed message size before any has been read.
 const INITIAL_MESSAGE_BYTES: usize = 64 << 10;
+/// What is kept about a message in a batch besides its record.
+const MESSAGE_OVERHEAD_BYTES: usize = 600;
 
 #[derive(Debug, thiserror::Error)]
 pub enum BuildBatchError {
@@ -167,6 +170,8 @@ impl Batch {
 pub struct BatchBuilder {
     /// Only an automatic replay uses it.
     pub key_guard: KeyGuard,
+    /// Set while batches are built and sent, or wait for memory.
+    pub share: Option<Share>,
     reader: DeadLetterReader,
     fetcher: Fetcher,
     editor: Option<BatchEditor>,
@@ -185,6 +190,7 @@ impl BatchBuilder {
             editor,
             fetcher: Fetcher::new(settings),
             ahead: None,
+            share: None,
             key_guard: KeyGuard::default(),
             message_bytes: INITIAL_MESSAGE_BYTES,
             rejected: BTreeMap::new(),
@@ -194,7 +200,7 @@ impl BatchBuilder {
     /// Starts over with the remaining dead letters.
     pub fn restart(&mut self, settings: &Settings, reader: DeadLetterReader) {
         self.reader = reader;
-        self.ahead = None;
+        self.release_memory();
         self.fetcher.reopen(settings);
     }
 
@@ -225,6 +231,25 @@ impl BatchBuilder {
         self.ahead = Some(self.build(routing, current, size).await?);
         self.reader.read_ahead(current + 2 * size).await?;
         Ok(())
+    }
+
+    /// Estimates the memory for sending batches of `size` messages: one is encoded and in flight while the next is fetched and built.
+    pub fn memory_for(&self, size: usize) -> usize {
+        4 * size.saturating_mul(self.message_bytes + MESSAGE_OVERHEAD_BYTES).min(MAX_BATCH_BYTES)
+    }
+
+    /// Returns the share of the memory budget, and drops the batch that it covers.
+    pub fn release_memory(&mut self) {
+        self.ahead = None;
+        self.share = None;
+    }
+
+    /// Keeps the share only for a batch that has been prepared.
+    pub fn release_unused_memory(&mut self, size: usize) {
+        match &self.share {
+            Some(share) if self.ahead.is_some() => share.shrink_to(self.memory_for(size)),
+            _ => self.share = None,
+        }
     }
 
     pub fn put_back(&mut self, batch: Batch) {

@@ -12,10 +12,13 @@ use crate::kafka::reader::{Order, ReadError, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
 use crate::kafka::{Isolation, TopicId, TopicPartition};
+use crate::memory::{ClusterMemory, Share};
 use crate::scan::scope::ScanError;
 use crate::scan::selected::SelectedDeadLetter;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+
+const REORDER_GROWTH_BYTES: usize = 4 << 20;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ReadDeadLettersError {
@@ -69,6 +72,9 @@ pub struct DeadLetterReader {
     parser: Parser,
     /// `None` for a dismissal, whose order does not matter.
     reorder: Option<Reorder>,
+    memory: ClusterMemory,
+    /// The memory that `reorder` has grown by.
+    spare: Vec<Share>,
     buffered: VecDeque<PendingDeadLetter>,
 }
 
@@ -76,6 +82,7 @@ impl DeadLetterReader {
     /// `unread` holds the dead-letter offsets that remain to be sent.
     pub fn new(job: &Job, mut unread: PartitionSets) -> Self {
         unread.remove_empty_partitions();
+        let origins = job.origins.as_ref().filter(|_| unread.count() == job.start.selected.count());
         Self {
             admin: job.queue.admin.clone(),
             settings: job.queue.settings.clone(),
@@ -83,7 +90,9 @@ impl DeadLetterReader {
             topic_id: job.queue.dead_letter_topic_id,
             reader: None,
             was_out_of_range: false,
-            reorder: (!job.start.dismisses).then(|| Reorder::new(unread.count())),
+            reorder: (!job.start.dismisses).then(|| Reorder::new(unread.count(), origins)),
+            memory: job.memory.clone(),
+            spare: Vec::new(),
             unread,
             deleted: PartitionSets::new(),
             unparsed: Vec::new(),
@@ -110,6 +119,9 @@ impl DeadLetterReader {
         if self.buffered.len() >= count {
             return Ok(false);
         }
+        if self.reorder.as_mut().is_some_and(|reorder| reorder.release(&mut self.buffered)) {
+            return Ok(true);
+        }
         if let Some((partition, offset)) = self.next_deleted() {
             self.buffered.push_back(PendingDeadLetter {
                 partition,
@@ -130,10 +142,13 @@ impl DeadLetterReader {
     /// Returns whether that has buffered more dead letters or started another pass.
     fn end_pass(&mut self) -> bool {
         let Some(reorder) = &mut self.reorder else { return false };
-        let buffered = self.buffered.len();
-        self.unread = reorder.end_pass(&mut self.buffered);
+        self.unread = reorder.end_pass();
         self.reader = None;
-        self.buffered.len() > buffered || !self.unread.is_empty()
+        if reorder.release(&mut self.buffered) || !self.unread.is_empty() {
+            return true;
+        }
+        self.spare.clear();
+        false
     }
 
     fn next_deleted(&mut self) -> Option<(i32, i64)> {
@@ -215,10 +230,17 @@ impl DeadLetterReader {
     async fn buffer_unparsed(&mut self) -> Result<(), ReadDeadLettersError> {
         let parsed = self.parser.parse(&self.unparsed).await.map_err(Box::new)?;
         self.unparsed.clear();
-        match &mut self.reorder {
-            Some(reorder) => parsed.into_iter().for_each(|pending| reorder.push(pending, &mut self.buffered)),
-            None => self.buffered.extend(parsed),
+        let Some(reorder) = &mut self.reorder else {
+            self.buffered.extend(parsed);
+            return Ok(());
+        };
+        if reorder.is_nearly_full()
+            && let Some(share) = self.memory.spare(REORDER_GROWTH_BYTES)
+        {
+            self.spare.push(share);
+            reorder.grow(REORDER_GROWTH_BYTES);
         }
+        parsed.into_iter().for_each(|pending| reorder.push(pending, &mut self.buffered));
         Ok(())
     }
 }

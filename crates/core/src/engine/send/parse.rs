@@ -46,9 +46,11 @@ impl Parser {
         let mut parsed: Vec<_> = records.iter().map(|record| self.parse_headers(record)).collect();
         let mut untraced = Vec::new();
         let mut links = Vec::new();
-        for dead_letter in parsed.iter_mut().flatten().map(|parsed| &mut parsed.0) {
+        for parsed in &mut parsed {
+            let Ok((dead_letter, _)) = parsed else { continue };
             dead_letter.attempt = self.earlier.returns_of_taken_back(dead_letter.partition, dead_letter.offset) + 1;
             let record = Position::new(dead_letter.source.record(), dead_letter.source_id);
+            self.lineage.load(&[record]).await?;
             let Some(link) = self.lineage.link(record) else { continue };
             if link.replay.group == self.group {
                 dead_letter.attempt = dead_letter.attempt.max(link.sent().attempt + 1);

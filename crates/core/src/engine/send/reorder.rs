@@ -4,16 +4,20 @@
 //! A dead letter waits in memory only while one with a lower origin is still to come. If too many wait, the highest are put off to
 //! another pass over the topic.
 
+mod lane;
+
+use self::lane::Lane;
 use super::dead_letters::PendingDeadLetter;
-use crate::kafka::offset_set::{OffsetSet, PartitionSets};
+use crate::kafka::offset_set::PartitionSets;
+use crate::ledger::PositionSet;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
 
 /// Up to this many dead letters simply wait for the end of the pass. More are read twice, first only to learn their origins.
 const MAX_WITHOUT_SURVEY: u64 = 10_000;
-const MAX_WAITING_BYTES: usize = 16 << 20;
-/// The approximate memory of a waiting dead letter, without its topic name and headers.
-const DEAD_LETTER_BYTES: usize = 300;
+/// The room that a replay has without [growing](Reorder::grow).
+const INITIAL_BYTES: usize = 4 << 20;
+/// Dead letters take several times more memory once they are released.
+const MAX_RELEASED: usize = 4096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Pass {
@@ -27,35 +31,46 @@ pub struct Reorder {
     pass: Pass,
     /// By the topic name and partition of the origin.
     lanes: BTreeMap<String, BTreeMap<i32, Lane>>,
+    /// The lanes of the pass that has ended, by the time and position of their next dead letter.
+    ended: BTreeMap<(i64, i32, i64), (PendingDeadLetter, Lane)>,
     waiting_bytes: usize,
     max_bytes: usize,
     next_pass: PartitionSets,
 }
 
-/// One origin partition. Its numbers are those of `Position::sequence`.
-#[derive(Default)]
-struct Lane {
-    /// The origins that have not been released.
-    expected: OffsetSet,
-    /// The dead letter's own position completes the key, because messages of two deleted topics can share a number.
-    waiting: BTreeMap<(i64, i32, i64), PendingDeadLetter>,
-    /// Everything from this origin on belongs to the next pass.
-    put_off_from: Option<i64>,
-}
-
 impl Reorder {
-    pub fn new(count: u64) -> Self {
-        let pass = if count > MAX_WITHOUT_SURVEY { Pass::Survey } else { Pass::Blind };
-        Self {
-            pass,
+    /// `origins` are those of all `count` dead letters, if they are known.
+    pub fn new(count: u64, origins: Option<&PositionSet>) -> Self {
+        let mut reorder = Self {
+            pass: if count > MAX_WITHOUT_SURVEY { Pass::Survey } else { Pass::Blind },
             lanes: BTreeMap::new(),
+            ended: BTreeMap::new(),
             waiting_bytes: 0,
-            max_bytes: MAX_WAITING_BYTES,
+            max_bytes: INITIAL_BYTES,
             next_pass: PartitionSets::new(),
+        };
+        if let Some(origins) = origins.filter(|_| reorder.pass == Pass::Survey) {
+            reorder.pass = Pass::Informed;
+            for (at, offsets) in origins.iter() {
+                let lane = reorder.lanes.entry(at.topic.to_owned()).or_default().entry(at.partition).or_default();
+                for range in offsets.ranges() {
+                    lane.expected.insert_range(at.at(*range.start()).sequence()..=at.at(*range.end()).sequence());
+                }
+            }
         }
+        reorder
     }
 
-    /// Takes the next dead letter that was read, and appends to `ready` whatever may be sent now.
+    /// Whether more room would soon save a pass.
+    pub fn is_nearly_full(&self) -> bool {
+        self.waiting_bytes + INITIAL_BYTES / 2 > self.max_bytes
+    }
+
+    pub fn grow(&mut self, bytes: usize) {
+        self.max_bytes += bytes;
+    }
+
+    /// Takes the next dead letter that was read, and appends it to `ready` if it may be sent now.
     pub fn push(&mut self, pending: PendingDeadLetter, ready: &mut VecDeque<PendingDeadLetter>) {
         let Ok(parsed) = &pending.parsed else { return ready.push_back(pending) };
         let origin = parsed.dead_letter.origin();
@@ -71,84 +86,57 @@ impl Reorder {
         } else if self.pass == Pass::Informed && lane.is_next(sequence) {
             lane.expected.remove(sequence);
             ready.push_back(pending);
-            while let Some(next) = lane.pop_next() {
-                self.waiting_bytes -= size(&next);
-                ready.push_back(next);
-            }
         } else {
-            self.waiting_bytes += size(&pending);
-            lane.waiting.insert((sequence, pending.partition, pending.offset), detached(pending));
+            self.waiting_bytes += lane.add(sequence, pending);
             if self.waiting_bytes > self.max_bytes
-                && let Some(((sequence, partition, offset), last)) = lane.waiting.pop_last()
+                && let Some(((partition, offset), bytes)) = lane.put_off_last()
             {
-                self.waiting_bytes -= size(&last);
-                lane.put_off_from = Some(sequence);
+                self.waiting_bytes -= bytes;
                 self.next_pass.insert(partition, offset);
             }
         }
     }
 
-    /// Releases everything that waits, because any lower origin that has not come was deleted. Returns the offsets to read next.
-    pub fn end_pass(&mut self, ready: &mut VecDeque<PendingDeadLetter>) -> PartitionSets {
+    /// Appends some of the dead letters that no longer have to wait. Returns false if there are none.
+    pub fn release(&mut self, ready: &mut VecDeque<PendingDeadLetter>) -> bool {
+        let before = ready.len();
+        while ready.len() < before + MAX_RELEASED
+            && let Some((_, (pending, lane))) = self.ended.pop_first()
+        {
+            ready.push_back(pending);
+            self.add_ended(lane);
+        }
+        // Each lane gets a part, so that a batch can go to all partitions.
+        let count: usize = self.lanes.values().map(BTreeMap::len).sum();
+        for lane in self.lanes.values_mut().flat_map(BTreeMap::values_mut).filter(|_| self.pass == Pass::Informed) {
+            for _ in 0..MAX_RELEASED.div_ceil(count) {
+                let Some((pending, bytes)) = lane.pop_next() else { break };
+                self.waiting_bytes -= bytes;
+                ready.push_back(pending);
+            }
+        }
+        ready.len() > before
+    }
+
+    /// Stops all waiting, because any lower origin that has not come was deleted. Returns the offsets to read once
+    /// [`Self::release`] has nothing left.
+    pub fn end_pass(&mut self) -> PartitionSets {
         if self.pass == Pass::Survey {
             self.pass = Pass::Informed;
             return std::mem::take(&mut self.next_pass);
         }
-        let mut lanes = Vec::new();
-        for lane in self.lanes.values_mut().flat_map(BTreeMap::values_mut) {
-            lanes.push(std::mem::take(&mut lane.waiting).into_values());
-            lane.expected =
-                lane.put_off_from.take().map(|from| lane.expected.within(from, i64::MAX)).unwrap_or_default();
-        }
+        let lanes: Vec<_> = self.lanes.values_mut().flat_map(BTreeMap::values_mut).map(Lane::end_pass).collect();
+        lanes.into_iter().for_each(|lane| self.add_ended(lane));
         self.waiting_bytes = 0;
-        interleave(lanes, ready);
         std::mem::take(&mut self.next_pass)
     }
-}
 
-impl Lane {
-    fn is_next(&self, sequence: i64) -> bool {
-        self.expected.first().is_none_or(|first| sequence <= first)
-    }
-
-    fn pop_next(&mut self) -> Option<PendingDeadLetter> {
-        let (&(sequence, ..), _) = self.waiting.first_key_value()?;
-        if !self.is_next(sequence) {
-            return None;
+    /// The oldest dead letter at the front of any lane goes first.
+    fn add_ended(&mut self, mut lane: Lane) {
+        if let Some((pending, _)) = lane.pop_next() {
+            self.ended.insert((pending.timestamp, pending.partition, pending.offset), (pending, lane));
         }
-        self.expected.remove(sequence);
-        self.waiting.pop_first().map(|(_, pending)| pending)
     }
-}
-
-/// Merges the lanes so that the oldest dead letter at the front of any lane goes first.
-fn interleave(mut lanes: Vec<impl Iterator<Item = PendingDeadLetter>>, ready: &mut VecDeque<PendingDeadLetter>) {
-    let key = |pending: &PendingDeadLetter| (pending.timestamp, pending.partition, pending.offset);
-    let mut fronts = BTreeMap::new();
-    for (index, lane) in lanes.iter_mut().enumerate() {
-        fronts.extend(lane.next().map(|pending| (key(&pending), (index, pending))));
-    }
-    while let Some((_, (index, pending))) = fronts.pop_first() {
-        ready.push_back(pending);
-        fronts.extend(lanes[index].next().map(|pending| (key(&pending), (index, pending))));
-    }
-}
-
-fn size(pending: &PendingDeadLetter) -> usize {
-    let Ok(parsed) = &pending.parsed else { return DEAD_LETTER_BYTES };
-    let headers: usize = parsed.dead_letter.error_headers.iter().map(|header| header.framed_size()).sum();
-    DEAD_LETTER_BYTES + parsed.dead_letter.source.record().topic.len() + headers
-}
-
-/// Copies the headers, which share a buffer with those of dead letters that do not wait.
-fn detached(mut pending: PendingDeadLetter) -> PendingDeadLetter {
-    if let Ok(parsed) = &mut pending.parsed
-        && parsed.dead_letter.error_headers.iter().next().is_some()
-    {
-        let dead_letter = Arc::make_mut(&mut parsed.dead_letter);
-        dead_letter.error_headers = dead_letter.error_headers.iter().collect();
-    }
-    pending
 }
 
 #[cfg(test)]
@@ -159,6 +147,7 @@ mod tests {
     use crate::ledger::dead_letter::Source;
     use crate::scan::selected::SelectedDeadLetter;
     use proptest::prelude::*;
+    use std::sync::Arc;
 
     /// Even origins are in one partition, and odd ones in another.
     fn pending(offset: i64, origin: i64) -> PendingDeadLetter {
@@ -182,17 +171,21 @@ mod tests {
             for offset in unread[&0].iter() {
                 reorder.push(pending(offset, origins[offset as usize]), &mut ready);
                 peak = peak.max(reorder.waiting_bytes);
+                if offset % 3 == 0 {
+                    reorder.release(&mut ready);
+                }
             }
-            unread = reorder.end_pass(&mut ready);
+            unread = reorder.end_pass();
+            while reorder.release(&mut ready) {}
             unread.subtract(&PartitionSets::from_pairs([(0, deleted)]));
         }
-        (ready.iter().map(|pending| origins[pending.offset as usize]).collect(), peak)
+        (ready.into_iter().map(|pending| pending.parsed.unwrap().dead_letter.origin().offset).collect(), peak)
     }
 
     #[test]
     fn messages_that_failed_in_order_never_wait() {
         let origins = Vec::from_iter(0..100);
-        assert_eq!(send(&origins, Reorder::new(u64::MAX), -1), (origins, 0));
+        assert_eq!(send(&origins, Reorder::new(u64::MAX, None), -1), (origins, 0));
     }
 
     proptest! {
@@ -202,9 +195,15 @@ mod tests {
             count in prop_oneof![Just(0), Just(u64::MAX)],
             max_waiting in 4..70usize,
             deleted in -1..60i64,
+            are_origins_known: bool,
         ) {
-            let max_bytes = max_waiting * DEAD_LETTER_BYTES;
-            let (sent, peak) = send(&origins, Reorder { max_bytes, ..Reorder::new(count) }, deleted);
+            let max_bytes = max_waiting * lane::PLAIN_BYTES;
+            let mut known = PositionSet::default();
+            for origin in &origins {
+                known.insert(pending(0, *origin).parsed.unwrap().dead_letter.origin());
+            }
+            let reorder = Reorder::new(count, are_origins_known.then_some(&known));
+            let (sent, peak) = send(&origins, Reorder { max_bytes, ..reorder }, deleted);
             prop_assert!(peak <= max_bytes);
             let may_be_missing = origins.get(deleted as usize);
             for partition in 0..2 {

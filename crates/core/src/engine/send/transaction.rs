@@ -15,6 +15,7 @@ use crate::kafka::admin::TopicLookup;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::sender::{Acknowledgment, Rejection, SendError};
 use crate::ledger::{Intent, LedgerEntry, Move, Outcome};
+use crate::memory::Share;
 use crate::scan::selected::SelectedDeadLetter;
 use crate::time::{Millis, now};
 use std::collections::BTreeSet;
@@ -55,7 +56,8 @@ impl Run {
         let next_size =
             rate::avoid_full_fetch_size(steps.rate_limiter.batch_size(requests.per_second).min(remaining)) as usize;
         let prepare = async {
-            if requests.per_second >= PIPELINE_RATE && steps.send_singly == 0 && next_size > 0 {
+            let must_yield = steps.builder.share.as_ref().is_some_and(Share::is_turn_over);
+            if requests.per_second >= PIPELINE_RATE && steps.send_singly == 0 && next_size > 0 && !must_yield {
                 steps.builder.prepare(routing, handled, next_size).await?;
             }
             Ok(())

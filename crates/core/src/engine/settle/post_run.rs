@@ -348,7 +348,7 @@ impl PostRunWatch {
         // The entry replaces the previous one, which a former leader may have written after this watch began.
         let queue = &self.job.queue;
         let uid = &self.job.start.uid;
-        if let Some(replay) = queue.history().await?.replay(uid) {
+        if let Some(replay) = queue.history_with(uid).await?.replay(uid) {
             self.unconfirmed.add(&UnconfirmedMessages::recorded(&replay));
         }
         let Some(revised) = self.account.revised_unconfirmed(&self.unconfirmed) else { return Ok(()) };

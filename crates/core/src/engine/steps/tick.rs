@@ -13,6 +13,8 @@ use crate::time::now;
 use futures::FutureExt;
 
 const SETTLING: &str = "the step is fully sent; waiting for the group to settle it";
+const WAITING_FOR_MEMORY: &str =
+    "taking turns with other replays and previews, to stay within the operator's memory limit";
 const HOLD_SUFFIX: &str = "so a failed message could be lost. Sending continues once that is fixed";
 const GROUP_WAS_EMPTY: &str = "GroupWasEmpty: the group's start offset moved while it may have had no members, so the step size does not grow for now";
 
@@ -35,6 +37,9 @@ impl Run {
         let action = steps.canary.next(&observation, request, steps.clock.now());
         let poll_interval = steps.poll_interval();
         steps.archive_ended_step();
+        if !matches!(action, Action::Send { .. }) {
+            steps.builder.release_memory();
+        }
         self.record_watched_topics().await?;
         self.record_checkpoint(matches!(action, Action::Pause | Action::Hold)).await?;
         // A replay that finishes records them together with its end.
@@ -99,7 +104,9 @@ impl Run {
         let selected = self.account.selected.count();
         let throttled = self.job.queue.throttle_reason().map(String::from);
         let (reason, activity, mut notes) = match action {
-            Action::BeginStep { .. } | Action::Send { .. } => (Reason::Sending, "sending".into(), vec![throttled]),
+            Action::BeginStep { .. } | Action::Send { .. } => {
+                (Reason::Sending, "sending".into(), vec![throttled, self.memory_note()])
+            }
             Action::Watch => (Reason::Settling, SETTLING.into(), vec![throttled, self.unsettled_note()]),
             Action::Pause => (Reason::Suspended, SUSPENDED_MESSAGE.into(), Vec::new()),
             Action::Hold => (Reason::DLQNotReady, self.hold_message(), Vec::new()),
@@ -117,6 +124,11 @@ impl Run {
         let message = [&[routine][..], &notes].concat().join("; ");
         let note = matches!(reason, Reason::Sending | Reason::Settling).then(|| notes.join("; "));
         self.progress.publish(crate::engine::Snapshot { note, ..self.snapshot(reason, message) });
+    }
+
+    fn memory_note(&self) -> Option<String> {
+        let share = self.phase.steps()?.builder.share.as_ref()?;
+        (!share.is_granted()).then(|| WAITING_FOR_MEMORY.into())
     }
 
     /// Explains what keeps the group from settling the step, if that is known.

@@ -315,9 +315,8 @@ impl<'a> Rules<'a> {
     }
 
     fn is_open_elsewhere(&self, message: &Message) -> bool {
-        let lineage = &self.past.lineage;
         message.returned_from().is_some_and(|replay| replay.dlq_id != self.past.dlq_id)
-            && lineage.link(message.source()).is_some_and(|link| lineage.is_taken_back(&link))
+            && self.past.lineage.link(message.source()).is_some_and(|link| link.is_taken_back())
     }
 
     /// Returns the latest action on a message at these coordinates, if the topic IDs can't tell whether it was this one.

@@ -72,10 +72,11 @@ impl Tracer {
             for ((index, link), at) in pending.into_iter().zip(&wanted) {
                 let previous = at.as_ref().and_then(|at| fetched.get(at)?.as_ref());
                 let previous = previous.map(|dead_letter| (dead_letter.source.record().offset, dead_letter.timestamp));
-                match traces[index].step(&link, previous, group).map(|record| lineage.link(record)) {
-                    Some(Some(earlier)) => next.push((index, earlier)),
-                    Some(None) => traces[index].is_origin_known = true,
-                    None => {}
+                let Some(record) = traces[index].step(&link, previous, group) else { continue };
+                lineage.load(&[record]).await?;
+                match lineage.link(record) {
+                    Some(earlier) => next.push((index, earlier)),
+                    None => traces[index].is_origin_known = true,
                 }
             }
             pending = next;

@@ -255,7 +255,9 @@ impl Scanner<'_> {
     }
 
     pub(super) fn summarize(&self, topic: &str, original: &Record, options: SummaryOptions) -> RecordSummary {
-        RecordSummary::new(original, self.content.miss(topic, original), options)
+        let mut summary = RecordSummary::new(original, self.content.miss(topic, original), options);
+        summary.kept = self.edit.as_ref().filter(|_| summary.miss.is_none()).and_then(|edit| edit.keep(original));
+        summary
     }
 
     /// Matches the embedded payloads of the messages whose original record is gone.

@@ -1,36 +1,55 @@
 //! Finds the messages that a selection excludes, by their address or with `skipSuperseded`. Excluding one dead letter excludes
 //! its message, which may have others.
 
-use super::{Candidate, Scanner};
+use super::Scanner;
+use super::limit::Survey;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Order;
-use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
+use crate::ledger::dead_letter::DeadLetter;
 use crate::scan::classifier::Fetch;
 use crate::scan::identity::MessageSet;
 use crate::scan::newer_records::{Search, Superseded};
 use crate::scan::republished::Republished;
 use crate::scan::scope::ScanError;
+use crate::scan::stream::DeadLetterStream;
 use crate::scan::topics::look_up;
 
 impl Scanner<'_> {
     /// Excludes the messages of these dead letters from the scan that follows.
     pub async fn exclude(&mut self, offsets: &PartitionSets) -> Result<(), ScanError> {
-        let mut reader = self.open(offsets.spans(), Order::ByPartition);
-        while let Some(records) = reader.next_batch().await {
-            let mut records = records?;
-            records.retain(|record| offsets.contains(record.partition, record.offset));
-            let excluded = records
-                .iter()
-                .filter_map(|record| Some((self.classifier.scope.format.parse(record).ok()?, self.content(record))));
-            self.add_excluded(excluded.collect()).await?;
+        let is_excluded =
+            |_: &Self, dead_letter: &DeadLetter| offsets.contains(dead_letter.partition, dead_letter.offset);
+        self.exclude_where(offsets.spans(), is_excluded).await
+    }
+
+    /// Excludes the messages that an `earlier` scan of the same selection found to be superseded. If it saw no duplicates, nothing
+    /// has to be read for that, or for planning the limit.
+    pub async fn exclude_superseded(&mut self, earlier: Scanner<'_>, superseded: &Superseded) -> Result<(), ScanError> {
+        if earlier.result.dead_letters > earlier.result.messages || self.excluded.count() > 0 {
+            return self.exclude(&superseded.dead_letters).await;
         }
+        self.excluded_dead_letters = superseded.dead_letters.clone();
+        self.survey = earlier.survey.filter(Survey::is_complete);
         Ok(())
     }
 
-    async fn add_excluded(&mut self, candidates: Vec<Candidate>) -> Result<(), ScanError> {
-        for (message, _) in self.classify(candidates, Fetch::All).await?.messages {
-            self.excluded.insert(&message);
+    async fn exclude_where(
+        &mut self,
+        spans: Vec<Span>,
+        is_excluded: impl Fn(&Self, &DeadLetter) -> bool,
+    ) -> Result<(), ScanError> {
+        let mut stream = DeadLetterStream::new(self.classifier.scope, spans, Order::ByPartition);
+        while let Some(candidates) = stream
+            .next_batch(|record, parsed| {
+                let dead_letter = parsed.ok().filter(|dead_letter| is_excluded(self, dead_letter))?;
+                Some((dead_letter, self.content(&record)))
+            })
+            .await?
+        {
+            for (message, _) in self.classify(candidates, Fetch::All).await?.messages {
+                self.excluded.insert(&message);
+            }
         }
         Ok(())
     }
@@ -40,29 +59,24 @@ impl Scanner<'_> {
         // An excluded origin shows on every dead letter of its message, but an excluded replayed record only on its own.
         let needs_search = self.matcher.excludes_replayed_record(&self.classifier.past.lineage);
         let spans = if needs_search { spans.to_vec() } else { self.matcher.excluded(spans) };
-        let mut reader = self.open(spans, Order::ByPartition);
-        while let Some(records) = reader.next_batch().await {
-            let excluded = records?.iter().filter_map(|record| self.read_excluded(record)).collect();
-            self.add_excluded(excluded).await?;
-        }
-        Ok(())
+        self.exclude_where(spans, Self::is_excluded).await
     }
 
-    pub(super) fn read_excluded(&self, record: &Record) -> Option<Candidate> {
-        let dead_letter = self.classifier.scope.format.parse(record).ok()?;
-        let is_excluded = dead_letter.group == self.classifier.scope.group
-            && self.matcher.is_excluded(&dead_letter)
-            && self.may_match_source(dead_letter.source.record());
-        is_excluded.then(|| (dead_letter, self.content(record)))
+    pub(super) fn is_excluded(&self, dead_letter: &DeadLetter) -> bool {
+        dead_letter.group == self.classifier.scope.group
+            && self.matcher.is_excluded(dead_letter)
+            && self.may_match_source(dead_letter.source.record())
     }
 
     /// The filters may match the origin of a replayed record instead.
     fn may_match_source(&self, source: &Coordinates) -> bool {
-        self.matcher.matches_source(source) || self.classifier.past.lineage.links_of_any_id(source).next().is_some()
+        self.matcher.matches_source(source) || self.classifier.past.lineage.may_have_written(source)
     }
 
     /// Ignores the limit, because every skipped message makes room for another one that has to be checked too.
     pub async fn find_superseded(&mut self, spans: &[Span]) -> Result<Superseded, ScanError> {
+        self.is_surveying = self.matcher.limit().is_some();
+        self.survey = self.is_surveying.then(Survey::default);
         self.matcher = self.matcher.without_limit();
         self.scan(spans.to_vec()).await?;
         let classifier = &self.classifier;

@@ -24,6 +24,7 @@ use crate::scan::topics::TopicInfo;
 use bytes::BytesMut;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use tokio::sync::Notify;
 
 const MAX_ERROR_MESSAGE_BYTES: usize = 1000;
@@ -103,6 +104,11 @@ impl<'a> IncrementalScanner<'a> {
 
     pub fn rules(&self) -> Rules<'_> {
         self.scanner.classifier.rules()
+    }
+
+    /// Returns the ranges of a span in which nothing can be selected.
+    pub fn gaps(&self, span: Span) -> Vec<Range<i64>> {
+        self.scanner.closed().map(|closed| closed.gaps(span)).unwrap_or_default()
     }
 
     /// Determines which messages are excluded. Call it before anything else.

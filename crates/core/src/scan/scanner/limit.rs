@@ -2,10 +2,14 @@
 //! partition those are the ones with the lowest origins. Replaying the rest later then keeps the order. Pure.
 
 use crate::kafka::offset_set::OffsetSet;
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, TopicId};
+use crate::ledger::Origin;
 use crate::ledger::{Partition, PartitionMap, Position};
 use crate::scan::identity::MessageSet;
 use crate::scan::message::Message;
+use crate::scan::newer_records::MAX_MESSAGES;
+use std::collections::BTreeSet;
 
 /// Sees every matching message, oldest dead letter first.
 pub struct LimitPlanner {
@@ -13,6 +17,47 @@ pub struct LimitPlanner {
     count: u64,
     seen: MessageSet,
     partitions: PartitionMap<Matches>,
+    dead_letter_partitions: BTreeSet<i32>,
+}
+
+/// The dead letters that a planner would see, and the origins of their messages.
+#[derive(Default)]
+pub struct Survey {
+    /// The origin's partition is an index into `partitions`.
+    matches: Vec<((i32, i64), usize, i64)>,
+    partitions: Vec<Origin>,
+    indexes: PartitionMap<Option<usize>>,
+    has_overflowed: bool,
+}
+
+impl Survey {
+    pub fn add(&mut self, message: &Message) {
+        self.has_overflowed |= self.matches.len() >= MAX_MESSAGES;
+        if self.has_overflowed {
+            return;
+        }
+        let origin = message.origin_to_send();
+        let index = *self.indexes.get_or_default(origin.partition()).get_or_insert_with(|| {
+            self.partitions.push(origin.into());
+            self.partitions.len() - 1
+        });
+        self.matches.push(((message.dead_letter.partition, message.dead_letter.offset), index, origin.offset));
+    }
+
+    pub fn is_complete(&self) -> bool {
+        !self.has_overflowed
+    }
+
+    /// No message may have two dead letters.
+    pub fn plan(self, limit: u64, excluded: &PartitionSets) -> LimitPlanner {
+        let mut planner = LimitPlanner::new(limit);
+        for ((partition, offset), index, origin) in self.matches {
+            if !excluded.contains(partition, offset) {
+                planner.add_origin(partition, self.partitions[index].position().partition().at(origin));
+            }
+        }
+        planner
+    }
 }
 
 #[derive(Default)]
@@ -44,14 +89,23 @@ fn partition_of(origin: Position<'_>) -> Partition<'_> {
 
 impl LimitPlanner {
     pub fn new(limit: u64) -> Self {
-        Self { limit, count: 0, seen: MessageSet::default(), partitions: PartitionMap::default() }
+        Self {
+            limit,
+            count: 0,
+            seen: MessageSet::default(),
+            partitions: PartitionMap::default(),
+            dead_letter_partitions: BTreeSet::new(),
+        }
     }
 
     pub fn add(&mut self, message: &Message) {
-        if !self.seen.insert(message) {
-            return;
+        if self.seen.insert(message) {
+            self.add_origin(message.dead_letter.partition, message.origin_to_send());
         }
-        let origin = message.origin_to_send();
+    }
+
+    fn add_origin(&mut self, dead_letter_partition: i32, origin: Position<'_>) {
+        self.dead_letter_partitions.insert(dead_letter_partition);
         let matches = self.partitions.get_or_default(partition_of(origin));
         matches.sequences.insert(origin.sequence());
         if origin.id.is_nil() {
@@ -59,6 +113,11 @@ impl LimitPlanner {
         }
         matches.share += u64::from(self.count < self.limit);
         self.count += 1;
+    }
+
+    /// Whether the plan would change if the dead-letter partitions were interleaved differently.
+    pub fn depends_on_order(&self) -> bool {
+        self.count > self.limit && self.dead_letter_partitions.len() > 1 && self.partitions() > 1
     }
 
     pub fn partitions(&self) -> usize {

@@ -1,6 +1,5 @@
 //! Decides whether a dead letter matches the selection, and counts why the others don't. Pure.
 
-use super::reading::Parsed;
 use super::{Candidate, Content, Scanner};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::record::Record;
@@ -13,6 +12,7 @@ use crate::scan::record_summary::RecordSummary;
 use crate::scan::resolve::PayloadSource;
 use crate::scan::scope::ScanError;
 use crate::scan::select::{Filter, Verdict};
+use crate::scan::stream::Parsed;
 
 impl Scanner<'_> {
     pub(super) fn prefilter(&mut self, record: &Record) -> Option<Candidate> {
@@ -35,7 +35,7 @@ impl Scanner<'_> {
         let past = self.classifier.past;
         self.result.newest_failure = self.result.newest_failure.max(Some(dead_letter.timestamp));
         self.note_if_named(dead_letter.source.record());
-        let may_be_replayed = past.lineage.links_of_any_id(dead_letter.source.record()).next().is_some();
+        let may_be_replayed = past.lineage.may_have_written(dead_letter.source.record());
         let error_miss = || self.matcher.error_miss(&dead_letter, self.classifier.scope.format.error_texts(record));
         if let Some(filter) = self.matcher.miss(&dead_letter, may_be_replayed).or_else(error_miss) {
             self.result.matching.misses.add(filter, &dead_letter);
@@ -91,7 +91,7 @@ impl Scanner<'_> {
             return false;
         }
         let is_held = !self.matcher.may_resend() && message.returns() == 0 && self.held.contains(message);
-        !is_held && !self.excluded.contains(message)
+        !is_held && !self.excluded.contains(message) && !has(&self.excluded_dead_letters, &message.dead_letter)
     }
 
     fn dismissal_miss(&self, message: &Message) -> Option<Filter> {

@@ -147,6 +147,7 @@ impl Fixture {
             settlement: &Default::default(),
             committed: None,
             payloads: &Default::default(),
+            memory: Default::default(),
             sources: &[],
             sources_checked_at: None,
             declared_at: None,
@@ -161,7 +162,11 @@ impl Fixture {
         let mut scanner = Scanner::new(&scope, matcher, &past).expect("a scanner");
         scanner.classifier.topics.insert("orders".into(), self.topic.clone());
 
-        let excluded = self.dead_letters.iter().filter_map(|record| scanner.read_excluded(record)).collect();
+        let parsed = self
+            .dead_letters
+            .iter()
+            .filter_map(|record| Some((scope.format.parse(record).ok()?, scanner.content(record))));
+        let excluded = parsed.filter(|(dead_letter, _)| scanner.is_excluded(dead_letter)).collect();
         for (message, _) in self.classify(&scanner, excluded).messages {
             scanner.excluded.insert(&message);
         }

@@ -120,6 +120,6 @@ async fn has_unrecorded_loss(
     if needs_acceptance && ledger.completeness(admin).await? != Completeness::Complete {
         return Ok(false);
     }
-    let history = context.histories.read(&ledger, admin, settings, dlq).await?;
+    let history = context.follower(settings).read(&ledger).await?.history(dlq).await?;
     Ok(history.loss.is_none() && (is_accepted || history.claim.is_none()))
 }

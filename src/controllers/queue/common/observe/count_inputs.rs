@@ -1,5 +1,6 @@
 //! What a queue's count of open messages depends on. Counting is expensive, so it is repeated only when one of these changes.
 
+use crate::api::Time;
 use crate::api::{AutoReplaySelection, SourceStatus};
 use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, OffsetSpec};
 use crate::kafka::{Span, TopicId, TopicPartition, config};
@@ -22,6 +23,8 @@ pub struct CountInputs {
     pub source_ids: BTreeMap<String, TopicId>,
     /// The source topics that open messages depend on. `None` stands for one that is deleted or hidden.
     pub needed_sources: BTreeMap<String, Option<SourceLog>>,
+    /// It changes with the dead letters of the group's other queues, which may stand for this one's messages.
+    pub other_queues: Vec<(i64, Option<Time>)>,
 }
 
 impl CountInputs {
@@ -37,6 +40,7 @@ impl CountInputs {
     /// Whether a count that was made from these inputs still holds. A source that is no longer needed makes no difference.
     pub fn covers(&self, current: &Self) -> bool {
         self.spans == current.spans
+            && self.other_queues == current.other_queues
             && self.matches_ignoring_offsets(current)
             && current.needed_sources.iter().all(|(name, log)| self.needed_sources.get(name) == Some(log))
     }

@@ -1,12 +1,16 @@
-//! Caches each cluster's ledger, which shows which queues need a new count and which topics Redrive owns.
+//! Lets the reconciles of a connection share one poll of its ledger, which shows which queues need a new count and which topics
+//! Redrive owns.
 
 use super::snapshot::Ownership;
 use crate::api::SourceStatus;
+use crate::controllers::context::Context;
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
 use crate::ledger::{Ledger, LedgerEntry, LedgerError, LedgerSpec, LedgerSummary, Owned};
+use crate::ledger::{LedgerSnapshot, UnreadableEntry};
 use redrive_core::cache::IdleCache;
+use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::time::{Duration, Instant};
 
@@ -18,19 +22,21 @@ const REJECTED_RETRY_DELAY: Duration = Duration::from_secs(600);
 const UNREACHABLE_RETRY_DELAY: Duration = Duration::from_secs(15);
 
 /// The ledger's data on one dead-letter topic.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct LedgerView {
     /// `None` if there is no ledger.
     pub ledger_id: Option<TopicId>,
     /// Rises whenever an entry may have closed or reopened a message.
     pub revision: i64,
     pub ownership: Ownership,
+    pub unreadable: Option<UnreadableEntry>,
 }
 
 #[derive(Default)]
 struct CacheEntry {
     ledger: Option<Ledger>,
-    summary: LedgerSummary,
+    /// Ownership that this process has recorded, and that the follower has not read yet.
+    recorded: HashMap<TopicId, Owned>,
     last_refresh: Option<Refresh>,
     /// No write is attempted before this time.
     retry_after: Option<Instant>,
@@ -62,36 +68,27 @@ impl LedgerCache {
     /// Returns the ledger's data on topic `dlq`. The ledger is read incrementally, once for all objects.
     pub async fn view(
         &self,
+        context: &Context,
         settings: &Settings,
-        admin: &Admin,
-        ledger: &str,
         dlq: TopicId,
         sources: &[SourceStatus],
     ) -> Result<LedgerView, Arc<LedgerError>> {
         let slot = self.slot(settings);
         let mut entry = slot.lock().await;
-        Box::pin(entry.refresh(settings, admin, ledger)).await?;
+        let snapshot = Box::pin(entry.refresh(context, settings)).await?;
         let ledger_id = entry.ledger.as_ref().map(|ledger| ledger.id);
         Ok(LedgerView {
             ledger_id,
-            revision: entry.summary.revision_with(dlq, sources.iter().map(|source| &source.topic)),
-            ownership: entry.ownership(dlq),
+            revision: snapshot.summary().revision_with(dlq, sources.iter().map(|source| &source.topic)),
+            ownership: entry.ownership(snapshot.summary(), dlq),
+            unreadable: snapshot.unreadable(dlq).cloned(),
         })
     }
 
-    /// Calls `inspect` with the current summary of the whole ledger.
-    pub async fn inspect(
-        &self,
-        settings: &Settings,
-        admin: &Admin,
-        ledger: &str,
-        inspect: impl FnOnce(&LedgerSummary),
-    ) -> Result<(), Arc<LedgerError>> {
+    pub async fn snapshot(&self, context: &Context, settings: &Settings) -> Result<LedgerSnapshot, Arc<LedgerError>> {
         let slot = self.slot(settings);
         let mut entry = slot.lock().await;
-        Box::pin(entry.refresh(settings, admin, ledger)).await?;
-        inspect(&entry.summary);
-        Ok(())
+        Box::pin(entry.refresh(context, settings)).await
     }
 
     /// Records that Redrive owns the topic, creating the ledger if needed. Returns the ledger's ID.
@@ -107,7 +104,7 @@ impl LedgerCache {
         let written = write(&slot, admin, spec, dlq, owned.clone()).await;
         let mut entry = slot.lock().await;
         match &written {
-            Ok(_) => entry.summary.set_owned(dlq, owned),
+            Ok(_) => _ = entry.recorded.insert(dlq, owned),
             Err(error) => {
                 entry.retry_after = Some(
                     Instant::now()
@@ -148,30 +145,37 @@ impl CacheEntry {
     }
 
     /// Reads new ledger entries, unless the last refresh is recent enough.
-    async fn refresh(&mut self, settings: &Settings, admin: &Admin, ledger: &str) -> Result<(), Arc<LedgerError>> {
+    async fn refresh(&mut self, context: &Context, settings: &Settings) -> Result<LedgerSnapshot, Arc<LedgerError>> {
         if !self.last_refresh.as_ref().is_some_and(Refresh::is_fresh) {
             let started_at = Instant::now();
-            let failure = self.catch_up(settings, admin, ledger).await.err().map(Arc::new);
+            let failure = self.catch_up(context, settings).await.err().map(Arc::new);
             self.last_refresh = Some(Refresh { ended: Instant::now(), duration: started_at.elapsed(), failure });
         }
-        self.last_refresh.as_ref().and_then(|refresh| refresh.failure.clone()).map_or(Ok(()), Err)
+        if let Some(failure) = self.last_refresh.as_ref().and_then(|refresh| refresh.failure.clone()) {
+            return Err(failure);
+        }
+        let Some(ledger) = &self.ledger else { return Ok(LedgerSnapshot::default()) };
+        Ok(context.follower(settings).latest(ledger).await)
     }
 
-    async fn catch_up(&mut self, settings: &Settings, admin: &Admin, ledger: &str) -> Result<(), LedgerError> {
-        let current = Ledger::find(admin, ledger).await?;
+    async fn catch_up(&mut self, context: &Context, settings: &Settings) -> Result<(), LedgerError> {
+        let current = Ledger::find(&context.clusters.admin(settings), &context.config.ledger_topic).await?;
         let id = |ledger: &Option<Ledger>| ledger.as_ref().map(|ledger| ledger.id);
         if id(&self.ledger) != id(&current) {
             *self = Self { retry_after: self.retry_after, ..Self::default() };
         }
         self.ledger = current;
         if let Some(ledger) = &self.ledger {
-            self.summary.catch_up(ledger, admin, settings).await?;
+            let follower = context.follower(settings);
+            follower.poll(ledger).await?;
+            let snapshot = follower.latest(ledger).await;
+            self.recorded.retain(|dlq, owned| snapshot.summary().owned(*dlq) != Some(owned));
         }
         Ok(())
     }
 
-    fn ownership(&self, dlq: TopicId) -> Ownership {
-        match self.summary.owned(dlq) {
+    fn ownership(&self, summary: &LedgerSummary, dlq: TopicId) -> Ownership {
+        match self.recorded.get(&dlq).or(summary.owned(dlq)) {
             Some(owned) if owned.adopted => Ownership::Adopted,
             Some(_) => Ownership::Created,
             None if self.retry_after.is_some_and(|until| Instant::now() < until) => Ownership::Unknown,

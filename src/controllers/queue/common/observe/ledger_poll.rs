@@ -3,7 +3,6 @@
 use super::CountService;
 use crate::controllers::context::Context;
 use crate::kafka::settings::Settings;
-use crate::ledger::LedgerSummary;
 use futures::FutureExt;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -24,12 +23,13 @@ impl CountService {
 
     async fn poll_ledger(&self, context: &Context, cluster_id: String, settings: Settings) {
         let counts = &self.open_counts;
-        let admin = context.clusters.admin(&settings);
-        let note = |summary: &LedgerSummary| counts.note_revisions(&cluster_id, summary);
-        if let Err(error) = self.ledgers.inspect(&settings, &admin, &context.config.ledger_topic, note).await {
-            // The next reconcile reports the error if it persists.
-            tracing::debug!(cluster_id, %error, "cannot poll the ledger");
-            counts.suspend_polling(&cluster_id);
+        match self.ledgers.snapshot(context, &settings).await {
+            Ok(snapshot) => counts.note_revisions(&cluster_id, snapshot.summary()),
+            Err(error) => {
+                // The next reconcile reports the error if it persists.
+                tracing::debug!(cluster_id, %error, "cannot poll the ledger");
+                counts.suspend_polling(&cluster_id);
+            }
         }
     }
 }

@@ -10,6 +10,7 @@ use crate::kafka::settings::Settings;
 use crate::ledger::LedgerSummary;
 use futures::FutureExt;
 use parking_lot::Mutex;
+use redrive_core::backlog::BacklogKey;
 use redrive_core::backlog::{Backlogs, LastCount};
 use redrive_core::queue::Queue;
 use redrive_core::scan::scope::ScanError;
@@ -20,7 +21,8 @@ use std::sync::Arc;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::{Duration, Instant, sleep_until, timeout};
 
-const MAX_COUNTS: usize = 8;
+/// Large counts wait for memory while they hold one of these permits, so there are enough for the small ones too.
+const MAX_COUNTS: usize = 32;
 /// How long a reconcile waits for a count that it started. A small queue then needs only one status write.
 const COUNT_WAIT: Duration = Duration::from_secs(1);
 /// How long a count may run before other queues get a turn. It doubles with each turn, so that a slow read can finish.
@@ -64,6 +66,16 @@ struct QueueCount {
     sources: Vec<String>,
     /// Set while the queue has open messages, which a rewind could deliver again.
     sampled: Option<Arc<Queue>>,
+    memory: Option<CountMemory>,
+}
+
+/// Frees what has been counted when the queue is deleted or changes.
+struct CountMemory(Backlogs, BacklogKey);
+
+impl Drop for CountMemory {
+    fn drop(&mut self) {
+        self.0.forget(&self.1);
+    }
 }
 
 impl QueueCount {
@@ -77,6 +89,7 @@ impl QueueCount {
             ledger_access: None,
             sources: Vec::new(),
             sampled: None,
+            memory: None,
         }
     }
 
@@ -122,8 +135,11 @@ impl OpenCounts {
         mut inputs: CountInputs,
         last_count: LastCount,
     ) -> OpenCount {
-        context.backlogs.keep_alive(&queue, dlq_id);
+        let key = context.backlogs.keep_alive(&queue, dlq_id);
         let needed_sources = self.with_entry(&name, dlq_id, |entry| {
+            if entry.memory.as_ref().is_none_or(|memory| memory.1 != key) {
+                entry.memory = Some(CountMemory(context.backlogs.clone(), key));
+            }
             entry.ledger_revision = inputs.ledger_revision;
             entry.sources = queue.sources.iter().map(|source| source.topic.clone()).collect();
             entry.ledger_access = Some((queue.cluster_id.clone(), queue.settings.clone()));

@@ -36,7 +36,7 @@ impl QueueState<'_> {
     pub fn summary(&self) -> Option<&OpenSummary> {
         match &self.backlog?.open {
             OpenCount::Counted { summary, .. } => Some(summary),
-            OpenCount::Unknown | OpenCount::Counting => None,
+            OpenCount::Unknown | OpenCount::LedgerUnreadable(_) | OpenCount::Counting => None,
         }
     }
 }
@@ -72,6 +72,8 @@ pub enum OpenCount {
     /// The ledger is unreadable, or the topic is not a dead-letter topic.
     #[default]
     Unknown,
+    /// An entry about this queue cannot be read. The text has the cause and the remedy.
+    LedgerUnreadable(String),
     /// This process has not finished a count yet.
     Counting,
     Counted {

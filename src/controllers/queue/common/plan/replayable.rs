@@ -1,7 +1,7 @@
 //! Decides whether Kafka would let a replay run. That never affects Ready, because messages are dead-lettered either way.
 
 use super::checks::Check;
-use super::identity::{ledger_hidden, ledger_lost};
+use super::identity::{ledger_hidden, ledger_lost, ledger_unreadable};
 use super::{Reason, Warning};
 use crate::api::conditions::ConditionStatus;
 use crate::api::{QueueResource, StrimziCluster};
@@ -18,6 +18,7 @@ const MAX_TOPICS: usize = 4;
 /// Returns the Replayable condition. Its message has one obstacle on each line, so that a user can fix them all at once.
 pub fn check(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Check {
     let mut obstacles = Vec::from_iter(ledger_lost(object, kafka).or_else(|| ledger_hidden(kafka)));
+    obstacles.extend(ledger_unreadable(kafka));
     obstacles.extend(kafka.prerequisites.into_iter().flat_map(cluster_obstacles));
     let acls = missing_acls(object, kafka);
     if !acls.is_empty() {

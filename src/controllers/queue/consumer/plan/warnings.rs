@@ -3,7 +3,7 @@
 use crate::api::{Backlog, ConsumerGroupDLQ, DeadLetterFormat, DlqReason as Reason};
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::Warning;
-use crate::controllers::queue::common::plan::identity::{ledger_hidden, ledger_lost};
+use crate::controllers::queue::common::plan::identity::{ledger_hidden, ledger_lost, ledger_unreadable};
 use crate::controllers::queue::common::plan::{expiry, replayable, schemas, uncounted};
 use crate::controllers::queue::consumer::observe::{ConsumerQueueObservation, KafkaState};
 use crate::kafka::config;
@@ -25,6 +25,7 @@ pub fn collect(
     let warnings = [
         group_not_seen(object, kafka),
         ledger_lost(object, &state),
+        ledger_unreadable(&state),
         ledger_hidden(&state),
         configs_hidden(kafka),
         unreadable_records(object, kafka),

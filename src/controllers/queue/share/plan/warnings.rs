@@ -2,7 +2,7 @@
 
 use super::{Reason, Warning, cycle, limits, losses, replicas, unlisted_group};
 use crate::api::{Backlog, ShareGroupDLQ};
-use crate::controllers::queue::common::plan::identity::{ledger_hidden, ledger_lost};
+use crate::controllers::queue::common::plan::identity::{ledger_hidden, ledger_lost, ledger_unreadable};
 use crate::controllers::queue::common::plan::{expiry, replayable, schemas, uncounted};
 use crate::controllers::queue::common::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::share::observe::related_objects::Relation;
@@ -28,6 +28,7 @@ pub fn collect(
         ),
         unlisted_group::warning(object, observed, kafka),
         ledger_lost(object, &kafka.state()),
+        ledger_unreadable(&kafka.state()),
         uncreatable_topics(kafka, Reason::LedgerUnavailable, &[RequiredTopic::Ledger]),
         ledger_hidden(&kafka.state()),
         broker_configs_hidden(kafka),

@@ -108,7 +108,10 @@ pub(super) fn other_version_sent(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         return Vec::new();
     }
     let mut dead_letters = PartitionSets::new();
-    for replay in input.observed.history.replays().filter(|replay| replay.is_for_group(input.request.group)) {
+    let (history, scan) = (&input.observed.history, &input.observed.scan);
+    let by_message = scan.earlier.replayed_by.keys().filter_map(|uid| history.started(uid));
+    let replays = history.candidates_for(&scan.selected).chain(by_message);
+    for replay in replays.filter(|replay| replay.is_for_group(input.request.group)) {
         if !has_same_edit(input, replay.start()) {
             dead_letters.add(&sent_differently(input, &replay));
         }

@@ -1,0 +1,107 @@
+//! Reads dead letters into the chunks that they belong to.
+
+use super::attempts::Candidate;
+use super::chunk::Chunk;
+use super::uncounted::OtherOwners;
+use crate::kafka::Span;
+use crate::kafka::reader::Order;
+use crate::kafka::record::Record;
+use crate::ledger::dead_letter::DeadLetter;
+use crate::scan::classifier::Classifier;
+use crate::scan::record_summary::{RecordSummary, SummaryOptions};
+use crate::scan::resolve::fingerprint;
+use crate::scan::scope::ScanError;
+use crate::scan::select::Matcher;
+use crate::scan::stream::{DeadLetterStream, Parsed};
+use crate::scan::timeline::Age;
+use std::collections::BTreeMap;
+
+pub struct ReadChunk {
+    pub chunk: Chunk,
+    pub other_owners: OtherOwners,
+}
+
+/// By partition and first offset.
+struct Chunks(BTreeMap<(i32, i64), ReadChunk>);
+
+/// Adds the dead letters in `spans` to the `chunks`, which must cover them.
+pub async fn read_chunks(
+    classifier: &mut Classifier<'_>,
+    chunks: Vec<Chunk>,
+    spans: Vec<Span>,
+    auto_replay: Option<&Matcher>,
+) -> Result<Vec<ReadChunk>, ScanError> {
+    let scope = classifier.scope;
+    let keyed = |chunk: Chunk| {
+        ((chunk.span.partition, chunk.span.from), ReadChunk { chunk, other_owners: OtherOwners::default() })
+    };
+    let mut chunks = Chunks(chunks.into_iter().map(keyed).collect());
+    let mut stream = DeadLetterStream::new(scope, spans, Order::ByPartition);
+    while let Some(batch) = stream.next_batch(|record, parsed| chunks.keep_own(scope.group, record, parsed)).await? {
+        let (dead_letters, records): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
+        classifier.load_lineage(&dead_letters).await?;
+        let unclosed = dead_letters.into_iter().zip(records);
+        let (dead_letters, records): (Vec<_>, Vec<_>) =
+            unclosed.filter(|(dead_letter, _)| chunks.note_unclosed(classifier, dead_letter)).unzip();
+
+        classifier.look_up_sources(&dead_letters).await?;
+        let needs_fingerprints = dead_letters.iter().any(|dead_letter| dead_letter.has_payload);
+        let options = SummaryOptions { fingerprint: needs_fingerprints, hashes: false, max_bytes: usize::MAX };
+        let summarize = |record: &Record| RecordSummary::new(record, None, options);
+        let fetch = Candidate::fetch(auto_replay, &dead_letters);
+        let originals = classifier.fetch_originals(&dead_letters, fetch, summarize).await?;
+        let embedded = |index: usize| Some(fingerprint(&records[index]));
+        let messages = classifier.classify(dead_letters, embedded, &originals, fetch).await?;
+        for (message, record) in messages.iter().zip(&records) {
+            let candidate =
+                auto_replay.map(|selection| Candidate::new(selection, scope.format, message, record, &originals));
+            if let Some(read) = chunks.at(record.partition, record.offset) {
+                read.chunk.add(message, candidate);
+            }
+        }
+    }
+    Ok(chunks.0.into_values().collect())
+}
+
+impl Chunks {
+    fn at(&mut self, partition: i32, offset: i64) -> Option<&mut ReadChunk> {
+        self.0.range_mut((partition, 0)..=(partition, offset)).next_back().map(|(_, read)| read)
+    }
+
+    /// Returns the dead letters of `group`, and notes all other records.
+    fn keep_own(&mut self, group: &str, record: Record, parsed: Parsed) -> Option<(DeadLetter, Record)> {
+        let ReadChunk { chunk, other_owners } = self.at(record.partition, record.offset)?;
+        match parsed {
+            Ok(dead_letter) if dead_letter.group == group => {
+                chunk.note_failure(record.timestamp);
+                return Some((dead_letter, record));
+            }
+            Ok(other) => {
+                chunk.closed.of_other_groups.insert(record.offset);
+                other_owners.add(&other.group, 1);
+            }
+            Err(error) => {
+                chunk.closed.unclosed.insert(record.offset);
+                chunk
+                    .first_unreadable
+                    .get_or_insert_with(|| format!("{}@{}: {error}", record.partition, record.offset));
+            }
+        }
+        None
+    }
+
+    /// Notes whether the dead letter is closed. Only the others have to be classified.
+    fn note_unclosed(&mut self, classifier: &Classifier<'_>, dead_letter: &DeadLetter) -> bool {
+        let Some(ReadChunk { chunk, .. }) = self.at(dead_letter.partition, dead_letter.offset) else { return false };
+        let rules = classifier.rules();
+        let Some(action) = rules.closed_by(dead_letter) else {
+            chunk.closed.unclosed.insert(dead_letter.offset);
+            return true;
+        };
+        chunk.closed.close(dead_letter.offset, &action);
+        if rules.age(dead_letter) != Age::Earlier {
+            chunk.note_failed_record(dead_letter.source.record());
+        }
+        false
+    }
+}

@@ -1,0 +1,65 @@
+//! The dead letters that a scan need not read, because the last count found them sent, dismissed or another group's. Pure.
+//!
+//! This is only an optimization: a scan would drop each of them as soon as it had parsed it.
+
+use crate::kafka::Span;
+use crate::kafka::offset_set::{OffsetSet, PartitionSets};
+use crate::time::Millis;
+use std::ops::Range;
+
+/// A partition's shortest runs are read anyway, so that it has at most this many gaps.
+const MAX_GAPS: i64 = 4096;
+
+#[derive(Clone, Debug, Default)]
+pub struct ClosedDeadLetters {
+    pub sent: PartitionSets,
+    pub dismissed: PartitionSets,
+    pub of_other_groups: PartitionSets,
+    /// All of those, and the offsets among them that hold no record.
+    pub skippable: PartitionSets,
+    /// Some that were closed last, each with the time of that.
+    pub latest: Vec<(Millis, i32, i64)>,
+    /// When the group's newest dead letter was written.
+    pub newest_failure: Option<Millis>,
+}
+
+impl ClosedDeadLetters {
+    /// Returns the ranges of the span that need not be read, in ascending order.
+    pub fn gaps(&self, span: Span) -> Vec<Range<i64>> {
+        let Some(skippable) = self.skippable.get(&span.partition) else { return Vec::new() };
+        let skippable = skippable.within(span.from, span.until);
+        let gaps = skippable.ranges().map(|range| *range.start()..range.end() + 1);
+        gaps.filter(|gap| gap.end - gap.start > (span.until - span.from) / MAX_GAPS).collect()
+    }
+
+    /// Returns the offsets of the spans that need not be read.
+    pub fn skipped(&self, spans: &[Span]) -> PartitionSets {
+        let mut skipped = PartitionSets::new();
+        for span in spans {
+            for gap in self.gaps(*span) {
+                skipped.partition_mut(span.partition).insert_range(gap.start..=gap.end - 1);
+            }
+        }
+        skipped
+    }
+}
+
+pub fn offsets_of(spans: &[Span]) -> PartitionSets {
+    let mut offsets = PartitionSets::new();
+    for span in spans.iter().filter(|span| span.from < span.until) {
+        offsets.partition_mut(span.partition).insert_range(span.from..=span.until - 1);
+    }
+    offsets
+}
+
+/// Returns one span for each run of consecutive offsets.
+pub fn runs(partition: i32, offsets: &OffsetSet) -> impl Iterator<Item = Span> {
+    offsets.ranges().map(move |range| Span { partition, from: *range.start(), until: range.end() + 1 })
+}
+
+/// Returns what is left of the spans.
+pub fn without(spans: &[Span], skipped: &PartitionSets) -> Vec<Span> {
+    let mut left = offsets_of(spans);
+    left.subtract(skipped);
+    left.iter().flat_map(|(partition, offsets)| runs(*partition, offsets)).collect()
+}

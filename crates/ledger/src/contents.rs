@@ -1,0 +1,129 @@
+//! Folds the records of the whole ledger, for all queues at once. Pure.
+
+use crate::codec::DecodeError;
+use crate::reread::Connection;
+use crate::{History, LedgerEntry, LedgerError, LedgerSummary, Move};
+use redrive_kafka::{Coordinates, TopicId};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// Beyond this many for one dead-letter topic, unreadable entries can no longer be repaired one by one.
+const MAX_UNREADABLE: usize = 100;
+
+/// Clones share the histories.
+#[derive(Clone, Default)]
+pub struct Contents {
+    connection: Option<Arc<Connection>>,
+    pub generation: Option<Generation>,
+    /// By dead-letter topic.
+    pub histories: BTreeMap<TopicId, Arc<History>>,
+    pub summary: LedgerSummary,
+    /// The number of committed moves, by target topic, dead-letter topic and writer.
+    pub writers: BTreeMap<String, BTreeMap<TopicId, BTreeMap<Writer, u64>>>,
+    /// The number of all moves.
+    pub moves: u64,
+    /// Every topic that has served as a replay topic.
+    pub replay_topics: BTreeSet<String>,
+    pub has_evicted: bool,
+    /// By dead-letter topic and key.
+    unreadable: BTreeMap<TopicId, BTreeMap<Vec<u8>, UnreadableEntry>>,
+}
+
+/// Changes whenever the ledger has lost entries. Within one generation, a later snapshot only has more of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Generation {
+    pub(crate) id: TopicId,
+    /// The sum of the log starts.
+    pub(crate) deleted: i64,
+    /// How often the follower has had to start over.
+    pub(crate) restarts: u32,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Writer {
+    pub group: String,
+    pub is_to_source: bool,
+}
+
+impl Writer {
+    pub fn new(group: &str, uses_replay_topic: bool, sent: &Move) -> Self {
+        Self { group: group.into(), is_to_source: sent.is_to(None) || uses_replay_topic }
+    }
+}
+
+/// A record that stops its dead-letter topic, because nobody knows what was sent without it.
+#[derive(Clone, Debug)]
+pub struct UnreadableEntry {
+    pub at: Coordinates,
+    pub error: Arc<DecodeError>,
+}
+
+impl From<&UnreadableEntry> for LedgerError {
+    fn from(entry: &UnreadableEntry) -> Self {
+        Self::DecodeFailed { at: entry.at.clone(), source: entry.error.clone() }
+    }
+}
+
+impl Contents {
+    pub fn new(connection: Connection, generation: Generation) -> Self {
+        Self { connection: Some(Arc::new(connection)), generation: Some(generation), ..Self::default() }
+    }
+
+    /// `at` is the partition and offset of the entry's record.
+    pub fn add(&mut self, dlq: TopicId, entry: LedgerEntry, (partition, offset): (i32, i64)) {
+        self.repair(dlq, &entry);
+        self.summary.add(dlq, &entry, offset);
+        match &entry {
+            // Most queues of a large installation have only this entry, and need no history.
+            LedgerEntry::Owned(_) => return,
+            LedgerEntry::Start(start) => self.replay_topics.extend(start.destination.replay_topics.values().cloned()),
+            _ => self.count_moves(dlq, &entry),
+        }
+        let history = self.histories.entry(dlq).or_insert_with(|| Arc::new(History::new(self.connection.clone())));
+        Arc::make_mut(history).add_at(entry, partition, offset);
+    }
+
+    fn count_moves(&mut self, dlq: TopicId, entry: &LedgerEntry) {
+        let replay = self.histories.get(&dlq).zip(entry.uid()).and_then(|(history, uid)| history.recent.get(uid));
+        let start = replay.and_then(|replay| replay.start.as_ref());
+        for sent in entry.moves() {
+            self.moves += 1;
+            let writers = self.writers.entry(sent.target.topic.clone()).or_default().entry(dlq).or_default();
+            if matches!(entry, LedgerEntry::Outcome(_)) {
+                // Compaction can put a rewritten start after its outcomes. The writer then counts as another group.
+                let (group, uses_replay_topic) =
+                    start.map_or(("", false), |start| (&start.group, !start.destination.replay_topics.is_empty()));
+                *writers.entry(Writer::new(group, uses_replay_topic, sent)).or_default() += 1;
+            }
+        }
+    }
+
+    pub fn add_unreadable(&mut self, dlq: TopicId, key: &[u8], entry: UnreadableEntry) {
+        self.summary.note_change(dlq, entry.at.offset);
+        let entries = self.unreadable.entry(dlq).or_default();
+        // The rest share one key for each kind of error, which no readable entry has.
+        let key = if entries.len() < MAX_UNREADABLE { key.into() } else { vec![u8::from(entry.error.needs_upgrade())] };
+        entries.insert(key, entry);
+    }
+
+    /// A readable entry replaces an unreadable one with its key, as it will when the ledger is compacted. A user can also accept
+    /// the loss of damaged entries.
+    fn repair(&mut self, dlq: TopicId, entry: &LedgerEntry) {
+        let Some(entries) = self.unreadable.get_mut(&dlq) else { return };
+        entries.remove(entry.key(dlq).as_bytes());
+        if matches!(entry, LedgerEntry::Loss(_)) {
+            entries.retain(|_, entry| entry.error.needs_upgrade());
+        }
+    }
+
+    /// Returns the latest unreadable entry, or one of a newer format if there is any.
+    pub fn unreadable(&self, dlq: TopicId) -> Option<&UnreadableEntry> {
+        self.unreadable.get(&dlq)?.values().max_by_key(|entry| (entry.error.needs_upgrade(), entry.at.offset))
+    }
+}
+
+impl std::fmt::Debug for Contents {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Contents").field("histories", &self.histories).finish_non_exhaustive()
+    }
+}

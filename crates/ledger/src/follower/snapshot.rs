@@ -1,0 +1,59 @@
+//! What a follower had read at one time.
+
+use crate::contents::{Contents, Generation, UnreadableEntry};
+use crate::{History, LedgerError, LedgerSummary, Lineage};
+use redrive_kafka::{Coordinates, TopicId};
+use std::sync::Arc;
+
+/// The default is that of a cluster without a ledger.
+#[derive(Default)]
+pub struct LedgerSnapshot {
+    pub(super) contents: Arc<Contents>,
+    /// The first record of an open transaction that hides later entries.
+    pub(super) held_back_at: Option<Coordinates>,
+}
+
+impl LedgerSnapshot {
+    /// Whether committed entries may be missing. Nothing may be sent from such a snapshot.
+    pub fn is_provisional(&self) -> bool {
+        self.held_back_at.is_some()
+    }
+
+    /// `None` without a ledger.
+    pub fn generation(&self) -> Option<Generation> {
+        self.contents.generation
+    }
+
+    /// Fails if an entry about this dead-letter topic is unreadable. Those about other topics make no difference.
+    pub async fn history(&self, dlq: TopicId) -> Result<Arc<History>, LedgerError> {
+        if let Some(entry) = self.unreadable(dlq) {
+            return Err(entry.into());
+        }
+        let history = self.contents.histories.get(&dlq).cloned().unwrap_or_default();
+        history.load_unexpired().await?;
+        Ok(history)
+    }
+
+    pub fn unreadable(&self, dlq: TopicId) -> Option<&UnreadableEntry> {
+        self.contents.unreadable(dlq)
+    }
+
+    pub fn lineage(&self) -> Arc<Lineage> {
+        Arc::new(Lineage::new(self.contents.clone()))
+    }
+
+    pub fn summary(&self) -> &LedgerSummary {
+        &self.contents.summary
+    }
+
+    /// Returns the dead-letter topic on which the replay with this UID started, even if that topic no longer exists.
+    pub async fn find_start(&self, uid: &str) -> Result<Option<TopicId>, LedgerError> {
+        for (dlq, history) in &self.contents.histories {
+            history.load_named(uid).await?;
+            if history.replay(uid).is_some() {
+                return Ok(Some(*dlq));
+            }
+        }
+        Ok(None)
+    }
+}
