@@ -80,7 +80,7 @@ test-version: rust-tools kafka
 # Each benchmark runs in its own process, so that its brokers stop before the next one starts. BENCH selects benchmarks
 # (docs/performance.md); the one-hour soak runs only when it is named. By default they measure the binaries that the image ships,
 # which take ten minutes or more to build. REDRIVE_OPERATOR and REDRIVE_PLUGIN select other binaries.
-BENCH ?= sending transactions concurrent takeover previewing partitions applications reordering querying explaining filtering finding editing painting declaring regression
+BENCH ?= sending transactions concurrent load age takeover previewing partitions applications reordering querying explaining filtering finding editing painting declaring regression
 bench: export REDRIVE_OPERATOR ?= $(target)/image/redrive
 bench: export REDRIVE_PLUGIN ?= $(target)/image/kubectl-redrive
 bench: rust-tools test-environment

@@ -77,6 +77,7 @@ policies:
   anyName: false
 
 # Unlike in other sections, null or empty here means no requests and no limits.
+# A higher memory limit lets more large previews and replays run at once. Without one, the operator budgets for 512Mi.
 resources:
   requests: {cpu: 50m, memory: 128Mi}
   limits: {memory: 512Mi}

@@ -1,7 +1,8 @@
 //! Measures `why` on a large queue, in which half of all orders fail for a combination of two fields.
 
-use super::{FILL_BATCH_SIZE, TIMEOUT, dead_letter, env_number, print_comparison, start_scenario};
+use super::{FILL_BATCH_SIZE, TIMEOUT, env_number, print_comparison, start_scenario};
 use crate::query::run_query;
+use crate::support::outgoing_dead_letter;
 use crate::support::{Scenario, until_within};
 use redrive::api::dlq_query::WhyQuestion;
 use redrive::kafka::TopicPartition;
@@ -53,7 +54,7 @@ async fn fill(scenario: &Scenario, count: usize) {
         for (id, position) in ids.zip(&positions) {
             ends[id % PARTITIONS] = position.offset + 1;
             if has_cause(id) {
-                dead_letters.push(dead_letter(&scenario.name, position.to.partition, position.offset, 1));
+                dead_letters.push(outgoing_dead_letter(&scenario.name, position.to.partition, position.offset, 1));
             }
         }
         sender = next_sender.transact(dead_letters, |_| Vec::new()).await.expect("the dead letters are sent").0;

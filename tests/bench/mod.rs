@@ -1,6 +1,7 @@
 //! Benchmarks, run by `make bench`. Each compares Redrive with a baseline on the same broker in the same run. They do not
 //! test correctness, so `make test` skips them.
 
+mod age;
 mod applications;
 mod concurrent;
 mod declaring;
@@ -8,6 +9,7 @@ mod editing;
 mod explaining;
 mod filtering;
 mod finding;
+mod load;
 mod painting;
 mod querying;
 mod queues;
@@ -19,12 +21,12 @@ mod takeover;
 mod transactions;
 
 use crate::support::{
-    DEFAULT_JVM_OPTIONS, Kafka, KafkaOptions, Operator, Scenario, java, message, reason, until_within,
+    DEFAULT_JVM_OPTIONS, Kafka, KafkaOptions, Operator, Scenario, java, message, outgoing_dead_letter, reason,
+    until_within,
 };
 use bytes::Bytes;
 use redrive::api::DLQReplayStatus;
 use redrive::kafka::TopicPartition;
-use redrive::kafka::record::Header;
 use redrive::kafka::sender::{OutgoingRecord, Sender};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -112,25 +114,10 @@ async fn fill_queue(
             .expect("the records are sent");
         let dead_letters = positions
             .iter()
-            .map(|position| dead_letter(name, position.to.partition, position.offset, dlq_partitions))
+            .map(|position| outgoing_dead_letter(name, position.to.partition, position.offset, dlq_partitions))
             .collect();
         sender = next_sender.transact(dead_letters, |_| Vec::new()).await.expect("the dead letters are sent").0;
     }
-}
-
-/// Builds a dead letter in the broker's format.
-fn dead_letter(name: &str, partition: i32, offset: i64, partitions: i32) -> OutgoingRecord {
-    let headers = [
-        ("__dlq.errors.topic", name.to_owned()),
-        ("__dlq.errors.partition", partition.to_string()),
-        ("__dlq.errors.offset", offset.to_string()),
-        ("__dlq.errors.group", name.to_owned()),
-        ("__dlq.errors.delivery.count", "1".into()),
-        ("__dlq.errors.message", "Offset rejected by client.".into()),
-    ];
-    let headers = headers.iter().map(|(key, value)| Header::new(key, Some(value.as_bytes()))).collect();
-    let to = TopicPartition::new(format!("dlq.{name}"), partition % partitions);
-    OutgoingRecord { headers, ..OutgoingRecord::new(to.into(), None, None) }
 }
 
 /// Runs one of Kafka's command-line tools and returns its stdout.

@@ -1,10 +1,7 @@
 //! Replays messages that failed in random order, which a replay has to put back into source order.
 
-use super::{
-    FILL_BATCH_SIZE, dead_letter, env_number, measure_full_replay, print_row, producer_rate, replay_rate,
-    start_scenario,
-};
-use crate::support::SeededRng;
+use super::{FILL_BATCH_SIZE, env_number, measure_full_replay, print_row, producer_rate, replay_rate, start_scenario};
+use crate::support::{SeededRng, outgoing_dead_letter};
 use redrive::kafka::TopicPartition;
 use redrive::kafka::sender::{OutgoingRecord, Sender};
 use serde_json::json;
@@ -33,8 +30,10 @@ async fn random_failures() {
         sources.swap(index, rng.below(index as u64 + 1) as usize);
     }
     for batch in sources.chunks(FILL_BATCH_SIZE) {
-        let dead_letters =
-            batch.iter().map(|(partition, offset)| dead_letter(&scenario.name, *partition, *offset, 1)).collect();
+        let dead_letters = batch
+            .iter()
+            .map(|(partition, offset)| outgoing_dead_letter(&scenario.name, *partition, *offset, 1))
+            .collect();
         sender = sender.transact(dead_letters, |_| Vec::new()).await.expect("the dead letters are sent").0;
     }
 

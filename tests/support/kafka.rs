@@ -3,10 +3,12 @@
 use super::clients::Clients;
 use super::ports::free_port;
 use super::process::{SupervisedProcess, log_tail};
-use super::proxy::KafkaProxy;
+use super::proxy::{KafkaProxy, Meter};
 use super::{cache, until};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use redrive::kafka::TopicId;
+use redrive::kafka::admin::Admin;
 use redrive::kafka::settings::Settings;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -175,6 +177,23 @@ impl Kafka {
 
     pub fn clients(&self) -> Clients {
         Clients::new(&self.direct())
+    }
+
+    pub async fn topic_id(&self, topic: &str) -> TopicId {
+        Admin::connect(&self.settings()).topic(topic).await.expect("a response").found().expect("the topic").id
+    }
+
+    /// Counts what the operator reads of a topic.
+    pub async fn meter(&self, topic: &str) -> Meter {
+        self.proxy.meter(self.topic_id(topic).await)
+    }
+
+    /// Returns the size of the first partition's log on the first broker.
+    pub fn log_bytes(&self, topic: &str) -> usize {
+        let files = std::fs::read_dir(self.nodes[0].dir.join(format!("data/{topic}-0"))).expect("the partition");
+        let paths = files.map(|file| file.expect("a file").path());
+        let segments = paths.filter(|path| path.extension().is_some_and(|extension| extension == "log"));
+        segments.map(|path| path.metadata().expect("a segment").len() as usize).sum()
     }
 
     /// Kills a broker without a clean shutdown.

@@ -6,6 +6,7 @@
 pub mod acls;
 mod api_gate;
 pub mod apply;
+mod backfill;
 mod clients;
 mod cluster;
 mod forged;
@@ -27,9 +28,10 @@ pub mod tokens;
 mod until;
 
 pub use api_gate::ApiGate;
+pub use backfill::Backfill;
 pub use clients::{Clients, ConsumedRecord, base64, java};
 pub use cluster::Cluster;
-pub use forged::forged_dead_letter;
+pub use forged::{forged_dead_letter, outgoing_dead_letter};
 pub use group_scenario::GroupScenario;
 pub use kafka::{DEFAULT_JVM_OPTIONS, Kafka, KafkaOptions, KafkaVersion};
 pub use librdkafka::LibrdkafkaConsumer;

@@ -3,8 +3,10 @@
 
 use super::SeededRng;
 use super::ports::free_port;
+use redrive::kafka::TopicId;
 use std::collections::{BTreeMap, HashMap};
 use std::io;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -12,8 +14,9 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-// The API keys of the requests that tests hold.
+// The API keys of the requests that tests hold or measure.
 pub const PRODUCE: i16 = 0;
+const FETCH: i16 = 1;
 pub const CREATE_TOPICS: i16 = 19;
 pub const INIT_PRODUCER_ID: i16 = 22;
 pub const END_TXN: i16 = 26;
@@ -90,10 +93,24 @@ type Delays = Arc<Mutex<Option<(SeededRng, Duration)>>>;
 /// Request counts by API key.
 type Counts = Arc<Mutex<BTreeMap<i16, usize>>>;
 
+/// Counts the bytes that the brokers send in response to fetches of one topic.
+#[derive(Clone, Default)]
+pub struct Meter(Arc<AtomicUsize>);
+
+impl Meter {
+    /// Returns the bytes since the last call.
+    pub fn take(&self) -> usize {
+        self.0.swap(0, Ordering::Relaxed)
+    }
+}
+
+type Meters = Arc<Mutex<HashMap<TopicId, Meter>>>;
+
 pub struct KafkaProxy {
     pub ports: Vec<u16>,
     gates: Gates,
     counts: Counts,
+    meters: Meters,
     delays: Delays,
     /// While this is false, no traffic passes in either direction.
     open: Arc<watch::Sender<bool>>,
@@ -104,24 +121,34 @@ impl KafkaProxy {
     pub fn start(brokers: Vec<u16>) -> Self {
         let gates = Gates::default();
         let counts = Counts::default();
+        let meters = Meters::default();
         let delays = Delays::default();
         let open = Arc::new(watch::Sender::new(true));
         let mut ports = Vec::new();
         for broker in brokers {
-            let faults =
-                Faults { gates: gates.clone(), counts: counts.clone(), delays: delays.clone(), open: open.subscribe() };
+            let faults = Faults {
+                gates: gates.clone(),
+                counts: counts.clone(),
+                meters: meters.clone(),
+                delays: delays.clone(),
+                open: open.subscribe(),
+            };
             // The listener keeps the sender alive, so that a frozen proxy stays frozen after it is dropped.
             let open = open.clone();
             ports.push(serve(move |client| {
                 proxy_kafka(client, broker, Faults { open: open.subscribe(), ..faults.clone() })
             }));
         }
-        Self { ports, gates, counts, delays, open }
+        Self { ports, gates, counts, meters, delays, open }
     }
 
     /// Returns the number of requests since the last call, by API key.
     pub fn take_request_counts(&self) -> BTreeMap<i16, usize> {
         std::mem::take(&mut self.counts.lock().expect("no panic while locked"))
+    }
+
+    pub fn meter(&self, topic: TopicId) -> Meter {
+        self.meters.lock().expect("no panic while locked").entry(topic).or_default().clone()
     }
 
     /// Delays a random third of all requests and responses by up to `max_delay` each.
@@ -232,6 +259,7 @@ async fn until_open(open: &mut watch::Receiver<bool>) {
 struct Faults {
     gates: Gates,
     counts: Counts,
+    meters: Meters,
     delays: Delays,
     open: watch::Receiver<bool>,
 }
@@ -246,6 +274,12 @@ impl Faults {
         until_open(&mut self.open).await;
     }
 
+    /// Redrive fetches one topic in each request, and names it by ID.
+    fn meter_of(&self, fetch: &[u8]) -> Option<Meter> {
+        let meters = self.meters.lock().expect("no panic while locked");
+        fetch.windows(16).find_map(|window| meters.get(&TopicId::from_slice(window).ok()?).cloned())
+    }
+
     fn next_delay(&self) -> Duration {
         let mut delays = self.delays.lock().expect("no panic while locked");
         let Some((rng, max_delay)) = delays.as_mut() else { return Duration::ZERO };
@@ -253,8 +287,12 @@ impl Faults {
     }
 }
 
-/// Gates that are waiting for a response, by correlation ID.
-type ResponseGates = Arc<Mutex<HashMap<i32, Arc<GateState>>>>;
+/// What is waiting for a response, by correlation ID.
+#[derive(Default)]
+struct InFlight {
+    gates: HashMap<i32, Arc<GateState>>,
+    meters: HashMap<i32, Meter>,
+}
 
 async fn proxy_kafka(client: TcpStream, broker: u16, faults: Faults) -> io::Result<()> {
     let broker = TcpStream::connect(("127.0.0.1", broker)).await?;
@@ -262,9 +300,9 @@ async fn proxy_kafka(client: TcpStream, broker: u16, faults: Faults) -> io::Resu
     broker.set_nodelay(true)?;
     let (from_client, to_client) = client.into_split();
     let (from_broker, to_broker) = broker.into_split();
-    let response_gates = ResponseGates::default();
-    let requests = proxy_requests(from_client, to_broker, response_gates.clone(), faults.clone());
-    let responses = proxy_responses(from_broker, to_client, response_gates, faults);
+    let in_flight = Mutex::default();
+    let requests = proxy_requests(from_client, to_broker, &in_flight, faults.clone());
+    let responses = proxy_responses(from_broker, to_client, &in_flight, faults);
     tokio::select! {
         result = requests => result,
         result = responses => result,
@@ -288,7 +326,7 @@ async fn write_frame(to: &mut OwnedWriteHalf, frame: &[u8]) -> io::Result<()> {
 async fn proxy_requests(
     mut from: OwnedReadHalf,
     mut to: OwnedWriteHalf,
-    response_gates: ResponseGates,
+    in_flight: &Mutex<InFlight>,
     mut faults: Faults,
 ) -> io::Result<()> {
     loop {
@@ -296,12 +334,17 @@ async fn proxy_requests(
         let api = i16::from_be_bytes([frame[0], frame[1]]);
         let correlation_id = i32::from_be_bytes([frame[4], frame[5], frame[6], frame[7]]);
         *faults.counts.lock().expect("no panic while locked").entry(api).or_default() += 1;
+        if api == FETCH
+            && let Some(meter) = faults.meter_of(&frame)
+        {
+            in_flight.lock().expect("no panic while locked").meters.insert(correlation_id, meter);
+        }
         let gates: Vec<_> = faults.gates.lock().expect("no panic while locked").clone();
         for gate in gates.iter().filter(|gate| gate.should_hold(api, &frame)) {
             match gate.gate.side {
                 Side::Request => gate.hold().await,
                 Side::Response => {
-                    response_gates.lock().expect("no panic while locked").insert(correlation_id, gate.clone());
+                    in_flight.lock().expect("no panic while locked").gates.insert(correlation_id, gate.clone());
                 }
             }
         }
@@ -313,13 +356,16 @@ async fn proxy_requests(
 async fn proxy_responses(
     mut from: OwnedReadHalf,
     mut to: OwnedWriteHalf,
-    response_gates: ResponseGates,
+    in_flight: &Mutex<InFlight>,
     mut faults: Faults,
 ) -> io::Result<()> {
     loop {
         let frame = read_frame(&mut from).await?;
         let correlation_id = i32::from_be_bytes([frame[0], frame[1], frame[2], frame[3]]);
-        let gate = response_gates.lock().expect("no panic while locked").remove(&correlation_id);
+        if let Some(meter) = in_flight.lock().expect("no panic while locked").meters.remove(&correlation_id) {
+            meter.0.fetch_add(frame.len(), Ordering::Relaxed);
+        }
+        let gate = in_flight.lock().expect("no panic while locked").gates.remove(&correlation_id);
         if let Some(gate) = gate {
             gate.hold().await;
         }

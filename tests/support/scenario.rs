@@ -271,6 +271,14 @@ impl Scenario {
         until(&format!("{condition}={status}"), get, predicate).await
     }
 
+    /// Waits until a queue's status has this open count.
+    pub async fn until_open(&self, queue: &str, count: usize) {
+        let open = async || {
+            json!(self.dlqs().get(queue).await.expect("the queue"))["status"]["backlog"]["notReplayed"].clone()
+        };
+        until(&format!("{count} open messages"), open, |open| *open == count).await;
+    }
+
     /// Waits until the DLQReplay's status satisfies `predicate`.
     pub async fn until_replay(
         &self,

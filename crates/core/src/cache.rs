@@ -86,6 +86,14 @@ mod tests {
     use std::sync::atomic::{AtomicU32, Ordering};
 
     #[test]
+    fn removed_value_is_freed_at_once() {
+        let (cache, value) = (IdleCache::default(), Arc::new(()));
+        cache.insert("a", value.clone());
+        cache.remove(&"a");
+        assert_eq!(Arc::strong_count(&value), 1);
+    }
+
+    #[test]
     fn entries_stay_until_they_are_idle() {
         let cache = IdleCache::default();
         assert_eq!((cache.get_or_insert_with("a", || 1), cache.get_or_insert_with("a", || 2)), (1, 1));

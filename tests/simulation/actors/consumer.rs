@@ -57,6 +57,10 @@ impl Consumer {
         self.framework().is_none_or(Framework::has_coordinates)
     }
 
+    pub fn names_group(&self) -> bool {
+        matches!(self.framework(), None | Some(Framework::Spring))
+    }
+
     pub fn copies_exactly(&self) -> bool {
         matches!(self, Self::Share { copy_records: true }) || matches!(self.framework(), Some(Connect | Streams))
     }

@@ -127,8 +127,7 @@ impl Oracle<'_> {
         let facts = self.facts;
         let copies = facts.copies.keys().filter(|copy| self.message_at(**copy) == message);
         let topics: BTreeSet<_> = copies.map(|copy| copy.0).collect();
-        let is_original_gone = facts.update.is_some_and(|(update, _)| self.has_same_key(update, message));
-        topics.len() > 1 || (is_original_gone && facts.rewound_at.is_some())
+        topics.len() > 1
     }
 
     fn run_created_at(&self, send: &WrittenRecord<'_>) -> Millis {
@@ -231,7 +230,9 @@ impl Oracle<'_> {
         let of_same_queue = earlier.iter().filter(|other| other.dead_letter_topic() == send.dead_letter_topic());
         for other in of_same_queue.filter(|other| other.is_committed && other.replay() != send.replay()) {
             assert!(
-                self.has_result(other.position, send.origin.at) || self.facts.skipped.contains(&other.position),
+                self.has_result(other.position, send.origin.at)
+                    || self.is_superseded(other)
+                    || self.facts.skipped.contains(&other.position),
                 "waits for the consumer: a new run sent {} before {} had a result",
                 self.describe(send.position),
                 self.describe(other.position)

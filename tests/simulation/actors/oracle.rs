@@ -3,7 +3,7 @@
 use super::consumer::Consumer;
 use super::dismissal::Dismissal;
 use crate::simulation::kafka::share_group::{DeadLetter, RecordPosition};
-use crate::simulation::kafka::{Kafka, SOURCE};
+use crate::simulation::kafka::{Kafka, OTHER_GROUP, SOURCE};
 use crate::simulation::replays::oracle::WrittenRecord;
 use crate::simulation::system::{EPOCH, Millis, now};
 use std::collections::{BTreeMap, BTreeSet};
@@ -156,12 +156,19 @@ impl<'w> Oracle<'w> {
             has_seen_script && self.kafka.record_at(message).timestamp <= EPOCH + facts.declared_at;
         may_be_unconfirmed
             || self.was_lost_after_rewind(message)
+            || self.has_position_of_migrated(message)
             // In a compacted topic, a new owner cannot prove that an interrupted batch was not written.
             || (facts.is_compacted && facts.had_faults)
             || self.was_corrected(message, now())
             || (facts.is_compacted && (is_shifted || self.has_newer_record(message)))
             || (facts.is_automatic && (predates_ledger || is_shifted || may_have_been_handled))
             || (facts.is_automatic && self.dismissal_of(message).is_some())
+    }
+
+    /// A dead letter from before a migration names the same position, so Redrive cannot tell the two messages apart.
+    fn has_position_of_migrated(&self, (topic, partition, offset): Message) -> bool {
+        let mut named = self.dead_letters.iter().map(|dead_letter| dead_letter.source);
+        self.facts.has_script_run && named.any(|other| other.0 != topic && (other.1, other.2) == (partition, offset))
     }
 
     /// The rewind made the message unconfirmed, and a reset or another dead-letter topic kept it from failing into a queue again.
@@ -176,10 +183,13 @@ impl<'w> Oracle<'w> {
         self.facts.dismissal.as_ref().filter(|dismissal| self.message_at(dismissal.failed) == message)
     }
 
-    /// In a topic that no queue declares, a bare copy may be a failure or anything else.
+    /// In a topic that no queue declares, a bare copy may be a failure or anything else, and one that names no group may be another's.
     fn is_ambiguous(&self, send: &WrittenRecord<'_>) -> bool {
         let mut failures = self.dead_letters.iter().filter(|dead_letter| dead_letter.value == send.record.value);
-        !self.consumer.has_coordinates() && failures.any(|dead_letter| !self.is_declared(dead_letter))
+        let may_be_of_other_group =
+            !self.consumer.names_group() && self.kafka.consumer_groups.contains_key(OTHER_GROUP);
+        (may_be_of_other_group || !self.consumer.has_coordinates())
+            && failures.any(|dead_letter| !self.is_declared(dead_letter))
     }
 
     fn is_declared(&self, dead_letter: &DeadLetter) -> bool {

@@ -10,6 +10,8 @@ use std::time::Duration;
 
 /// Compaction removes records without moving any offset, so the only way to notice is to fetch them again.
 pub const COMPACTION_CHECK_INTERVAL: Duration = Duration::from_secs(600);
+/// A replay can stay suspended for days, during which the oldest times would be wrong.
+const MAX_ESTIMATE_AGE: Millis = 600_000;
 
 /// Changes whenever a replay handles more messages or learns more about them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,7 +60,7 @@ pub struct LedgerChanges<'a> {
     open_again: PartitionSets,
     /// A chunk does not know the messages of its duplicates, so a reopening may affect any.
     has_reopening: bool,
-    /// Whether one of the replays has not ended.
+    /// Whether a replay of the group has not ended, changed or not.
     pub is_ongoing: bool,
     /// Set if it has grown. A dead letter can be read before the ledger entry that explains it.
     lineage: Option<&'a Lineage>,
@@ -69,13 +71,13 @@ impl<'a> LedgerChanges<'a> {
     pub fn new(history: &History, group: &str, before: &Revisions, lineage: Option<&'a Lineage>) -> Option<Self> {
         let mut changes = Self { lineage, ..Self::default() };
         for replay in history.candidates_since(&before.checkpoint)?.filter(|replay| replay.is_for_group(group)) {
+            changes.is_ongoing |= replay.end.is_none();
             let revision = Revision::new(&replay);
             let previous = before.replays.get(&replay.start().uid);
             if previous == Some(&revision) {
                 continue;
             }
             changes.add_handled(&replay);
-            changes.is_ongoing |= replay.end.is_none();
             changes.has_reopening |= !replay.reopened.is_empty();
             changes.open_again.add(&replay.reopened());
             changes.open_again.add(&replay.uncertain_offsets());
@@ -117,6 +119,11 @@ impl<'a> LedgerChanges<'a> {
 
     pub fn handled_among(&self, partition: i32, offsets: &OffsetSet) -> OffsetSet {
         self.handled_dead_letters.get(&partition).map(|handled| offsets.intersection(handled)).unwrap_or_default()
+    }
+
+    /// Whether it is time to replace the chunk's estimate.
+    pub fn end_estimate(&self, chunk: &Chunk, now: Millis) -> bool {
+        chunk.is_estimate && (!self.is_ongoing || now - chunk.scanned_at > MAX_ESTIMATE_AGE)
     }
 
     pub fn affect(&self, chunk: &Chunk) -> bool {

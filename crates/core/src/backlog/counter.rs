@@ -240,7 +240,7 @@ impl Counter {
             let log = &log[&partition];
             chunk.is_outdated |= (has_new_evidence && (!chunk.dead_letters.is_empty() || chunk.has_duplicates))
                 || (until - from < MIN_CHUNK_OFFSETS && until % CHUNK_OFFSETS != 0 && until < log.end)
-                || (chunk.is_estimate && !changes.is_ongoing)
+                || changes.end_estimate(chunk, now())
                 || changes.affect(chunk)
                 || changes::has_lost_records(chunk, log, topics, now());
         }

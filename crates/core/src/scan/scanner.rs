@@ -76,7 +76,7 @@ pub struct Scanner<'a> {
 #[derive(Default)]
 struct Content {
     /// The embedded payload, with the message's own headers if the format keeps them.
-    embedded: Option<Record>,
+    embedded: Option<Box<Record>>,
     /// What the content filters say about the embedded payload, if there are any and it is what would be sent.
     verdict: Option<Verdict>,
     /// The size of the context headers that a replay would forward.
@@ -281,7 +281,7 @@ impl<'a> Scanner<'a> {
 
     fn content(&self, record: &Record) -> Content {
         Content {
-            embedded: self.classifier.scope.format.embedded(record),
+            embedded: self.classifier.scope.format.embedded(record).map(Box::new),
             verdict: None,
             context_bytes: self.forwarded_context_bytes(record),
         }
@@ -295,7 +295,7 @@ impl<'a> Scanner<'a> {
             edit.forget_originals();
         }
         let originals = self.match_originals(&dead_letters, fetch, options).await?;
-        let embedded = |index: usize| contents[index].embedded.as_ref().map(fingerprint);
+        let embedded = |index: usize| contents[index].embedded.as_deref().map(fingerprint);
         let messages = self.classifier.classify(dead_letters, embedded, &originals, fetch).await?;
         let rules = self.classifier.rules();
         for message in messages.iter().filter(|message| rules.is_misplaced(message)) {
@@ -352,7 +352,7 @@ impl<'a> Scanner<'a> {
                 let findings = self.examine(&message, &content, record, &originals, &limits);
                 self.result.add(&message, findings);
                 if let Some(edit) = &mut self.edit {
-                    edit.add(&message, record.and_then(|record| record.kept), content.embedded);
+                    edit.add(&message, record.and_then(|record| record.kept), content.embedded.map(|record| *record));
                 }
                 if self.matcher.selects_dismissed() {
                     self.result.add_reopening(self.classifier.rules().state_after_reopening(&message, &originals));

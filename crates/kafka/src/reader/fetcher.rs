@@ -66,8 +66,13 @@ impl LastFetches {
 #[derive(Clone, Debug)]
 pub struct Fetched<T>(BTreeMap<String, BTreeMap<i32, Slots<T>>>);
 
-/// Offsets in ascending order, each with its record until that is taken.
-type Slots<T> = Vec<(i64, Option<T>)>;
+#[derive(Clone, Debug)]
+struct Slots<T> {
+    /// In ascending order. They are apart from the records, so that a search touches little memory.
+    offsets: Vec<i64>,
+    /// The record of each offset, until it is taken.
+    records: Vec<Option<T>>,
+}
 
 impl Fetcher {
     /// Creates a fetcher that also sees aborted records, because a share group with read_uncommitted may have rejected
@@ -146,7 +151,7 @@ impl Fetcher {
                 let at = TopicPartition::new(topic, partition);
                 reader.last_fetch = self.last_fetches.lock().take(&at);
                 let records = read(&mut reader, extract).await?;
-                self.last_fetches.lock().keep(at, reader.last_fetch, records.len());
+                self.last_fetches.lock().keep(at, reader.last_fetch, records.offsets.len());
                 Ok((topic, partition, records))
             }
             .boxed()
@@ -165,8 +170,11 @@ impl Fetcher {
 fn by_partition<'w>(wanted: impl IntoIterator<Item = &'w Coordinates>) -> BTreeMap<(&'w str, i32), Cursor> {
     let mut spans: BTreeMap<&str, Vec<Span>> = BTreeMap::new();
     for Coordinates { topic, partition, offset } in wanted {
-        let span = Span { partition: *partition, from: *offset, until: offset + 1 };
-        spans.entry(topic).or_default().push(span);
+        let spans = spans.entry(topic).or_default();
+        match spans.last_mut() {
+            Some(last) if last.partition == *partition && last.until == *offset => last.until += 1,
+            _ => spans.push(Span { partition: *partition, from: *offset, until: offset + 1 }),
+        }
     }
     let cursors =
         |(topic, spans)| Cursor::by_partition(spans).into_iter().map(move |(id, cursor)| ((topic, id), cursor));
@@ -177,11 +185,11 @@ async fn read<T>(
     reader: &mut PartitionReader,
     extract: &(impl Fn(Record, &mut BytesMut) -> T + Sync),
 ) -> Result<Slots<T>, ReadError> {
-    let mut fetched = Vec::new();
+    let mut fetched = Slots::default();
     let mut buffer = BytesMut::new();
     while let Some(mut chunk) = reader.next().await? {
-        while let Some(records) = chunk.next_records() {
-            fetched.extend(records?.into_iter().map(|record| (record.offset, Some(extract(record, &mut buffer)))));
+        while let Some(read) = chunk.read_next(|record| fetched.push(record.offset, extract(record, &mut buffer))) {
+            read?;
         }
     }
     Ok(fetched)
@@ -195,49 +203,60 @@ impl<T> Default for Fetched<T> {
 
 impl<T> Fetched<T> {
     pub fn get(&self, at: &Coordinates) -> Option<&T> {
-        let records = self.0.get(&at.topic)?.get(&at.partition)?;
-        records[index_of(records, at)?].1.as_ref()
+        let slots = self.0.get(&at.topic)?.get(&at.partition)?;
+        slots.records[slots.index_of(at.offset)?].as_ref()
     }
 
     /// Removes and returns the record.
     pub fn take(&mut self, at: &Coordinates) -> Option<T> {
-        let records = self.0.get_mut(&at.topic)?.get_mut(&at.partition)?;
-        let index = index_of(records, at)?;
-        records[index].1.take()
+        let slots = self.0.get_mut(&at.topic)?.get_mut(&at.partition)?;
+        let index = slots.index_of(at.offset)?;
+        slots.records[index].take()
     }
 
     /// Iterates in order of topic, partition and offset.
     pub fn iter(&self) -> impl Iterator<Item = (Coordinates, &T)> {
-        let partitions = self
-            .0
-            .iter()
-            .flat_map(|(topic, partitions)| partitions.iter().map(move |(id, records)| (topic, *id, records)));
-        partitions.flat_map(|(topic, partition, records)| {
-            let present = records.iter().filter_map(|(offset, record)| Some((*offset, record.as_ref()?)));
-            present.map(move |(offset, record)| (Coordinates::new(topic, partition, offset), record))
+        let partitions =
+            self.0.iter().flat_map(|(topic, partitions)| partitions.iter().map(move |(id, slots)| (topic, *id, slots)));
+        partitions.flat_map(|(topic, partition, slots)| {
+            let all = slots.offsets.iter().zip(&slots.records);
+            all.filter_map(move |(offset, record)| {
+                Some((Coordinates::new(topic, partition, *offset), record.as_ref()?))
+            })
         })
     }
 }
 
-/// Offsets ascend by at least one, so the distances to the first and the last record bound the index. After an outage, when
-/// offsets are nearly consecutive, that leaves few records to search.
-fn index_of<T>(records: &[(i64, T)], at: &Coordinates) -> Option<usize> {
-    let after_first = usize::try_from(at.offset - records.first()?.0).ok()?;
-    let before_last = usize::try_from(records.last()?.0 - at.offset).ok()?;
-    let last = records.len() - 1;
-    let lowest = last.saturating_sub(before_last);
-    let candidates = records.get(lowest..=last.min(after_first))?;
-    Some(lowest + candidates.binary_search_by_key(&at.offset, |(offset, _)| *offset).ok()?)
+impl<T> Default for Slots<T> {
+    fn default() -> Self {
+        Self { offsets: Vec::new(), records: Vec::new() }
+    }
+}
+
+impl<T> Slots<T> {
+    fn push(&mut self, offset: i64, record: T) {
+        self.offsets.push(offset);
+        self.records.push(Some(record));
+    }
+
+    /// Offsets ascend by at least one, so the distances to the first and the last one bound the index. After an outage, when
+    /// offsets are nearly consecutive, that leaves few to search.
+    fn index_of(&self, offset: i64) -> Option<usize> {
+        let after_first = usize::try_from(offset - self.offsets.first()?).ok()?;
+        let before_last = usize::try_from(self.offsets.last()? - offset).ok()?;
+        let last = self.offsets.len() - 1;
+        let lowest = last.saturating_sub(before_last);
+        Some(lowest + self.offsets.get(lowest..=last.min(after_first))?.binary_search(&offset).ok()?)
+    }
 }
 
 impl<T> FromIterator<(Coordinates, T)> for Fetched<T> {
     fn from_iter<I: IntoIterator<Item = (Coordinates, T)>>(records: I) -> Self {
+        let mut records = Vec::from_iter(records);
+        records.sort_by_key(|(at, _)| at.offset);
         let mut fetched = Self::default();
         for (Coordinates { topic, partition, offset }, record) in records {
-            fetched.0.entry(topic).or_default().entry(partition).or_default().push((offset, Some(record)));
-        }
-        for records in fetched.0.values_mut().flat_map(BTreeMap::values_mut) {
-            records.sort_by_key(|(offset, _)| *offset);
+            fetched.0.entry(topic).or_default().entry(partition).or_default().push(offset, record);
         }
         fetched
     }

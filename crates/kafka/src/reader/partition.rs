@@ -232,12 +232,16 @@ impl PartitionReader {
 impl Chunk {
     /// Decodes the next record batch, or returns `None` after the last.
     pub(super) fn next_records(&mut self) -> Option<Result<Vec<Record>, ReadError>> {
-        let batch = self.batches.pop_front()?;
         let mut records = Vec::new();
+        Some(self.read_next(|record| records.push(record))?.map(|()| records))
+    }
+
+    /// Like [`Self::next_records`], but passes each record to `emit`.
+    pub(super) fn read_next(&mut self, emit: impl FnMut(Record)) -> Option<Result<(), ReadError>> {
+        let batch = self.batches.pop_front()?;
         let is_wanted = |offset| offset >= self.from && self.wanted.contains(offset);
-        let read = batch.read(self.partition, is_wanted, |record| records.push(record));
         let at = || Coordinates::new(&self.topic, self.partition, batch.base_offset);
-        Some(read.map(|()| records).map_err(|source| ReadError::InvalidBatch { at: at(), source }))
+        Some(batch.read(self.partition, is_wanted, emit).map_err(|source| ReadError::InvalidBatch { at: at(), source }))
     }
 }
 

@@ -59,7 +59,7 @@ impl Uncounted {
     }
 }
 
-pub const STATES_UNKNOWN: &str = "Replay states are unknown, because the ledger is lost or may not be read. Messages that were already replayed or dismissed appear as open.";
+pub const STATES_UNKNOWN: &str = "Replay states are unknown, because the ledger is lost, may not be read, or has an open transaction. Messages that were already replayed or dismissed may appear as open.";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Freshness {

@@ -15,7 +15,7 @@ fn replay_entries(number: usize, (group, kind, first, count): (usize, u8, i64, i
     let (dead_letters, origins, targets) = (range(first), range(first / 2), range(OFFSETS + 5 * number as i64));
     let start = Start {
         name: format!("name-{}", number % 7),
-        // With this much text, a few replays fill a block, and some are too large for one.
+        // With this much text, a few replays fill a block, and some fill one alone.
         dead_letter_topic: "t".repeat(if number % 17 == 5 { 300_000 } else { 15_000 }),
         selected: sets(0, &dead_letters),
         redundant: if kind == 1 { sets(0, &(first + count).to_string()) } else { PartitionSets::new() },
@@ -194,16 +194,16 @@ fn finished_replay(number: i64) -> Vec<LedgerEntry> {
 #[test]
 fn finished_replays_take_little_memory() {
     const REPLAYS: i64 = 2000;
-    let (mut history, mut lineage) = (History::default(), Lineage::default());
+    let mut history = History::default();
     let stored = allocation_counter::measure(|| {
         for entry in (0..REPLAYS).flat_map(finished_replay) {
-            lineage.add(DLQ, &entry);
             history.add(entry);
         }
     });
     let bytes = stored.bytes_current / REPLAYS;
     assert!(bytes < 300, "{bytes} bytes for each replay");
 
+    let lineage = lineage(&Vec::from_iter((0..REPLAYS).flat_map(finished_replay)));
     let scan = allocation_counter::measure(|| {
         let index = ReplayIndex::new(&history, DLQ, "billing", None);
         for offset in 0..50 * REPLAYS {

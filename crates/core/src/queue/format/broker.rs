@@ -14,7 +14,7 @@ pub const CONTEXT_PREFIX: &[u8] = b"__dlq.errors.";
 
 pub(super) const TOPIC: &str = "__dlq.errors.topic";
 const PARTITION: &str = "__dlq.errors.partition";
-const OFFSET: &str = "__dlq.errors.offset";
+pub const OFFSET: &str = "__dlq.errors.offset";
 pub(super) const GROUP: &str = "__dlq.errors.group";
 const DELIVERY_COUNT: &str = "__dlq.errors.delivery.count";
 const MESSAGE: &str = "__dlq.errors.message";

@@ -78,7 +78,7 @@ impl ErrorDetails {
 impl Slot {
     /// The size of the embedded payload held in memory.
     pub fn size(&self) -> usize {
-        self.candidate.as_ref().and_then(|candidate| candidate.1.embedded.as_ref()).map_or(0, Record::size)
+        self.candidate.as_ref().and_then(|candidate| candidate.1.embedded.as_deref()).map_or(0, Record::size)
     }
 
     pub fn has_candidate(&self) -> bool {
@@ -137,7 +137,7 @@ impl<'a> IncrementalScanner<'a> {
         let to_slot = |record: Record, buffer: &mut BytesMut| {
             let (scanner, bytes) = &mut *shared.lock();
             let candidate = scanner.prefilter(&record).map(|(dead_letter, mut content)| {
-                content.embedded = content.embedded.map(|embedded| embedded.detached(buffer));
+                content.embedded = content.embedded.map(|embedded| embedded.detached(buffer).into());
                 Box::new((dead_letter, content))
             });
             let slot = Slot { time: Some(record.timestamp), candidate };

@@ -203,7 +203,7 @@ impl Fixture {
         let rules = scanner.classifier.rules();
         let classify = |(dead_letter, mut content): Candidate| {
             let mut message =
-                rules.identify(dead_letter, || content.embedded.as_ref().map(fingerprint), &originals, Fetch::All);
+                rules.identify(dead_letter, || content.embedded.as_deref().map(fingerprint), &originals, Fetch::All);
             rules.decide(&mut message, &originals, Fetch::All);
             scanner.judge_embedded(&message, &mut content);
             (message, content)

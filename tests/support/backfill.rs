@@ -1,0 +1,155 @@
+//! Writes a queue's past directly to Kafka, which is much faster than living through it. All topics have one partition.
+
+use super::{Kafka, Operator, outgoing_dead_letter};
+use bytes::Bytes;
+use redrive::kafka::admin::Admin;
+use redrive::kafka::offset_set::OffsetSet;
+use redrive::kafka::sender::{OutgoingRecord, Sender};
+use redrive::kafka::{TopicId, TopicPartition};
+use redrive::ledger::{End, Intent, Ledger, LedgerEntry, LedgerSpec, Move, Origins, Outcome, Start};
+use serde_json::json;
+use std::sync::Arc;
+
+const RECORDS_PER_TRANSACTION: usize = 10_000;
+
+/// The queue, its group and its source topic have the same name. The group must have no members.
+pub struct Backfill {
+    kafka: &'static Kafka,
+    namespace: String,
+    ledger: Ledger,
+    sender: Option<Sender>,
+    /// Replays are a millisecond apart from this time on, which is an hour ago.
+    started_at: i64,
+    records: usize,
+    replays: usize,
+}
+
+/// The offsets of a replay's messages: where they failed, their dead letters, and where they were sent.
+struct Offsets<'a> {
+    originals: &'a [i64],
+    dead_letters: &'a [i64],
+    sent: &'a [i64],
+}
+
+impl Backfill {
+    /// Creates the ledger of the namespace's operator.
+    pub async fn new(kafka: &'static Kafka, namespace: &str) -> Self {
+        let spec = LedgerSpec { topic: Operator::ledger(namespace), partitions: 1, replication_factor: Some(1) };
+        let ledger = Ledger::ensure(&Admin::connect(&kafka.settings()), &spec).await.expect("a ledger");
+        let sender = Sender::take_over(&kafka.settings(), &format!("backfill.{namespace}")).await.expect("a producer");
+        let started_at = jiff::Timestamp::now().as_millisecond() - 3_600_000;
+        Self { kafka, namespace: namespace.into(), ledger, sender: Some(sender), started_at, records: 0, replays: 0 }
+    }
+
+    /// Adds open messages, and returns the offsets of their dead letters.
+    pub async fn add_failures(&mut self, queue: &str, count: usize) -> Vec<i64> {
+        let originals = self.produce(queue, count).await;
+        self.consume(queue, &originals).await;
+        self.dead_letter(queue, &originals).await
+    }
+
+    /// Adds finished replays of `messages` each, named `past-1` and so on. Returns the offsets of their dead letters.
+    pub async fn add_replays(&mut self, queue: &str, replays: usize, messages: usize) -> Vec<i64> {
+        let source_id = self.kafka.topic_id(queue).await;
+        let dlq_id = self.kafka.topic_id(&format!("dlq.{queue}")).await;
+        let originals = self.produce(queue, replays * messages).await;
+        let sent = self.produce(queue, replays * messages).await;
+        self.consume(queue, &sent).await;
+        let dead_letters = self.dead_letter(queue, &originals).await;
+        let mut records = Vec::new();
+        for first in (0..replays * messages).step_by(messages) {
+            let range = first..first + messages;
+            let offsets = Offsets {
+                originals: &originals[range.clone()],
+                dead_letters: &dead_letters[range.clone()],
+                sent: &sent[range],
+            };
+            let entries = self.entries(queue, source_id, &offsets);
+            records.extend(entries.iter().map(|entry| entry.outgoing(&self.ledger, dlq_id)));
+        }
+        self.write(records.into_iter()).await;
+        dead_letters
+    }
+
+    fn entries(&mut self, queue: &str, source_id: TopicId, offsets: &Offsets<'_>) -> [LedgerEntry; 4] {
+        self.replays += 1;
+        let uid = uuid::Uuid::new_v4().to_string();
+        let at = self.started_at + self.replays as i64;
+        let [originals, dead_letters, sent] = [offsets.originals, offsets.dead_letters, offsets.sent]
+            .map(|offsets| OffsetSet::from_iter(offsets.iter().copied()));
+        let size = offsets.sent.len() as u64;
+        let start = Start {
+            uid: uid.clone(),
+            namespace: self.namespace.clone(),
+            name: format!("past-{}", self.replays),
+            group: queue.into(),
+            token: uuid::Uuid::new_v4().simple().to_string(),
+            spec_digest: uuid::Uuid::new_v4().simple().to_string(),
+            strategy: "Canary".into(),
+            dead_letter_topic: format!("dlq.{queue}"),
+            selected: [(0, dead_letters.clone())].into(),
+            topics: [(queue.into(), source_id)].into(),
+            settling_group: queue.into(),
+            dead_letter_ends: [(0, offsets.dead_letters[offsets.dead_letters.len() - 1] + 1)].into(),
+            tracks_settlement: true,
+            at,
+            ..Start::default()
+        };
+        let intent = Intent { uid: uid.clone(), size, dlq_offsets: start.selected.clone(), at, ..Intent::default() };
+        let partition = TopicPartition::new(queue, 0);
+        let moved = Move {
+            dlq_partition: 0,
+            dlq_offsets: dead_letters,
+            dlq_order: Vec::new(),
+            source: partition.clone(),
+            source_id,
+            source_offsets: originals.clone(),
+            origins: Some(Origins { topic: queue.into(), id: source_id, partition: 0, offsets: originals }),
+            target: partition,
+            target_id: source_id,
+            target_offsets: sent,
+            attempt: 1,
+        };
+        let outcome = Outcome { uid: uid.clone(), moves: vec![moved], at, ..Outcome::default() };
+        let counts = [("sent".into(), size), ("settled".into(), size)].into();
+        let end = End { uid, reason: "AllSettled".into(), counts, saw_all_failures: true, at, ..End::default() };
+        [LedgerEntry::Start(start), LedgerEntry::Intent(intent), LedgerEntry::Outcome(outcome), LedgerEntry::End(end)]
+    }
+
+    /// Writes records of about 100 bytes, each with a key of its own.
+    async fn produce(&mut self, topic: &str, count: usize) -> Vec<i64> {
+        let partition = Arc::new(TopicPartition::new(topic, 0));
+        let value = Bytes::from(json!({"order": "v".repeat(88)}).to_string());
+        let keys = self.records..self.records + count;
+        self.records += count;
+        self.write(
+            keys.map(|key| OutgoingRecord::new(partition.clone(), Some(key.to_string().into()), Some(value.clone()))),
+        )
+        .await
+    }
+
+    /// Moves the group past these records.
+    async fn consume(&self, queue: &str, records: &[i64]) {
+        let offset = records[records.len() - 1] + 1;
+        let request = json!({"group": queue, "topic": queue, "partition": 0, "offset": offset});
+        self.kafka.clients().request("alterShareOffsets", request).await;
+    }
+
+    async fn dead_letter(&mut self, queue: &str, originals: &[i64]) -> Vec<i64> {
+        self.write(originals.iter().map(|offset| outgoing_dead_letter(queue, 0, *offset, 1))).await
+    }
+
+    async fn write(&mut self, mut records: impl Iterator<Item = OutgoingRecord>) -> Vec<i64> {
+        let mut offsets = Vec::new();
+        loop {
+            let batch: Vec<_> = records.by_ref().take(RECORDS_PER_TRANSACTION).collect();
+            if batch.is_empty() {
+                return offsets;
+            }
+            let sender = self.sender.take().expect("a producer");
+            let (sender, positions, _) = sender.transact(batch, |_| Vec::new()).await.expect("the records are written");
+            offsets.extend(positions.iter().map(|position| position.offset));
+            self.sender = Some(sender);
+        }
+    }
+}
