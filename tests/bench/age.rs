@@ -18,7 +18,7 @@ const COMMANDS: [(&str, &[&str]); 6] = [
     ("messages", &["messages"]),
     ("why", &["why"]),
     ("a page of log", &["log"]),
-    ("a preview", &["replay", "--dry-run"]),
+    ("a preview", &["preview"]),
     ("a replay", &["replay", "--yes"]),
 ];
 
@@ -60,7 +60,7 @@ async fn until_counted(scenario: &Scenario) {
         let queues = scenario.dlqs().list(&Default::default()).await.expect("the queues").items;
         queues.iter().all(|queue| {
             let backlog = &json!(queue)["status"]["backlog"];
-            backlog["notReplayed"] == 0 && backlog["records"].as_u64() > Some(0)
+            backlog["notReplayed"] == 0 && backlog["messages"].as_u64() > Some(0)
         })
     };
     until_within(TIMEOUT, "the open counts", counted, |counted| *counted).await;
