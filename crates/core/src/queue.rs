@@ -20,8 +20,7 @@ use crate::api::{ACCEPT_LEDGER, AutoReplaySelection, ConsumerGroupDLQSpec, Queue
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
 use crate::kafka::{TopicId, parse_topic_id};
-use crate::ledger::LedgerSnapshot;
-use crate::ledger::{Completeness, Ledger, LedgerError};
+use crate::ledger::{Completeness, Ledger, LedgerError, LedgerSnapshot};
 use crate::memory::ClusterMemory;
 use crate::schemas::Payloads;
 use crate::time::Millis;

@@ -2,15 +2,13 @@
 
 use super::directory::Directory;
 use super::observations::Observations;
-use super::pool::AdminPool;
-use super::pool::LedgerPool;
+use super::pool::{AdminPool, LedgerPool};
 use super::resolver::Resolver;
 use crate::api::Kafka;
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
-use crate::ledger::LedgerSnapshot;
-use crate::ledger::{History, Ledger, LedgerEntry, LedgerError, LedgerSpec};
+use crate::ledger::{History, Ledger, LedgerEntry, LedgerError, LedgerSnapshot, LedgerSpec};
 use crate::memory::MemoryBudget;
 use crate::schemas::{Payloads, SchemaStore};
 use crate::time::now;

@@ -19,9 +19,8 @@ use super::select::misses::Misses;
 use crate::api::{FilterReport, Reopening};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, TopicPartition};
-use crate::ledger::PositionSet;
 use crate::ledger::dead_letter::{Cause, DeadLetter};
-use crate::ledger::{Action, Position, ReplayRef};
+use crate::ledger::{Action, Position, PositionSet, ReplayRef};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

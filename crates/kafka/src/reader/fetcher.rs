@@ -2,13 +2,11 @@
 
 use super::cursor::Cursor;
 use super::log_client::LogClient;
-use super::partition::LastFetch;
-use super::partition::{OutOfRangePolicy, PartitionReader, ReadOptions};
+use super::partition::{LastFetch, OutOfRangePolicy, PartitionReader, ReadOptions};
 use super::{IDLE_TIMEOUT, ReadError};
-use crate::TopicPartition;
 use crate::record::Record;
 use crate::settings::Settings;
-use crate::{Coordinates, Isolation, Span};
+use crate::{Coordinates, Isolation, Span, TopicPartition};
 use bytes::BytesMut;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;

@@ -1,11 +1,9 @@
 //! Applies `selection.limit`. The oldest dead letters decide how many messages each source partition contributes, and within a
 //! partition those are the ones with the lowest origins. Replaying the rest later then keeps the order. Pure.
 
-use crate::kafka::offset_set::OffsetSet;
-use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::{Coordinates, TopicId};
-use crate::ledger::Origin;
-use crate::ledger::{Partition, PartitionMap, Position};
+use crate::ledger::{Origin, Partition, PartitionMap, Position};
 use crate::scan::identity::MessageSet;
 use crate::scan::message::Message;
 use crate::scan::newer_records::MAX_MESSAGES;

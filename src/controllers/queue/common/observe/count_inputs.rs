@@ -1,7 +1,6 @@
 //! What a queue's count of open messages depends on. Counting is expensive, so it is repeated only when one of these changes.
 
-use crate::api::Time;
-use crate::api::{AutoReplaySelection, SourceStatus};
+use crate::api::{AutoReplaySelection, SourceStatus, Time};
 use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, OffsetSpec};
 use crate::kafka::{Span, TopicId, TopicPartition, config};
 use futures::future::try_join_all;

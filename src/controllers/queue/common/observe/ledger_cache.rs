@@ -7,8 +7,9 @@ use crate::controllers::context::Context;
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
-use crate::ledger::{Ledger, LedgerEntry, LedgerError, LedgerSpec, LedgerSummary, Owned};
-use crate::ledger::{LedgerSnapshot, UnreadableEntry};
+use crate::ledger::{
+    Ledger, LedgerEntry, LedgerError, LedgerSnapshot, LedgerSpec, LedgerSummary, Owned, UnreadableEntry,
+};
 use redrive_core::cache::IdleCache;
 use std::collections::HashMap;
 use std::sync::Arc;

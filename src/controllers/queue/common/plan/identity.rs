@@ -2,8 +2,7 @@
 
 use super::{Check, Reason, Warning};
 use crate::api::{ACCEPT_CLUSTER, ACCEPT_LEDGER, FIELD_MANAGER_FLAG, QueueResource, ShareGroupDLQStatus};
-use crate::controllers::queue::common::observe::snapshot::OpenCount;
-use crate::controllers::queue::common::observe::snapshot::QueueState;
+use crate::controllers::queue::common::observe::snapshot::{OpenCount, QueueState};
 use crate::kafka::{TopicId, parse_topic_id, topic_id_text};
 
 /// Blocks all changes if the address now leads to a different cluster, until a user accepts that cluster.
@@ -52,12 +51,12 @@ pub fn accepted_ledger(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Op
     if accepted { current } else { before.or(current) }
 }
 
-/// Kafka does not reveal whether an unauthorized topic exists, so a hidden ledger is not reported as lost.
 pub fn ledger_unreadable(kafka: &QueueState<'_>) -> Option<Warning> {
     let OpenCount::LedgerUnreadable(message) = &kafka.backlog?.open else { return None };
     Some(Warning { reason: Reason::LedgerUnavailable, message: message.clone() })
 }
 
+/// Kafka does not reveal whether an unauthorized topic exists, so a hidden ledger is not reported as lost.
 pub fn ledger_hidden(kafka: &QueueState<'_>) -> Option<Warning> {
     let ledger = kafka.hidden_ledger?;
     let message = format!(
