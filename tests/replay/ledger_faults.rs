@@ -6,10 +6,10 @@ use crate::kafka::helpers::{TIMEOUT, producer};
 use crate::plugin::user::User;
 use crate::query::run_query;
 use crate::queue::World;
-use crate::support::{accept, base64, message, until};
+use crate::support::{Scenario, accept, base64, message, until};
 use rdkafka::producer::{BaseRecord, Producer};
 use redrive::api::conditions;
-use redrive::api::dlq_query::MessagesQuestion;
+use redrive::api::dlq_query::{MessageState, MessagesQuestion};
 use serde_json::json;
 
 #[tokio::test]
@@ -72,4 +72,29 @@ async fn query_does_not_wait_for_an_open_transaction() {
     until("a complete answer", are_states_unknown, |are_unknown| !are_unknown).await;
     scenario.start_consumer(accept()).await;
     scenario.until_sent("held", 1).await;
+}
+
+#[tokio::test]
+async fn restored_entry_reopens_nothing() {
+    let scenario = Scenario::with_one_partition("ledger-restored", 3).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("all", replay_spec(json!({"canary": {"initialStepSize": 1}}))).await;
+    assert_eq!(scenario.until_finished("all").await.0, "AllSettled");
+    let records = scenario.clients.read(&scenario.ledger(), "read_committed").await;
+    let text = |bytes: &Option<Vec<u8>>| String::from_utf8(bytes.clone().expect("bytes")).expect("text");
+    let outcomes: Vec<_> = records.iter().filter(|record| text(&record.key).contains("/outcome/")).collect();
+    assert!(outcomes.len() > 1);
+    let (key, value) = outcomes.last().map(|last| (text(&last.key), text(&last.value))).expect("an outcome");
+    let write = async |record| {
+        scenario.clients.request("produce", json!({"topic": scenario.ledger(), "records": [record]})).await
+    };
+
+    write(json!({"key": base64(&key)})).await;
+    let status = scenario.until_dlq("Replayable", "False").await.status.expect("a status");
+    assert!(conditions::find(&status.conditions, "Replayable").expect("a condition").message.contains(&key));
+    write(json!({"key": base64(&key), "value": base64(&value)})).await;
+    scenario.until_dlq("Replayable", "True").await;
+    // Only a selection that reads closed dead letters too shows what the ledger says about each.
+    let all = run_query::<MessagesQuestion>(&scenario, json!({"selection": {"includeReplayed": true}})).await;
+    assert_eq!(Vec::from_iter(all.messages.iter().map(|message| message.state)), [MessageState::Replayed; 3]);
 }

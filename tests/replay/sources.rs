@@ -1,5 +1,6 @@
 //! Source topics that were deleted, recreated or changed after their messages were dead-lettered.
 
+use super::helpers::replay_spec;
 use crate::query;
 use crate::support::{ConsumedRecord, Scenario, accept, base64, forged_dead_letter, message, reject, until};
 use redrive::api::dlq_query::{Message, MessageState, MessagesQuestion};
@@ -417,4 +418,21 @@ async fn too_many_source_topics_block_with_a_remedy() {
         .await;
     scenario.create_replay("own", json!({"selection": {"sourceTopics": [scenario.name]}})).await;
     assert_eq!(scenario.until_previewed("own").await.messages, 2);
+}
+
+#[tokio::test]
+async fn other_message_at_a_replayed_position_counts_as_open() {
+    let name = "same-position";
+    let scenario = Scenario::start(name).await.add_dead_letters(1, json!({"copyRecords": true})).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("first", replay_spec(json!({}))).await;
+    assert_eq!(scenario.until_finished("first").await.0, "AllSettled");
+    scenario.until_open(name, 0).await;
+
+    // This happens when a truncated log reuses an offset.
+    let other = forged_dead_letter(name, name, 0, 0, json!({"key": base64("other"), "value": base64("other")}));
+    scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": [other]})).await;
+    scenario.until_open(name, 1).await;
+    scenario.create_replay("second", json!({})).await;
+    assert_eq!(scenario.until_previewed("second").await.messages, 1);
 }

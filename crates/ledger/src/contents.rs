@@ -55,7 +55,16 @@ impl Writer {
 #[derive(Clone, Debug)]
 pub struct UnreadableEntry {
     pub at: Coordinates,
+    /// The start of the record's key, with anything but printable ASCII escaped.
+    pub key: String,
     pub error: Arc<DecodeError>,
+}
+
+impl UnreadableEntry {
+    pub(crate) fn new(at: Coordinates, key: &[u8], error: DecodeError) -> Self {
+        const MAX_KEY_BYTES: usize = 200;
+        Self { at, key: key[..key.len().min(MAX_KEY_BYTES)].escape_ascii().to_string(), error: error.into() }
+    }
 }
 
 impl From<&UnreadableEntry> for LedgerError {

@@ -38,7 +38,7 @@ pub enum LedgerError {
     WriteFailed { topic: String, source: AdminError },
     #[error("could not read the ledger: {0}")]
     ReadFailed(#[from] ReadError),
-    #[error("the ledger's record at {at} can't be read: {source}")]
+    #[error("the ledger's record at {at} can't be read: {source}. The queue's Replayable condition has the remedy")]
     DecodeFailed { at: Coordinates, source: Arc<DecodeError> },
 }
 

@@ -191,7 +191,7 @@ impl State {
             Err(error) => {
                 tracing::warn!(record.partition, record.offset, %error, "cannot decode a ledger entry");
                 let at = Coordinates::new(topic, record.partition, record.offset);
-                Arc::make_mut(&mut self.contents).add_unreadable(dlq, key, UnreadableEntry { at, error: error.into() });
+                Arc::make_mut(&mut self.contents).add_unreadable(dlq, key, UnreadableEntry::new(at, key, error));
                 return Ok(());
             }
         };

@@ -16,7 +16,7 @@ pub struct ReplayHistory {
     pub intent: Option<Intent>,
     /// The position of that intent among the history's entries.
     pub(super) intent_position: usize,
-    /// The positions of the start, and of the latest entry that sent or dismissed messages.
+    /// The positions of the first entry, and of the latest entry that sent or dismissed messages.
     pub(super) start_position: usize,
     last_action_position: usize,
     /// The positions of all entries, by which an evicted replay is read again.
@@ -65,10 +65,14 @@ impl ReplayHistory {
     }
 
     pub(super) fn add(&mut self, entry: LedgerEntry, position: usize) {
+        // Compaction can put a rewritten start after other entries, and even after those of later replays.
+        if self.entries.is_empty() {
+            self.start_position = position;
+        }
         self.entries.insert(position as i64);
         match entry {
             LedgerEntry::Claim(_) | LedgerEntry::Owned(_) | LedgerEntry::Loss(_) | LedgerEntry::Rewinds(_) => {}
-            LedgerEntry::Start(start) => self.add_start(start, position),
+            LedgerEntry::Start(start) => self.start = Some(start),
             LedgerEntry::Intent(intent) => self.add_intent(intent, position),
             LedgerEntry::Outcome(outcome) => self.add_outcome(outcome, position),
             LedgerEntry::Uncertain(uncertain) => self.add_uncertain(uncertain),
@@ -83,13 +87,6 @@ impl ReplayHistory {
         }
     }
 
-    /// A start entry may be rewritten with more information, but the replay's position stays that of the first.
-    fn add_start(&mut self, start: Start, position: usize) {
-        if self.start.replace(start).is_none() {
-            self.start_position = position;
-        }
-    }
-
     fn add_intent(&mut self, intent: Intent, position: usize) {
         self.released = false;
         self.intent_position = position;
@@ -97,12 +94,32 @@ impl ReplayHistory {
     }
 
     fn add_outcome(&mut self, outcome: Outcome, position: usize) {
-        self.released = false;
-        self.last_action_position = position;
+        // The end has merged the outcomes, so one that a user restores must not replace the one with its number.
+        if self.end.is_some() && self.has_merged(&outcome) {
+            return;
+        }
+        self.note_action(position);
         let compare = |other: &Outcome| (other.step, other.batch).cmp(&(outcome.step, outcome.batch));
         match self.outcomes.binary_search_by(compare) {
             Ok(index) => self.outcomes[index] = outcome,
             Err(index) => self.outcomes.insert(index, outcome),
+        }
+    }
+
+    /// No dead letter is in two batches.
+    fn has_merged(&self, outcome: &Outcome) -> bool {
+        let mut new = outcome.skipped.clone();
+        outcome.moves.iter().for_each(|sent_move| add_move(&mut new, sent_move));
+        new.subtract(&self.sent());
+        new.subtract(&self.skipped());
+        new.count() == 0
+    }
+
+    /// An entry after the end is a restored one, whose action lies further back.
+    fn note_action(&mut self, position: usize) {
+        if self.end.is_none() {
+            self.released = false;
+            self.last_action_position = position;
         }
     }
 
@@ -115,8 +132,7 @@ impl ReplayHistory {
     }
 
     fn add_dismissed(&mut self, dismissed: Dismissed, position: usize) {
-        self.released = false;
-        self.last_action_position = position;
+        self.note_action(position);
         insert_by_number(&mut self.dismissed, dismissed);
     }
 

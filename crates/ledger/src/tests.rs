@@ -524,3 +524,30 @@ fn new_entry_copies_only_its_own_replay() {
         (sets(0, "0-9"), PartitionSets::new())
     );
 }
+
+#[test]
+fn restoring_any_entry_changes_nothing() {
+    let replay = |uid: &str, batches: &[&str]| {
+        let mut entries = vec![LedgerEntry::Start(start(uid, "billing"))];
+        for (batch, range) in (0..).zip(batches) {
+            entries.push(LedgerEntry::Outcome(outcome(uid, batch + 1, batch, vec![sent(range, range, range, 1)])));
+        }
+        entries.push(LedgerEntry::End(End { uid: uid.into(), ..End::default() }));
+        entries
+    };
+    let entries = [replay("a", &["0-1", "2-3", "4-5"]), replay("b", &["5-6"])].concat();
+    let senders = |entries| {
+        let history = history(entries);
+        let index = ReplayIndex::new(&history, DLQ, "billing", None);
+        Vec::from_iter((0..7).map(|offset| index.of_dead_letter(0, offset).map(|action| action.replay.uid.clone())))
+    };
+    let expected = senders(entries.clone());
+    assert!(expected.iter().all(Option::is_some));
+    for (index, restored) in entries.iter().enumerate() {
+        let mut rewritten = entries.clone();
+        rewritten.push(restored.clone());
+        assert_eq!(senders(rewritten.clone()), expected, "{restored:?}");
+        rewritten.remove(index);
+        assert_eq!(senders(rewritten), expected, "after compaction: {restored:?}");
+    }
+}

@@ -96,6 +96,9 @@ impl<'a> Classifier<'a> {
     /// Must be called for each batch before [`Self::classify`].
     pub async fn look_up_sources(&mut self, dead_letters: &[DeadLetter]) -> Result<(), ScanError> {
         self.load_lineage(dead_letters).await?;
+        if self.past.history.has_evicted() {
+            self.past.history.load_messages(&Vec::from_iter(dead_letters.iter().map(any_source))).await?;
+        }
         let names = dead_letters.iter().map(|dead_letter| &dead_letter.source.record().topic);
         let mut new_topics: BTreeSet<_> = names.filter(|name| !self.topics.contains_key(*name)).cloned().collect();
         if !new_topics.is_empty() && self.topics.len() + new_topics.len() > MAX_SOURCE_TOPICS {

@@ -110,7 +110,7 @@ fn brief(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String, S
         State::WaitingForReplay => ("waiting", format!("{replay} goes first")),
         State::WaitingForConsumer => ("waiting", "the consumer has not processed the last messages".into()),
         State::Counting => ("waiting", "counting the messages".into()),
-        State::QueueNotReady => ("waiting", "the queue is not ready".into()),
+        State::QueueNotReady => ("waiting", "the queue is not ready for replays".into()),
         State::Blocked => ("blocked", sanitize(status.blocked_by.as_deref().unwrap_or("cannot create a replay"))),
         State::NoConsumer => ("blocked", "the group has no consumer".into()),
         State::ReplayPaused => ("blocked", format!("{replay} is paused")),

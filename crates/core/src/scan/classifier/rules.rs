@@ -39,7 +39,17 @@ impl<'a> Rules<'a> {
             !dead_letter.has_exact_payload()
                 && (dead_letter.cause == Cause::DeliveryLimit || self.is_compacted(dead_letter.source.record()))
         };
-        fetch == Fetch::All || may_be_missing() || matches!(self.age(dead_letter), Age::Unknown | Age::DuringRecreation)
+        fetch == Fetch::All
+            || may_be_missing()
+            || matches!(self.age(dead_letter), Age::Unknown | Age::DuringRecreation)
+            || self.may_pass_for_handled(dead_letter)
+    }
+
+    /// Whether only the copy can show that a new dead letter is not about the message that was handled at its position.
+    fn may_pass_for_handled(&self, dead_letter: &DeadLetter) -> bool {
+        dead_letter.has_payload
+            && !self.past.index.of_any_id(dead_letter.source.record()).is_empty()
+            && self.closed_by(dead_letter).is_none()
     }
 
     /// Decides once which topic the dead letter comes from, and whether a replay wrote its record. The state is not final until

@@ -15,12 +15,14 @@ pub async fn observe(
     (dlq, stats): (TopicId, &BacklogStats),
     entry: &UnreadableEntry,
 ) -> OpenCount {
-    let cause = LedgerError::from(entry);
-    if entry.error.needs_upgrade() {
-        return OpenCount::LedgerUnreadable(format!("no replay of this queue can start, because {cause}"));
+    let UnreadableEntry { at, key, error } = entry;
+    let cause =
+        format!("no replay of this queue can start, because the ledger's record at {at} can't be read: {error}");
+    if error.needs_upgrade() {
+        return OpenCount::LedgerUnreadable(cause);
     }
     // The value names the entry, so that it does not accept the next one too.
-    let position = format!("{}@{}", entry.at.partition, entry.at.offset);
+    let position = format!("{}@{}", at.partition, at.offset);
     if object.annotation(ACCEPT_LEDGER) == Some(&position) && context.leadership.is_held() {
         match Box::pin(record_loss(context, settings, dlq, stats)).await {
             Ok(()) => return OpenCount::Counting,
@@ -31,8 +33,8 @@ pub async fn observe(
         }
     }
     OpenCount::LedgerUnreadable(format!(
-        "no replay of this queue can start, because {cause}. Restore the entry, or accept its loss, after which messages that were \
-         replayed may be sent again: kubectl -n {} annotate {} {} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_LEDGER}={position}",
+        "{cause}. Write the original value under its key {key} again, or accept the loss of this and any earlier damaged entry, \
+         after which messages that were replayed may be sent again: kubectl -n {} annotate {} {} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_LEDGER}={position}",
         object.queue_namespace(),
         object.queue_kind().singular(),
         object.queue_name(),
