@@ -36,6 +36,8 @@ use std::time::{Duration, Instant};
 const TIMEOUT: Duration = Duration::from_secs(600);
 /// The number of records per transaction when filling topics.
 const FILL_BATCH_SIZE: usize = 10_000;
+/// The peak memory of one replay without a rate limit.
+const MAX_REPLAY_MIB: u64 = 200;
 
 fn env_number(name: &str, default: usize) -> usize {
     std::env::var(name).ok().and_then(|value| value.parse().ok()).unwrap_or(default)
@@ -196,7 +198,7 @@ async fn previewing() {
         let name = format!("bench-previewing-{count}");
         let scenario = filled_scenario(&name, count, 100).await;
         measure_preview(&scenario, count).await;
-        measure_full_replay(&scenario, count + 2).await;
+        measure_full_replay(&scenario, count + 2, MAX_REPLAY_MIB).await;
     }
 }
 
@@ -227,7 +229,7 @@ async fn measure_preview(scenario: &Scenario, count: usize) {
 }
 
 /// Replays every dead letter, and checks that all arrive and that memory and status size stay bounded.
-async fn measure_full_replay(scenario: &Scenario, count: usize) {
+async fn measure_full_replay(scenario: &Scenario, count: usize, max_mib: u64) {
     let target = format!("{}-all", scenario.name);
     scenario.clients.create_topic(&target, 2, json!({})).await;
     let start = Instant::now();
@@ -252,5 +254,5 @@ async fn measure_full_replay(scenario: &Scenario, count: usize) {
     );
     println!("peak memory of the operator: {peak_mib} MiB");
     assert!(status_bytes < 64 << 10, "the status is too large");
-    assert!(peak_mib < 200, "the operator used too much memory");
+    assert!(peak_mib < max_mib, "the operator used too much memory");
 }

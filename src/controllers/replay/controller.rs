@@ -15,7 +15,7 @@ mod starting;
 
 use self::cancel::Cancels;
 use self::cleanup::ttl_remaining;
-use self::continued::Continuation;
+use self::continued::{Continuation, may_be_continued};
 use self::limits::ClusterLimits;
 use self::post_run::PostRunWatches;
 use self::runs::Runs;
@@ -214,7 +214,8 @@ impl Controller {
                 }
             };
             let reference = DlqRef { kind, name: queue.name_any() };
-            let is_affected = |replay: &DLQReplay| self.needs_queue(replay);
+            // A later replay changes the queue's count, which is when an earlier one learns that it was continued.
+            let is_affected = |replay: &DLQReplay| self.needs_queue(replay) || may_be_continued(replay);
             let mut replays = referring_to((queue.namespace(), &reference), &self.objects.stores[watch], is_affected);
             // The store's order depends on memory addresses, which would make a simulation unrepeatable.
             replays.sort_by_cached_key(|replay| replay.name_any());

@@ -182,6 +182,7 @@ impl<K: Kind> World<Actors<K>> {
         self.run_for(if is_quick { 0 } else { RESYNC + NOTICE_TIME });
         self.alter_offset(SOURCE, partition, offset);
         self.workload.facts.rewound_at = Some(now());
+        self.workload.facts.was_rewind_quick = is_quick;
         self.run_for(if is_quick { 0 } else { NOTICE_TIME });
         let facts = &mut self.workload.facts;
         if !is_quick && is_progress_known && !facts.had_faults {

@@ -34,6 +34,8 @@ pub struct Facts {
     /// Where the group restarted below a failure, and when. Redrive may not have recorded it yet when its process ends.
     pub restart: Option<(RecordPosition, Millis)>,
     pub rewound_at: Option<Millis>,
+    /// Whether the consumer was started again at once.
+    pub was_rewind_quick: bool,
     /// Whether an actor skips records, or routes their failures to another topic.
     pub diverts_failures: bool,
     /// The replayed records that an offset reset skipped.
@@ -156,13 +158,21 @@ impl<'w> Oracle<'w> {
             has_seen_script && self.kafka.record_at(message).timestamp <= EPOCH + facts.declared_at;
         may_be_unconfirmed
             || self.was_lost_after_rewind(message)
+            || self.predates_quick_rewind(message)
             || self.has_position_of_migrated(message)
+            // A rewind covers every position whose topic is unknown.
+            || (is_shifted && (facts.restart.is_some() || facts.rewound_at.is_some()))
             // In a compacted topic, a new owner cannot prove that an interrupted batch was not written.
             || (facts.is_compacted && facts.had_faults)
             || self.was_corrected(message, now())
             || (facts.is_compacted && (is_shifted || self.has_newer_record(message)))
             || (facts.is_automatic && (predates_ledger || is_shifted || may_have_been_handled))
             || (facts.is_automatic && self.dismissal_of(message).is_some())
+    }
+
+    /// If the consumer is already running again when Redrive sees a rewind, that covers the whole partition.
+    fn predates_quick_rewind(&self, message: Message) -> bool {
+        self.facts.was_rewind_quick && self.facts.rewound_at.is_some_and(|at| self.has_failed(message, at))
     }
 
     /// A dead letter from before a migration names the same position, so Redrive cannot tell the two messages apart.

@@ -18,10 +18,15 @@ pub(super) enum Continuation {
     By(String),
 }
 
+/// Whether the replay has left messages that no later one is known to have taken over.
+pub(super) fn may_be_continued(object: &DLQReplay) -> bool {
+    let is_recorded = object.status.as_ref().is_some_and(|status| status.continued_by.is_some());
+    !is_recorded && left_over(object) > 0
+}
+
 impl Controller {
     pub(super) fn continuation(&self, object: &DLQReplay) -> Continuation {
-        let is_recorded = object.status.as_ref().is_some_and(|status| status.continued_by.is_some());
-        if is_recorded || left_over(object) == 0 {
+        if !may_be_continued(object) {
             return Continuation::None;
         }
         let of_queue = |store| referring_to((object.namespace(), &object.spec.dlq_ref), store, |_| true);
