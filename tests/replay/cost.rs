@@ -127,6 +127,8 @@ async fn queues_share_one_read_of_the_ledger() {
 async fn check_large_replay(name: &str, spec: Value, max_dead_letter_reads: f64, max_source_reads: f64) {
     const MESSAGES: usize = 10_000;
     let (scenario, mut backfill) = empty_queue(name).await;
+    // The source must be much larger than one fetch, by which each pass can overshoot.
+    backfill.value_bytes = 1000;
     backfill.add_failures(name, MESSAGES).await;
     warm_up(&scenario, MESSAGES).await;
     let dead_letters = Reads::start(&scenario, &scenario.dead_letter_topic()).await;

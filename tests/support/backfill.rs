@@ -20,6 +20,8 @@ pub struct Backfill {
     sender: Option<Sender>,
     /// Replays are a millisecond apart from this time on, which is an hour ago.
     started_at: i64,
+    /// The size of the source records that are written from now on.
+    pub value_bytes: usize,
     records: usize,
     replays: usize,
 }
@@ -38,7 +40,16 @@ impl Backfill {
         let ledger = Ledger::ensure(&Admin::connect(&kafka.settings()), &spec).await.expect("a ledger");
         let sender = Sender::take_over(&kafka.settings(), &format!("backfill.{namespace}")).await.expect("a producer");
         let started_at = jiff::Timestamp::now().as_millisecond() - 3_600_000;
-        Self { kafka, namespace: namespace.into(), ledger, sender: Some(sender), started_at, records: 0, replays: 0 }
+        Self {
+            kafka,
+            namespace: namespace.into(),
+            ledger,
+            sender: Some(sender),
+            started_at,
+            value_bytes: 100,
+            records: 0,
+            replays: 0,
+        }
     }
 
     /// Adds open messages, and returns the offsets of their dead letters.
@@ -116,10 +127,10 @@ impl Backfill {
         [LedgerEntry::Start(start), LedgerEntry::Intent(intent), LedgerEntry::Outcome(outcome), LedgerEntry::End(end)]
     }
 
-    /// Writes records of about 100 bytes, each with a key of its own.
+    /// Writes JSON records, each with a key of its own.
     async fn produce(&mut self, topic: &str, count: usize) -> Vec<i64> {
         let partition = Arc::new(TopicPartition::new(topic, 0));
-        let value = Bytes::from(json!({"order": "v".repeat(88)}).to_string());
+        let value = Bytes::from(json!({"order": "v".repeat(self.value_bytes - r#"{"order":""}"#.len())}).to_string());
         let keys = self.records..self.records + count;
         self.records += count;
         self.write(

@@ -51,7 +51,7 @@ impl Writer {
     }
 }
 
-/// A record that stops its dead-letter topic, because nobody knows what was sent without it.
+/// A record that stops its dead-letter topic, because what was sent is unknown without it.
 #[derive(Clone, Debug)]
 pub struct UnreadableEntry {
     pub at: Coordinates,

@@ -176,9 +176,13 @@ impl<'w> Oracle<'w> {
     }
 
     /// A dead letter from before a migration names the same position, so Redrive cannot tell the two messages apart.
-    fn has_position_of_migrated(&self, (topic, partition, offset): Message) -> bool {
-        let mut named = self.dead_letters.iter().map(|dead_letter| dead_letter.source);
-        self.facts.has_script_run && named.any(|other| other.0 != topic && (other.1, other.2) == (partition, offset))
+    fn has_position_of_migrated(&self, message: Message) -> bool {
+        let copies = self.facts.copies.keys().copied().filter(|copy| self.message_at(*copy) == message);
+        let is_named_before = |(topic, partition, offset): RecordPosition| {
+            let mut named = self.dead_letters.iter().map(|dead_letter| dead_letter.source);
+            named.any(|other| other.0 != topic && (other.1, other.2) == (partition, offset))
+        };
+        self.facts.has_script_run && copies.chain([message]).any(is_named_before)
     }
 
     /// The rewind made the message unconfirmed, and a reset or another dead-letter topic kept it from failing into a queue again.
