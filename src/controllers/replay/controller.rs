@@ -84,7 +84,7 @@ pub(super) struct Controller {
     /// The UIDs of objects whose status the current reconcile has written.
     written: Mutex<HashSet<String>>,
     /// The resource versions that the last reconcile has written over, by namespace and name.
-    replaced_versions: Mutex<HashMap<(String, String), Vec<Option<String>>>>,
+    replaced_versions: Mutex<HashMap<(String, String), Vec<String>>>,
 }
 
 /// Runs until `shutdown`, at which point running replays hand over to the next owner.
@@ -238,7 +238,10 @@ impl Controller {
     fn is_stale(&self, object: &DLQReplay) -> bool {
         let key = (object.namespace().unwrap_or_default(), object.name_any());
         let mut replaced = self.replaced_versions.lock();
-        if replaced.get(&key).is_some_and(|versions| versions.contains(&object.resource_version())) {
+        if replaced
+            .get(&key)
+            .is_some_and(|versions| object.resource_version().is_some_and(|version| versions.contains(&version)))
+        {
             return true;
         }
         replaced.remove(&key);
@@ -488,7 +491,7 @@ impl Controller {
         self.written.lock().insert(object.uid().unwrap_or_default());
         if written.resource_version() != object.resource_version() {
             let key = (object.namespace().unwrap_or_default(), object.name_any());
-            self.replaced_versions.lock().entry(key).or_default().push(object.resource_version());
+            self.replaced_versions.lock().entry(key).or_default().extend(object.resource_version());
         }
         Ok(written)
     }
