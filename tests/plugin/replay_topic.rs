@@ -212,7 +212,9 @@ async fn group_that_starts_at_the_latest_offset_misses_nothing() {
     let condition = || shop.queue.until_condition("Replayable", "would skip what is replayed");
     let condition = until("the subscription", condition, |text| !text.contains("does not read")).await;
     let command = &condition[condition.find("kubectl").expect("a command")..];
-    assert_contains(&shop.blocked("").await, &["would skip the replayed messages", command]);
+    // The broker assigns the partitions some time after the subscription.
+    let blocked = until("the assignment", || shop.blocked(""), |output| !output.contains("no member")).await;
+    assert_contains(&blocked, &["would skip the replayed messages", command]);
     assert!(shop.user.run(&format!("show {name}"), 0).await.contains(command), "the command is not wrapped");
     shop.user.shell(command, 0).await;
     shop.queue.until_condition("Replayable", "True Replayable").await;
