@@ -82,7 +82,8 @@ impl Oracle<'_> {
         facts.skipped.contains(&send.position) && (facts.had_faults || facts.runs[send.replay()].warned_of_empty_group)
     }
 
-    fn must_be_shown(&self) -> Vec<String> {
+    /// A copy with the same value at the same position of a migrated topic counts once.
+    fn must_be_shown(&self) -> BTreeSet<String> {
         let mut messages = self.unprocessed();
         messages.retain(|message| {
             !self.sends_of(*message).any(|send| self.may_be_missed(send) || self.is_superseded(send))

@@ -85,6 +85,20 @@ impl Resent {
             && replayed.replay.dlq_ends.get(&partition).is_some_and(|end| offset < *end)
     }
 
+    fn is_at(&self, record: &Coordinates) -> bool {
+        self.source == (record.partition, record.offset)
+    }
+
+    /// After a migration, a copy can land on the position that its own headers name. It then stands only for the dead letters
+    /// from before the migration.
+    fn stands_for(&self, message: &Message) -> bool {
+        let DeadLetter { partition, offset, ref source, .. } = message.dead_letter;
+        if self.is_at(source.record()) {
+            return !message.is_source_current && self.dead_letter != (partition, offset);
+        }
+        !self.predates_replayed_record(message)
+    }
+
     /// Orders the copies of one failure. Each queue of the group must arrive at the same order, whichever topic it reads first.
     fn rank(&self) -> (usize, (i32, i64)) {
         (self.depth, self.source)
@@ -96,8 +110,9 @@ impl Redeliveries {
     pub fn need(&self, message: &Message) -> Need {
         let dead_letter = &message.dead_letter;
         let source = dead_letter.source.record();
-        let of_source = self.resent.get(source).filter(|resent| !resent.predates_replayed_record(message));
-        let of_origin = || self.resent.get(&message.replayed.as_ref()?.origin.at);
+        let of_source = self.resent.get(source).filter(|resent| resent.stands_for(message));
+        let origin = message.replayed.as_ref().map(|replayed| &replayed.origin.at);
+        let of_origin = || origin.and_then(|at| self.resent.get(at).filter(|resent| !resent.is_at(at)));
         if let Some(resent) = of_source.or_else(of_origin).filter(|resent| resent.key_hash == dead_letter.key_hash) {
             // A copy from before the message's last replay may be closed already, so it cannot stand for the message.
             let follows_source = resent.source.0 == source.partition && resent.source.1 > source.offset;
@@ -151,8 +166,12 @@ impl Redeliveries {
             .sum()
     }
 
-    pub fn highest_failure(&self, at: &TopicPartition) -> Option<i64> {
-        self.failed.of_any_id(&at.topic, at.partition).find_map(|(_, offsets)| offsets.last())
+    /// Ignores the positions from `end` on.
+    pub fn highest_failure(&self, at: &TopicPartition, end: i64) -> Option<i64> {
+        self.failed.of_any_id(&at.topic, at.partition).find_map(|(_, offsets)| match offsets.last() {
+            Some(last) if last >= end => offsets.within(0, end).last(),
+            last => last,
+        })
     }
 
     /// A rewind over the origin also delivers a message that last failed in another partition, such as one of a replay topic.
@@ -252,9 +271,16 @@ impl Redeliveries {
             key_hash: dead_letter.key_hash,
             content,
         };
+        if earlier.iter().skip(1).any(|earlier| earlier == source)
+            && !self.resent.contains_key(source)
+            && self.resent.len() < MAX_RESENT
+        {
+            self.resent.insert(source.clone(), resent.clone());
+            self.revision += 1;
+        }
         for earlier in earlier.into_iter().filter(|earlier| earlier.topic == source.topic && earlier != source) {
             // Each message must keep a dead letter that nothing replaces, even if the headers form a cycle.
-            if self.resent.contains_key(source) || self.resent.len() >= MAX_RESENT {
+            if self.resent.get(source).is_some_and(|other| !other.is_at(source)) || self.resent.len() >= MAX_RESENT {
                 return;
             }
             let mut latest = resent.clone();

@@ -23,7 +23,14 @@ pub async fn read(queue: &Queue, known: &Redeliveries) -> Result<(Option<GroupSa
         Some(_) => consumer_group(queue, &sources).await?,
         None => share_group(queue, &sources).await?,
     };
-    let (dlq_ends, ids) = tokio::try_join!(ends(admin, &dlq), admin.topic_ids(&names))?;
+    // A position from before a migration can lie beyond the log's end, where it would look like a failure that is never committed.
+    let behind = samples.iter().filter(|(at, sample)| {
+        let committed = sample.progress.map_or(0, |progress| progress.at_least);
+        queue.settlement.commits().is_some() && known.highest_failure(at, i64::MAX) >= Some(committed)
+    });
+    let behind = behind.map(|(at, _)| at.clone()).collect();
+    let (dlq_ends, source_ends, ids) =
+        tokio::try_join!(ends(admin, &dlq), ends(admin, &behind), admin.topic_ids(&names))?;
 
     let dead_letter_ends = dlq_ends.iter().map(|(at, end)| (at.partition, *end)).collect();
     let mut sample = GroupSample { at: now(), dead_letter_ends, partitions: BTreeMap::new() };
@@ -35,7 +42,8 @@ pub async fn read(queue: &Queue, known: &Redeliveries) -> Result<(Option<GroupSa
         if let Some(topic) = topics.get(&at.topic).and_then(|lookup| lookup.found())
             && ids.get(&at.topic) == Some(&topic.id)
         {
-            let partition = PartitionSample { highest_failure: known.highest_failure(&at), ..partition };
+            let end = source_ends.get(&at).copied().unwrap_or(i64::MAX);
+            let partition = PartitionSample { highest_failure: known.highest_failure(&at, end), ..partition };
             sample.partitions.insert((topic.id, at.partition), partition);
         }
     }
