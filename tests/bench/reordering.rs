@@ -10,9 +10,6 @@ use redrive::kafka::sender::{OutgoingRecord, Sender};
 use serde_json::json;
 use std::sync::Arc;
 
-/// The part of the default memory budget that dead letters may take while they wait for their turn.
-const REORDER_BUDGET_MIB: u64 = 80;
-
 #[tokio::test]
 #[ignore = "benchmark: run with make bench"]
 async fn random_failures() {
@@ -46,7 +43,7 @@ async fn random_failures() {
     let peer = format!("{name}-peer");
     scenario.clients.create_topic(&peer, 2, json!({})).await;
     let baseline = producer_rate(scenario.kafka, &peer, count, SIZE, &[]).await;
-    measure_full_replay(&scenario, count + 2, MAX_REPLAY_MIB + REORDER_BUDGET_MIB).await;
+    measure_full_replay(&scenario, count + 2, MAX_REPLAY_MIB).await;
     let measured = replay_rate(&scenario, count).await;
     let label = format!("sending {count} records that failed in random order vs. kafka-producer-perf-test");
     print_row(&label, format!("{measured:.0} records/s"), format!("{baseline:.0} records/s"), measured / baseline);

@@ -19,6 +19,8 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 const REORDER_GROWTH_BYTES: usize = 4 << 20;
+/// More room would still save passes, but a replay should stay under 200 MiB.
+const MAX_REORDER_GROWTHS: usize = 7;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ReadDeadLettersError {
@@ -235,6 +237,7 @@ impl DeadLetterReader {
             return Ok(());
         };
         if reorder.is_nearly_full()
+            && self.spare.len() < MAX_REORDER_GROWTHS
             && let Some(share) = self.memory.spare(REORDER_GROWTH_BYTES)
         {
             self.spare.push(share);
