@@ -10,13 +10,14 @@ FROM ${BUILD_IMAGE} AS build
 RUN cargo install cargo-auditable --locked --version 0.7.7
 ARG SOURCE_DATE_EPOCH=0
 WORKDIR /src
-COPY Cargo.toml Cargo.lock ./
+COPY Cargo.toml Cargo.lock LICENSE ./
 COPY src src
 COPY crates crates
 # Cargo requires every target in the manifest to exist.
 RUN mkdir tests && echo 'fn main() {}' > tests/main.rs \
  && cargo auditable build --profile image --locked --workspace --bins \
  && install -D -t /out/usr/bin target/image/redrive target/image/kubectl-redrive \
+ && install -D -m 644 -t /out/usr/share/doc/redrive LICENSE \
  && find /out -exec touch --date=@${SOURCE_DATE_EPOCH} {} +
 
 FROM ${RUN_IMAGE}

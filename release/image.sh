@@ -45,6 +45,7 @@ add_blob() { # FILE MEDIA_TYPE
 }
 
 install -D -t "$root/usr/bin" "$@"
+install -D -m 644 "$repo/LICENSE" "$root/usr/share/doc/redrive/LICENSE"
 install -D -m 644 /etc/os-release "$root/etc/os-release"
 add_certificates
 for file in $(ldd "$@" | grep -oE '/\S*/(ld-linux[^/ ]*|lib(c|m|dl|rt|pthread|gcc_s))\.so\S*' | sort -u); do
@@ -60,7 +61,7 @@ cat >"$folder/config.json" <<J
   "os": "linux", "architecture": "$arch",
   "config": {
     "User": "$(instruction USER)", "Entrypoint": $(instruction ENTRYPOINT), "Cmd": ${command:-null}, "Env": ["PATH=/usr/bin"],
-    "Labels": {${source_url:+"\"org.opencontainers.image.source\": \"$source_url\", "}"org.opencontainers.image.version": "$version"}
+    "Labels": {${source_url:+"\"org.opencontainers.image.source\": \"$source_url\", "}"org.opencontainers.image.licenses": "Apache-2.0", "org.opencontainers.image.version": "$version"}
   },
   "rootfs": {"type": "layers", "diff_ids": ["sha256:$(sha256 "$folder/layer.tar")"]}
 }

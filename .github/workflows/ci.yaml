@@ -17,14 +17,14 @@ jobs:
       # This job has the time to run everything.
       REDRIVE_CI_MINUTES: 180
     steps:
-    - uses: actions/checkout@v5
+    - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
       with:
         # The compatibility tests build the released commit.
         fetch-depth: 0
         persist-credentials: false
-    - uses: actions/setup-java@v5
+    - uses: actions/setup-java@dded0888837ed1f317902acf8a20df0ad188d165 # v5.0.0
       with: {distribution: temurin, java-version: 17}
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
     - name: Use the compiler of the Dockerfile
       run: rustup default "$(release/rust-version.sh)" && rustup component add clippy rustfmt
     - name: Run every check
@@ -42,7 +42,7 @@ jobs:
     defaults:
       run: {shell: bash}
     steps:
-    - uses: actions/checkout@v5
+    - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
       with: {persist-credentials: false}
     - run: rustup default "$(release/rust-version.sh)"
     - run: cargo test --locked -p kubectl-redrive
