@@ -65,6 +65,7 @@ async fn every_replay_reason_maps_to_a_health_status() {
         let stored = replays.apply_status("r", &json!({"observedGeneration": 1, "conditions": conditions})).await;
         let expected = match reason.stage() {
             Stage::Working => ["Progressing", "InProgress"],
+            Stage::Resting if reason == Reason::AwaitingReplay => ["Healthy", "Current"],
             Stage::Resting => ["Suspended", "Current"],
             Stage::Succeeded | Stage::Cancelled => ["Healthy", "Current"],
             Stage::Failed => ["Degraded", "Failed"],

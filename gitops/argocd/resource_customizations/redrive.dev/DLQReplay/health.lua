@@ -13,8 +13,12 @@ if summary == nil or status.observedGeneration ~= obj.metadata.generation then
   return { status = "Progressing", message = "Waiting for the Redrive operator" }
 end
 
--- A replay that is neither running nor finished is previewed or paused, and waits for a user.
+-- A replay that is neither running nor finished waits for a user. A sync with a PostSync hook waits until everything is Healthy,
+-- and holds back later commits until then, so a preview must count as that.
 local health = "Suspended"
+if summary.reason == "AwaitingReplay" then
+  health = "Healthy"
+end
 if holds("Stalled") then
   health = "Degraded"
 elseif holds("Finished") then

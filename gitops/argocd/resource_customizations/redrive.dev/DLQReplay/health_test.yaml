@@ -2,7 +2,7 @@ tests:
 - inputPath: testdata/new.yaml
   healthStatus: {status: Progressing, message: "Waiting for the Redrive operator"}
 - inputPath: testdata/previewed.yaml
-  healthStatus: {status: Suspended, message: "AwaitingReplay: 40 messages"}
+  healthStatus: {status: Healthy, message: "AwaitingReplay: 40 messages"}
 - inputPath: testdata/sending.yaml
   healthStatus: {status: Progressing, message: "Sending: step 2"}
 - inputPath: testdata/returned.yaml
