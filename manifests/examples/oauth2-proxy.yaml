@@ -29,8 +29,9 @@ spec:
         - --oidc-issuer-url=https://sso.example/realms/company
         # The API server must accept this client ID as the audience of a token.
         - --client-id=kubernetes
-        # offline_access asks for a refresh token.
-        - --scope=openid email profile groups offline_access
+        # offline_access asks for a refresh token. If RBAC binds groups, add the scope groups. A new Keycloak realm has no such
+        # scope and answers invalid_scope, so first create it there, with a Group Membership mapper, and assign it to the client.
+        - --scope=openid email profile offline_access
         - --code-challenge-method=S256
         # Anyone may sign in, because RBAC decides what they can see and do.
         - --email-domain=*
