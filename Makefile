@@ -115,7 +115,7 @@ registry:
 	@tests/env/registry/build.sh $(REDRIVE_CACHE)/registry
 
 test-tools:
-	@$(fetch) jq prometheus promtool jmx-exporter nginx node node_modules chromium confluent-kafka
+	@$(fetch) jq prometheus promtool jmx-exporter nginx node node_modules chromium confluent-kafka moto
 
 gitops:
 	@tests/env/gitops/build.sh

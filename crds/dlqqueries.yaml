@@ -76,8 +76,8 @@ spec:
                   deadLetterTopic:
                     description: >-
                       The topic in which to detect a consumer group's format. Defaults to the topics
-                      that have Spring's default names. Naming it requires the verb read on the
-                      deadlettertopics of that name.
+                      that are named after the group or its sources. Naming it requires the verb read
+                      on the deadlettertopics of that name.
                     maxLength: 249
                     minLength: 1
                     type: string

@@ -244,7 +244,7 @@ spec:
     expression: "oldObject == null || object.spec.kafka != oldObject.spec.kafka"
   - name: secrets
     expression: >-
-      (has(object.spec.kafka.sasl) ? [object.spec.kafka.sasl.secret.name] : []) +
+      (has(object.spec.kafka.sasl) && has(object.spec.kafka.sasl.secret) ? [object.spec.kafka.sasl.secret.name] : []) +
       (has(object.spec.kafka.tls) && has(object.spec.kafka.tls.clientSecret) ? [object.spec.kafka.tls.clientSecret.name] : []) +
       (has(object.spec.kafka.bindingSecret) ? [object.spec.kafka.bindingSecret.name] : [])
   # Any change counts, because a new URL alone would send the credentials elsewhere.
@@ -252,6 +252,12 @@ spec:
     expression: >-
       oldObject != null && object.spec.?payload.?schemaRegistry == oldObject.spec.?payload.?schemaRegistry
       ? '' : object.spec.?payload.?schemaRegistry.?secret.?name.orValue('')
+  - name: registryCertificate
+    expression: >-
+      oldObject != null && object.spec.?payload.?schemaRegistry == oldObject.spec.?payload.?schemaRegistry
+      ? '' : object.spec.?payload.?schemaRegistry.?clientSecret.?name.orValue('')
+  - name: account
+    expression: "object.spec.kafka.?sasl.?serviceAccount.?name.orValue('')"
   - name: newSchemas
     expression: "object.spec.?payload.?schemas.orValue([]).exists(schema, oldObject == null || !(schema in oldObject.spec.?payload.?schemas.orValue([])))"
   validations:
@@ -261,6 +267,13 @@ spec:
   # The cost limit of an expression allows two authorization checks, so the registry's Secret needs its own.
   - expression: "variables.registrySecret == '' || authorizer.group('').resource('secrets').namespace(request.namespace).name(variables.registrySecret).check('get').allowed()"
     messageExpression: "request.userInfo.username + ' may not set or change spec.payload.schemaRegistry without the verb get on secrets/' + variables.registrySecret"
+    reason: Forbidden
+  - expression: "variables.registryCertificate == '' || authorizer.group('').resource('secrets').namespace(request.namespace).name(variables.registryCertificate).check('get').allowed()"
+    messageExpression: "request.userInfo.username + ' may not set or change spec.payload.schemaRegistry without the verb get on secrets/' + variables.registryCertificate"
+    reason: Forbidden
+  # The same goes for a ServiceAccount's token.
+  - expression: "!variables.changed || variables.account == '' || authorizer.group('').resource('serviceaccounts').subresource('token').namespace(request.namespace).name(variables.account).check('create').allowed()"
+    messageExpression: "request.userInfo.username + ' may not set or change spec.kafka without the verb create on serviceaccounts/token of ' + variables.account"
     reason: Forbidden
   # A status quotes the keys and syntax errors of a ConfigMap. Checking each of 32 by name would exceed the cost limit.
   - expression: "!variables.newSchemas || authorizer.group('').resource('configmaps').namespace(request.namespace).check('get').allowed()"

@@ -7,4 +7,4 @@ pub mod strimzi;
 
 pub use error::ConnectError;
 pub use references::KubeResolver;
-pub use resolver::ConnectionResolver;
+pub use resolver::{ConnectionResolver, LoginPolicy};

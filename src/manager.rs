@@ -2,6 +2,7 @@
 //! gracefully on SIGTERM.
 
 use crate::api::{DLQReplay, ShareGroupDLQ};
+use crate::connect::LoginPolicy;
 use crate::connect::{ConnectionResolver, KubeResolver};
 use crate::controllers::context::Context;
 use crate::controllers::{query, queue, replay};
@@ -83,7 +84,10 @@ pub async fn run(config: Config) -> Result<(), RunError> {
         metrics,
         health,
         clusters: AdminPool::default(),
-        connections: ConnectionResolver::new(config.resync()),
+        connections: ConnectionResolver::new(config.resync()).with_policy(LoginPolicy {
+            assertion_audiences: config.assertion_audiences.clone(),
+            sts_endpoint: config.sts_endpoint.clone(),
+        }),
         corrections: Corrections::default(),
         ownerships: Ownerships::default(),
         config,

@@ -54,9 +54,10 @@ skip_without Kafka '^(?!simulation::)|^simulation::(conformance|schemas)::' kafk
 skip_without Kubernetes '^(?!simulation::)' cluster/bin/{kube-apiserver,kube-controller-manager,helm}
 skip_without Prometheus '^install::alerts::' tools/{bin/prometheus,bin/promtool,jmx-exporter.jar}
 skip_without "Node.js, Playwright and Chromium" '^dashboard::' tools/{bin/node,node_modules/complete,bin/chromium}
-skip_without confluent-kafka '^replay::librdkafka::|^payload::' tools/confluent-kafka/complete
+skip_without confluent-kafka '^replay::librdkafka::|^payload::|^frameworks::(shapes|hosted)::' tools/confluent-kafka/complete
 skip_without "Apicurio Registry" '^payload::' registry/serializer.jar
-skip_without "Kafka 3.9" '^frameworks::.*kafka_3_9' old-kafka/libs.stamp
+skip_without "Kafka 3.5 and 3.6" '^frameworks::.*kafka_3_' old-kafka/3.{5,6}.2.stamp
+skip_without moto '^kafka::connections::cloud::iam' tools/moto/complete
 skip_without "Spring Boot" '^frameworks::spring::' frameworks/spring/app.jar
 skip_without "Kafka Connect" '^frameworks::connect::' frameworks/connect/app.jar
 skip_without "Kafka Streams" '^frameworks::streams::' frameworks/streams/app.jar

@@ -35,6 +35,12 @@ operator:
   ledgerTopic: redrive.ledger
   ledgerPartitions: 8
   # ledgerReplicationFactor: 3
+  # For ACLs that cover only another prefix. It cannot change once a queue has replayed.
+  # transactionalIdPrefix: redrive.
+  # The audiences for which a queue may have a ServiceAccount token issued as its OAuth client assertion. Never list the API server's.
+  # assertionAudiences: [api://AzureADTokenExchange]
+  # Replaces the AWS STS of each queue's region, for example with a VPC endpoint.
+  # stsEndpoint: https://sts.eu-west-1.amazonaws.com
   requiredPrefix: dlq.
   resyncSeconds: 60
   leaseSeconds: 15

@@ -20,6 +20,8 @@ pub enum ConnectError {
     InvalidTls { what: String, source: TlsError },
     #[error("{field}: {endpoint} is not a valid http or https URL")]
     InvalidEndpoint { field: &'static str, endpoint: String },
+    #[error("{field}: {reason}")]
+    InvalidLogin { field: &'static str, reason: String },
     #[error("spec.kafka.sasl.oauth: required with mechanism OAUTHBEARER, to say where tokens come from")]
     OauthMissing,
     #[error(

@@ -2,6 +2,8 @@
 
 use super::{ConnectError, ConnectionResolver};
 use crate::api::{Kafka, SchemaRegistry};
+use crate::controllers::queue::common::strimzi::client::KafkaTopicLookup;
+use crate::controllers::queue::common::strimzi::search::{KafkaTopicFinder, Search};
 use crate::kafka::settings::Settings;
 use crate::runtime::object;
 use futures::future::BoxFuture;
@@ -17,6 +19,34 @@ pub struct KubeResolver {
 impl Resolver for KubeResolver {
     fn last_resolved(&self, namespace: &str, kafka: &Kafka) -> Option<Settings> {
         self.connections.last_resolved(namespace, kafka)
+    }
+
+    fn reread<'a>(&'a self, namespace: &'a str, kafka: &'a Kafka) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            if let Err(error) = self.connections.resolve(&self.client, namespace, kafka).await {
+                tracing::warn!(namespace, %error, "cannot read the connection settings again");
+            }
+        })
+    }
+
+    fn kafka_topic<'a>(
+        &'a self,
+        namespace: &'a str,
+        kafka: &'a Kafka,
+        topic: &'a str,
+    ) -> BoxFuture<'a, Option<String>> {
+        Box::pin(async move {
+            let search = Search { namespace, owner: "", cluster: kafka.strimzi_cluster.as_ref()?, topic };
+            // If the search fails, the general remedy still applies.
+            match KafkaTopicFinder::default().find(&self.client, &search, None).await.lookup {
+                Ok(KafkaTopicLookup::Found { topic: kafka_topic, .. })
+                    if search.matches(&kafka_topic) && kafka_topic.is_managed =>
+                {
+                    Some(kafka_topic.qualified_name())
+                }
+                _ => None,
+            }
+        })
     }
 
     fn registry<'a>(

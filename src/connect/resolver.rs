@@ -4,21 +4,25 @@
 //! therefore needs only `get`, and picks up changed credentials within one resync.
 
 mod binding;
+mod login;
 mod registry;
 mod secret;
 
+pub use self::login::LoginPolicy;
 use self::secret::{SecretContents, SecretValues};
 use super::error::ConnectError;
 use super::strimzi::{self, Listener};
-use crate::api::{self, SaslMechanism};
+use crate::api;
 use crate::kafka::connection::check_system_roots;
-use crate::kafka::oauth::{self, TokenProvider};
-use crate::kafka::settings::{Credentials, Identity, Mechanism, Redacted, Sasl, Settings, Tls};
+use crate::kafka::settings::{Identity, Settings, Tls};
 use crate::runtime::object::{self, GetError};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
 use redrive_core::cache::{Cache, IdleCache};
+use std::sync::Arc;
 use std::time::Duration;
+
+const TLS_CLIENT: &str = "spec.kafka.tls.clientSecret";
 
 /// Namespace and name of a Secret, or namespace and `spec.kafka`.
 type Key = (String, String);
@@ -33,12 +37,17 @@ pub struct ConnectionResolver {
     last_resolved: IdleCache<Key, Settings>,
     resolved: Cache<Key, Result<Settings, ConnectError>>,
     secrets: Cache<Key, SecretResult>,
+    policy: Arc<LoginPolicy>,
 }
 
 impl ConnectionResolver {
     /// `resync` is the interval between reconciles of an object.
     pub fn new(resync: Duration) -> Self {
         Self { last_resolved: IdleCache::for_interval(resync), ..Self::default() }
+    }
+
+    pub fn with_policy(self, policy: LoginPolicy) -> Self {
+        Self { policy: Arc::new(policy), ..self }
     }
 
     /// Returns the current settings, or the previous ones while the API server fails or a Strimzi cluster reports no address.
@@ -74,7 +83,7 @@ impl ConnectionResolver {
             (None, None) => return Err(ConnectError::NoConnection),
         };
         if let Some(sasl) = &kafka.sasl {
-            settings.sasl = Some(secrets.sasl(sasl).await?);
+            settings.sasl = Some(secrets.sasl(sasl, &settings.bootstrap_servers, &self.policy).await?);
         }
         Ok(settings)
     }
@@ -119,7 +128,11 @@ impl Secrets<'_> {
     async fn tls(&self, tls: Option<&api::Tls>) -> Result<Option<Tls>, ConnectError> {
         let Some(api::Tls { ca_secret, .. }) = tls else { return Ok(None) };
         let ca = self.ca("spec.kafka.tls.caSecret", ca_secret.as_ref()).await?;
-        Ok(Some(Tls { ca, identity: self.identity(tls).await?, with_system_roots: false }))
+        Ok(Some(Tls {
+            ca,
+            identity: self.identity(TLS_CLIENT, tls.and_then(|tls| tls.client_secret.as_ref())).await?,
+            with_system_roots: false,
+        }))
     }
 
     /// Trusts the certificates that Strimzi publishes, unless the spec names a CA.
@@ -147,7 +160,11 @@ impl Secrets<'_> {
             });
         }
         let ca = (!trusted.is_empty()).then(|| trusted.join("\n"));
-        Ok(Some(Tls { ca, identity: self.identity(tls).await?, with_system_roots }))
+        Ok(Some(Tls {
+            ca,
+            identity: self.identity(TLS_CLIENT, tls.and_then(|tls| tls.client_secret.as_ref())).await?,
+            with_system_roots,
+        }))
     }
 
     /// Unlike the status, this Secret holds both CAs during a rotation. Secrets in other namespaces are never read.
@@ -172,9 +189,13 @@ impl Secrets<'_> {
         Ok(Some(pem))
     }
 
-    async fn identity(&self, tls: Option<&api::Tls>) -> Result<Option<Identity>, ConnectError> {
-        let Some(client) = tls.and_then(|tls| tls.client_secret.as_ref()) else { return Ok(None) };
-        let values = self.get("spec.kafka.tls.clientSecret", &client.name).await?;
+    async fn identity(
+        &self,
+        field: &'static str,
+        client: Option<&api::ClientSecret>,
+    ) -> Result<Option<Identity>, ConnectError> {
+        let Some(client) = client else { return Ok(None) };
+        let values = self.get(field, &client.name).await?;
         match (client.cert_key.as_str(), client.key_key.as_str()) {
             // With the default key names, also accept a Secret of type kubernetes.io/tls.
             ("user.crt", "user.key") if !values.has("user.key") && values.has("tls.key") => {
@@ -182,41 +203,6 @@ impl Secrets<'_> {
             }
             (certificates, key) => values.identity(certificates, key).map(Some),
         }
-    }
-
-    async fn sasl(&self, sasl: &api::Sasl) -> Result<Sasl, ConnectError> {
-        let values = self.get("spec.kafka.sasl.secret", &sasl.secret.name).await?;
-        let mechanism = match sasl.mechanism {
-            SaslMechanism::Plain => Mechanism::Plain,
-            SaslMechanism::ScramSha256 => Mechanism::ScramSha256,
-            SaslMechanism::ScramSha512 => Mechanism::ScramSha512,
-            SaslMechanism::OauthBearer => return self.token_provider(sasl, &values).await.map(Sasl::Token),
-        };
-        let password = Redacted::new(values.line(&sasl.secret.password_key)?);
-        let username = values.username(&sasl.secret.username_key)?;
-        Ok(Sasl::Password(Credentials { mechanism, username, password }))
-    }
-
-    async fn token_provider(&self, sasl: &api::Sasl, client: &SecretValues) -> Result<TokenProvider, ConnectError> {
-        let oauth = sasl.oauth.as_ref().ok_or(ConnectError::OauthMissing)?;
-        let url = &oauth.token_endpoint;
-        let endpoint = oauth::Endpoint::parse(url).ok_or_else(|| ConnectError::InvalidEndpoint {
-            field: "spec.kafka.sasl.oauth.tokenEndpoint",
-            endpoint: url.clone(),
-        })?;
-        let mut tls = Tls::default();
-        if endpoint.is_secure() {
-            tls.ca = self.ca("spec.kafka.sasl.oauth.caSecret", oauth.ca_secret.as_ref()).await?;
-        }
-        Ok(TokenProvider::new(oauth::Request {
-            endpoint,
-            tls,
-            client_id: client.line(&sasl.secret.username_key)?,
-            client_secret: Redacted::new(client.line(&sasl.secret.password_key)?),
-            scope: oauth.scope.clone(),
-            audience: oauth.audience.clone(),
-            extensions: oauth.extensions.clone(),
-        }))
     }
 
     async fn get(&self, field: &'static str, secret: &str) -> Result<SecretValues, ConnectError> {

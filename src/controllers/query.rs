@@ -116,7 +116,7 @@ impl Controller {
         };
         let superseded = self.superseded.get_or_insert_with(uid, Arc::default);
         let page = timeout(READ_TIMEOUT, read(&self.context, &superseded, &*dlq, spec).boxed()).await;
-        let page = page.unwrap_or(Err(QueryError::ReadTimeout(READ_TIMEOUT.as_secs())));
+        let page = page.unwrap_or_else(|_| Err(timeout_error(&self.context, &*dlq)));
         Ok(page.inspect(|page| limits.consume(page.answer.len())))
     }
 
@@ -184,14 +184,22 @@ async fn read(
 async fn resolve_queue(context: &Context, dlq: &dyn QueueResource) -> Result<Queue, QueryError> {
     let topic = dlq.queue_status().and_then(|status| status.topic.as_ref());
     let topic = topic.ok_or_else(|| not_ready(dlq, ready_message(dlq)))?;
-    let namespace = dlq.queue_namespace();
-    let settings = match context.connections.last_resolved(namespace, dlq.kafka()) {
-        Some(settings) => Ok(settings),
-        None => context.connections.resolve(&context.client, namespace, dlq.kafka()).await,
-    };
+    // The Secrets are read for each query, because a rotated password must apply at once.
+    let settings = context.connections.resolve(&context.client, dlq.queue_namespace(), dlq.kafka()).await;
     let settings = settings.map_err(|error| not_ready(dlq, error.to_string()))?;
     Queue::resolve(dlq, topic.name.clone(), settings, context.services())
         .ok_or_else(|| not_ready(dlq, ready_message(dlq)))
+}
+
+/// Readers retry a failed login, so that is the cause if one failed during the query.
+fn timeout_error(context: &Context, dlq: &dyn QueueResource) -> QueryError {
+    let Some(settings) = context.connections.last_resolved(dlq.queue_namespace(), dlq.kafka()) else {
+        return not_ready(dlq, "the Kubernetes API server did not return its connection settings in time".into());
+    };
+    match settings.cluster_state.login_failure_within(READ_TIMEOUT) {
+        Some(error) => not_ready(dlq, error.to_string()),
+        None => QueryError::ReadTimeout(READ_TIMEOUT.as_secs()),
+    }
 }
 
 fn ready_message(dlq: &dyn QueueResource) -> String {

@@ -1,6 +1,6 @@
 //! The controllers of the two kinds of queue, and the service that counts the open messages of both.
 
-mod common;
+pub(crate) mod common;
 mod consumer;
 mod share;
 

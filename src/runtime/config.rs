@@ -2,8 +2,9 @@
 
 mod namespaces;
 
+use crate::kafka::http::Endpoint;
 use crate::kafka::reader::DEFAULT_MAX_DECOMPRESSED_MIB;
-use crate::ledger::LedgerSpec;
+use crate::ledger::{DEFAULT_TRANSACTIONAL_ID_PREFIX, LedgerSpec};
 use clap::{Args, ValueEnum};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -35,6 +36,15 @@ pub struct Config {
     /// Replication factor, used when the ledger topic is created. Default: the brokers' default
     #[arg(long, env = "REDRIVE_LEDGER_REPLICATION_FACTOR", value_parser = clap::value_parser!(i16).range(1..=100))]
     pub ledger_replication_factor: Option<i16>,
+    /// Prefix of the transactional IDs that replays use. It cannot change once a queue has replayed
+    #[arg(long, env = "REDRIVE_TRANSACTIONAL_ID_PREFIX", default_value = DEFAULT_TRANSACTIONAL_ID_PREFIX, value_parser = topic)]
+    pub transactional_id_prefix: String,
+    /// Audiences for which a queue may have a ServiceAccount token issued as its OAuth client assertion, separated by commas
+    #[arg(long, env = "REDRIVE_ASSERTION_AUDIENCES", default_value = "api://AzureADTokenExchange", value_delimiter = ',', value_parser = audience)]
+    pub assertion_audiences: Vec<String>,
+    /// URL of AWS STS, such as a VPC endpoint. Default: that of each queue's region
+    #[arg(long, env = "REDRIVE_STS_ENDPOINT", value_parser = endpoint)]
+    pub sts_endpoint: Option<Endpoint>,
     /// Prefix that dead-letter topic names must have if the brokers require none
     #[arg(long, env = "REDRIVE_REQUIRED_PREFIX", default_value = "dlq.", value_parser = topic_prefix)]
     pub required_prefix: String,
@@ -83,6 +93,19 @@ fn lease_name(text: &str) -> Result<String, &'static str> {
     Ok(text.into())
 }
 
+/// A queue's author chooses where the token is sent, so the API server must never accept it.
+fn audience(text: &str) -> Result<String, &'static str> {
+    match text.trim() {
+        "" => Err("an audience is empty"),
+        audience if audience.contains("kubernetes.default") => Err("this audience is the API server's own"),
+        audience => Ok(audience.into()),
+    }
+}
+
+fn endpoint(text: &str) -> Result<Endpoint, &'static str> {
+    Endpoint::parse(text.trim()).ok_or("expected an http or https URL without a login")
+}
+
 impl Config {
     pub fn resync(&self) -> Duration {
         Duration::from_secs(self.resync_seconds.into())
@@ -94,6 +117,7 @@ impl Config {
             topic: self.ledger_topic.clone(),
             partitions: self.ledger_partitions,
             replication_factor: self.ledger_replication_factor,
+            transactional_id_prefix: self.transactional_id_prefix.clone(),
         }
     }
 

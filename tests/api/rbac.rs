@@ -36,6 +36,7 @@ const USERS: [(&str, &str); 6] = [
         "replayer",
         "[{apiGroups: [redrive.dev], resources: [sharegroupdlqs], resourceNames: [orders], verbs: [preview, replay, publish]}, \
           {apiGroups: [''], resources: [secrets], resourceNames: [kafka-user], verbs: [get]}, \
+          {apiGroups: [''], resources: [serviceaccounts/token], resourceNames: [kafka-user], verbs: [create]}, \
           {apiGroups: [''], resources: [configmaps], verbs: [get]}]",
     ),
     (
@@ -274,6 +275,10 @@ async fn check_secret_references(fixture: &Fixture) {
         assert_denied("unreadable Secret", fixture.try_create_dlq("basic", &kafka).await, "secrets/kafka-user");
         assert_allowed("readable Secret", fixture.try_create_dlq("replayer", &kafka).await);
     }
+    let sasl = json!({"mechanism": "AWS_MSK_IAM", "serviceAccount": {"name": "kafka-user"}});
+    let iam = json!({"bootstrapServers": "elsewhere:9092", "tls": {}, "sasl": sasl});
+    assert_denied("another's ServiceAccount", fixture.try_create_dlq("basic", &iam).await, "serviceaccounts/token");
+    assert_allowed("own ServiceAccount", fixture.try_create_dlq("replayer", &iam).await);
     let plaintext = json!({"bootstrapServers": "elsewhere:9092"});
     assert_allowed("no Secret", fixture.try_create_dlq("basic", &plaintext).await);
 }

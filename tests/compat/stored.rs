@@ -58,7 +58,7 @@ async fn restore(namespace: &str, object: &Value) -> Value {
 /// Writes each row of ledger.tsv to its original partition, modulo `partitions`.
 async fn restore_ledger(topic: &str, partitions: i32, rows: &str) -> Ledger {
     let kafka = Kafka::shared().await;
-    let spec = LedgerSpec { topic: topic.into(), partitions, replication_factor: None };
+    let spec = LedgerSpec::new(topic.into(), partitions, None);
     let ledger = Ledger::ensure(&Admin::connect(&kafka.settings()), &spec).await.expect("a ledger");
     // A producer can get stuck if its first batch arrives before the partition has a leader.
     let offsets = async || kafka.clients().try_request("offsets", json!({"topic": topic})).await;

@@ -114,6 +114,8 @@ provide() { # TOOL
     jmx-exporter) jmx_exporter; return ;;
     # grpcio-tools provides protoc.
     confluent-kafka) from_pypi "$1" 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2' grpcio-tools==1.86.0; return ;;
+    # moto serves STS through Flask.
+    moto) from_pypi "$1" moto==5.2.5 flask flask-cors aws-msk-iam-sasl-signer-python==1.0.2; return ;;
   esac
 
   local installed name=$1

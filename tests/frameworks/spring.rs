@@ -24,8 +24,8 @@ async fn recoverer_with_the_consumer_protocol() {
 }
 
 #[tokio::test]
-async fn kafka_3_9_serves_classic_groups_but_no_share_groups() {
-    let kafka = Kafka::dedicated(KafkaOptions { version: KafkaVersion::V3_9, ..KafkaOptions::default() }).await;
+async fn kafka_3_6_serves_classic_groups_but_no_share_groups() {
+    let kafka = Kafka::dedicated(KafkaOptions { version: KafkaVersion::V3_6, ..KafkaOptions::default() }).await;
     let scenario = GroupScenario::start_on(kafka, "fw-old").await;
     let incident = Incident::start(scenario, "spring", &[], STALE_HEADER).await;
     let preview = incident.resolve(json!({"format": "Spring"}), Confirmed).await;

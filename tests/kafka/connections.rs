@@ -1,6 +1,7 @@
 //! Secured connections: every authentication method, its misconfigurations, and credential rotation.
 
 mod certificates;
+mod cloud;
 mod secret_formats;
 mod strimzi;
 mod user_input;

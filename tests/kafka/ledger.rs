@@ -29,7 +29,7 @@ async fn fixture(partitions: i32) -> Fixture {
         follower: Follower::new(&settings, &admin),
         settings,
         admin,
-        spec: LedgerSpec { topic, partitions, replication_factor: Some(1) },
+        spec: LedgerSpec::new(topic, partitions, Some(1)),
     }
 }
 
@@ -53,7 +53,13 @@ async fn write(sender: Sender, ledger: &Ledger, dlq: TopicId, entries: &[LedgerE
 }
 
 fn claim(term: u64) -> LedgerEntry {
-    LedgerEntry::Claim(Claim { operator: "pod".into(), installation: "here".into(), term, at: 5 })
+    LedgerEntry::Claim(Claim {
+        operator: "pod".into(),
+        installation: "here".into(),
+        term,
+        at: 5,
+        transactional_id_prefix: None,
+    })
 }
 
 fn start(uid: &str) -> LedgerEntry {

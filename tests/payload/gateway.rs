@@ -29,14 +29,23 @@ pub struct Gateway {
 impl Gateway {
     /// Starts the proxy, which runs until the test's runtime shuts down.
     pub async fn start() -> Self {
+        Self::start_with(None).await
+    }
+
+    async fn start_with(client_ca: Option<&str>) -> Self {
         let issued = rcgen::generate_simple_self_signed(["127.0.0.1".into()]).expect("a certificate");
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let port = listener.local_addr().expect("its address").port();
         let gateway = Self { port, certificate: issued.cert.pem(), paths: Arc::default() };
         let app = axum::Router::new().fallback(respond).with_state(gateway.clone());
-        let listener = TlsListener::new(listener, &gateway.certificate, &issued.signing_key.serialize_pem());
+        let listener = TlsListener::new(listener, &gateway.certificate, &issued.signing_key.serialize_pem(), client_ca);
         tokio::spawn(async move { axum::serve(listener, app).await.expect("the gateway runs") });
         gateway
+    }
+
+    /// Starts the proxy, and makes it require a client certificate from the CA `client_ca`.
+    pub async fn requiring_certificate(client_ca: &str) -> Self {
+        Self::start_with(Some(client_ca)).await
     }
 
     /// The fields of the Secret `ca`, which [`Self::spec`] refers to.
@@ -61,10 +70,25 @@ async fn respond(State(gateway): State<Gateway>, request: Request) -> Response {
     gateway.paths.lock().expect("no panic while locked").push(full_path.clone());
     let (behavior, path) = full_path[1..].split_once('/').expect("a behavior and a path");
     let authorization = request.headers().get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
+    let has_cluster = request.headers().get("target-sr-cluster").is_some_and(|value| value == "lsrc-1");
     match behavior {
         "open" => forward(path).await,
         "login" if authorization.is_some_and(|value| AUTHORIZATIONS.contains(&value)) => forward(path).await,
         "login" => (StatusCode::UNAUTHORIZED, PRIVATE_BODY).into_response(),
+        "limited" if gateway.requests(&full_path) == 1 => StatusCode::TOO_MANY_REQUESTS.into_response(),
+        "limited" => forward(path).await,
+        "oauth" if authorization.is_some_and(|value| value.starts_with("Bearer ey")) && has_cluster => {
+            forward(path).await
+        }
+        "oauth" => StatusCode::UNAUTHORIZED.into_response(),
+        // Karapace says this about subjects that the login may not read, too.
+        "karapace" if path != "schemas/types" => (StatusCode::NOT_FOUND, r#"{"error_code": 40403}"#).into_response(),
+        "karapace" => forward(path).await,
+        // In Confluent's default context, the same ID means another schema.
+        "contexts" if path.starts_with("schemas/ids/") && !path.contains("?subject=") => {
+            json!({"schema": "\"string\""}).to_string().into_response()
+        }
+        "contexts" => forward(path).await,
         "slow" => std::future::pending().await,
         "moved" => Redirect::temporary(&format!("/redirect-target/{path}")).into_response(),
         "endless" => {

@@ -4,6 +4,7 @@ use super::gateway::{Gateway, PASSWORD, PRIVATE_BODY, TOKEN, USERNAME};
 use super::{Shop, with_key};
 use crate::plugin::user::assert_contains;
 use crate::support::registry::{Framing, Registry, Schema, order};
+use crate::support::tokens::{CLIENT_ID, CLIENT_SECRET, TokenServer};
 use crate::support::{accept, free_port, until};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -119,4 +120,35 @@ async fn login_missing_id_and_wrong_addresses() {
     for private in [PRIVATE_BODY, PASSWORD, TOKEN] {
         assert!(!reported.contains(private), "{private} is in {reported}");
     }
+}
+
+#[tokio::test]
+async fn contexts_rate_limits_hidden_subjects_and_other_logins() {
+    let name = "payload-vendors";
+    let (shop, gateway) = start(name).await;
+    for behavior in ["contexts", "limited"] {
+        shop.configure(gateway.spec(behavior), SchemasAvailable).await;
+        assert_eq!(shop.messages(FILTER).await.len(), 1, "{behavior}");
+    }
+
+    shop.create("Secret", "client", json!({"stringData": {"username": CLIENT_ID, "password": CLIENT_SECRET}})).await;
+    let mut spec = gateway.spec("karapace");
+    spec["schemaRegistry"]["secret"] = json!({"name": "client"});
+    shop.configure(spec, SchemasAvailable).await;
+    assert_eq!(shop.messages("--where '$malformed'").await.len(), 0);
+
+    let issued = rcgen::generate_simple_self_signed(["127.0.0.1".into()]).expect("a certificate");
+    let (certificate, key) = (issued.cert.pem(), issued.signing_key.serialize_pem());
+    let mutual = Gateway::requiring_certificate(&certificate).await;
+    shop.create("Secret", "mutual-ca", mutual.ca_secret()).await;
+    shop.create("Secret", "own", json!({"stringData": {"user.crt": certificate, "user.key": key}})).await;
+    let tokens = TokenServer::start(&(certificate, key)).await;
+    let mut spec = mutual.spec("oauth");
+    let registry = &mut spec["schemaRegistry"];
+    registry["caSecret"] = json!({"name": "mutual-ca"});
+    registry["secret"] = json!({"name": "client"});
+    registry["clientSecret"] = json!({"name": "own"});
+    registry["oauth"] = json!({"tokenEndpoint": tokens.url("/token"), "caSecret": {"name": "own"}, "extensions": {"logicalCluster": "lsrc-1"}});
+    shop.configure(spec, SchemasAvailable).await;
+    assert_eq!(shop.messages(FILTER).await.len(), 1);
 }

@@ -153,7 +153,7 @@ async fn accepting_a_lost_ledger_resends_nothing() {
     scenario.create_replay("by-hand", json!({})).await;
     assert_eq!(scenario.until_previewed("by-hand").await.problems[0].name(), "LedgerWasLost");
     // Another queue has created the next ledger by the time that the command is run.
-    let ledger = LedgerSpec { topic: scenario.ledger(), partitions: 1, replication_factor: Some(1) };
+    let ledger = LedgerSpec::new(scenario.ledger(), 1, Some(1));
     Ledger::ensure(&Admin::connect(&scenario.kafka.settings()), &ledger).await.expect("a new ledger");
     Cluster::shared().await.kubectl(&command).await.expect("the loss is accepted");
     let status = until_status(&scenario, "the holds", |status| status.state == State::Idle && status.held == 2).await;

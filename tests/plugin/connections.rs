@@ -67,7 +67,7 @@ async fn start_gateway(target: u16) -> (u16, String) {
     let certificate = params.self_signed(&key).expect("a certificate").pem();
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let port = listener.local_addr().expect("its address").port();
-    let mut listener = TlsListener::new(listener, &certificate, &key.serialize_pem());
+    let mut listener = TlsListener::new(listener, &certificate, &key.serialize_pem(), None);
     tokio::spawn(async move {
         loop {
             let (mut client, _) = axum::serve::Listener::accept(&mut listener).await;

@@ -265,7 +265,7 @@ fn sent(step: u32, offsets: std::ops::Range<i64>) -> LedgerEntry {
 async fn follower_reads_incrementally() {
     let settings = Kafka::shared().await.settings();
     let admin = Admin::connect(&settings);
-    let spec = LedgerSpec { topic: "ledger.read-on".into(), partitions: 2, replication_factor: Some(1) };
+    let spec = LedgerSpec::new("ledger.read-on".into(), 2, Some(1));
     let ledger = Ledger::ensure(&admin, &spec).await.expect("a ledger");
     let first_dlq = TopicId::from_u128(2);
     let second_dlq = TopicId::from_u128(3);

@@ -114,7 +114,7 @@ async fn topic_is_changed_only_through_kafka_topic() {
     let strimzi = Strimzi::begin_on(Kafka::dedicated(KafkaOptions::default()).await, "dlq-strimzi").await;
     let gate = ApiGate::start(Cluster::shared().await);
     // Create the ledger up front, because the operator would create it with the admin API.
-    let ledger = LedgerSpec { topic: Operator::ledger("dlq-strimzi"), partitions: 1, replication_factor: Some(1) };
+    let ledger = LedgerSpec::new(Operator::ledger("dlq-strimzi"), 1, Some(1));
     Ledger::ensure(&Admin::connect(&strimzi.kafka.settings()), &ledger).await.expect("a ledger");
     let operator = Operator::start_behind(&gate, "dlq-strimzi", &[]).await;
     let topic_operator = strimzi.topic_operator();
@@ -403,4 +403,17 @@ async fn replay_topic_is_created_through_kafka_topic_and_outlives_the_queue() {
     let kafka_topic = strimzi.topic(&topic).await.expect("a KafkaTopic");
     assert_eq!(kafka_topic.data["spec"]["config"], json!({"cleanup.policy": "delete", "max.message.bytes": "2000000"}));
     assert_eq!(kafka_topic.metadata.owner_references.unwrap_or_default(), []);
+}
+
+#[tokio::test]
+async fn remedy_for_an_unsafe_ledger_names_its_kafka_topic() {
+    let name = "dlq-strimzi-ledger";
+    let strimzi = Strimzi::begin_on(Kafka::shared().await, name).await;
+    let (_operator, _topic_operator) = (Operator::start(name, &[]).await, strimzi.topic_operator());
+    strimzi.create_aliased_kafka_topic("our-ledger", &Operator::ledger(name)).await;
+    strimzi.apply(name, json!({}), json!({})).await;
+    let message = async || condition(&strimzi.world.get(name).await, "Replayable").unwrap_or_default().2;
+    let message =
+        until("the remedy", message, |message| message.contains("spec.config of KafkaTopic our-ledger")).await;
+    assert!(!message.contains("kafka-configs.sh"), "{message}");
 }

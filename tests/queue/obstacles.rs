@@ -40,13 +40,12 @@ async fn ledger_creation_omits_inherited_configs() {
 
 #[tokio::test]
 async fn rejected_ledger_is_reported_with_create_command() {
-    let name = "dlq-small";
+    let name = "dlq-barred";
     let (world, _operator) = start_with_queue(name).await;
     let clients = strict_broker().await.clients();
     let ledger = Operator::ledger(name);
     let warnings = async || condition(&world.get(name).await, conditions::DEGRADED).unwrap_or_default().2;
-    let message =
-        until("the policy error", warnings, |message| message.contains("max.message.bytes is above 8 MiB")).await;
+    let message = until("the policy error", warnings, |message| message.contains("compaction needs approval")).await;
     let command = format!("--create --topic {ledger} --config cleanup.policy=compact");
     assert!(message.lines().any(|line| line.ends_with(&command)), "{message}");
 

@@ -93,7 +93,7 @@ async fn consumer_group_reports_each_missing_acl() {
 
 #[tokio::test]
 async fn create_reports_a_policy_that_forbids_the_ledger() {
-    let name = "rights-small";
+    let name = "rights-barred";
     let scenario = GroupScenario::start_on(strict_broker().await, name).await;
     let offset = json!({"group": name, "topic": name, "partition": 0, "offset": 0});
     scenario.base.clients.request("alterConsumerOffset", offset).await;
@@ -104,7 +104,7 @@ async fn create_reports_a_policy_that_forbids_the_ledger() {
         "create {name} --dead-letter-topic {name}-dlt --format spring --bootstrap-server {} --yes",
         scenario.base.kafka.proxied()
     );
-    User::in_namespace(name).await.expect_output(&create, 0, &["max.message.bytes is above 8 MiB"]).await;
+    User::in_namespace(name).await.expect_output(&create, 0, &["compaction needs approval"]).await;
 
     scenario.until_reason(name, "Ready", "Ready").await;
 }

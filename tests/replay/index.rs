@@ -30,7 +30,7 @@ async fn resolve(scenario: &Scenario) -> Queue {
     let services = Services {
         schemas: SchemaStore::new(resolver.clone(), Metrics::default().schema_registries),
         resolver,
-        ledger: LedgerSpec { topic: scenario.ledger(), partitions: 1, replication_factor: Some(1) },
+        ledger: LedgerSpec::new(scenario.ledger(), 1, Some(1)),
         clusters: Default::default(),
         ledgers: Default::default(),
         memory: Default::default(),

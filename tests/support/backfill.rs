@@ -36,7 +36,7 @@ struct Offsets<'a> {
 impl Backfill {
     /// Creates the ledger of the namespace's operator.
     pub async fn new(kafka: &'static Kafka, namespace: &str) -> Self {
-        let spec = LedgerSpec { topic: Operator::ledger(namespace), partitions: 1, replication_factor: Some(1) };
+        let spec = LedgerSpec::new(Operator::ledger(namespace), 1, Some(1));
         let ledger = Ledger::ensure(&Admin::connect(&kafka.settings()), &spec).await.expect("a ledger");
         let sender = Sender::take_over(&kafka.settings(), &format!("backfill.{namespace}")).await.expect("a producer");
         let started_at = jiff::Timestamp::now().as_millisecond() - 3_600_000;

@@ -20,8 +20,9 @@ use tokio::sync::OnceCell;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum KafkaVersion {
     V4_4,
-    /// The oldest version that a ConsumerGroupDLQ supports. It has no share groups.
-    V3_9,
+    /// The oldest version that can replay. It has no share groups.
+    V3_6,
+    V3_5,
 }
 
 pub struct KafkaOptions {
@@ -236,8 +237,10 @@ impl Node {
                 command.args(["-Dlog.level=WARN", "-cp", &classpath]);
                 self.share_version.to_string()
             }
-            KafkaVersion::V3_9 => {
-                let classpath = format!("{}/test-kafka.jar:{}/*", dir.display(), cache("old-kafka/libs").display());
+            KafkaVersion::V3_5 | KafkaVersion::V3_6 => {
+                let jars =
+                    cache(if self.version == KafkaVersion::V3_5 { "old-kafka/3.5.2" } else { "old-kafka/3.6.2" });
+                let classpath = format!("{}/test-kafka.jar:{}/*", dir.display(), jars.display());
                 command.args(["-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", &classpath]);
                 "none".into()
             }

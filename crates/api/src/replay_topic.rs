@@ -19,7 +19,7 @@ const MAX_SUGGESTED_GROUP_CHARS: usize = 100;
 /// assert_eq!(replay_topic.for_source("orders"), "orders.ledger.replay");
 /// assert_eq!(replay_topic.for_source("orders.ledger.replay"), "orders.ledger.replay");
 /// ```
-#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq, Hash)]
 #[serde(rename_all = "camelCase")]
 pub struct ReplayTopic {
     /// Name of the topic. {topic} stands for the source topic, as in "{topic}.ledger.replay". Setting it requires the verb

@@ -73,6 +73,9 @@ schemas! {
     /// The name of a record header.
     HeaderName = {"type": "string", "minLength": 1, "maxLength": 256};
 
+    /// The path of a field in a JSON object. As in `Ranges`, the pattern starts with a hint.
+    FieldPath = {"type": "string", "minLength": 2, "maxLength": 256, "pattern": r"^(write a path like .error.message){0}(\.[^.\[\]]+)+$"};
+
     /// A header name or prefix. A bare wildcard would remove all of a message's own headers.
     HeaderPattern = {"type": "string", "minLength": 1, "maxLength": 256, "pattern": r"^(write a name or a prefix like dlq-){0}[^*]+\*?$"};
 

@@ -384,6 +384,7 @@ impl Run {
         }
         self.progress.note_error_reported();
         self.sleep(RETRY_INTERVAL).await;
+        self.job.queue.connector.reread().await;
         // If the credentials changed, the producer has to be recreated along with the other connections.
         if self.job.queue.refresh_connection() {
             self.owner = None;

@@ -1,12 +1,13 @@
 //! Checks what every replay on a connection needs, so that a queue can report it before an incident. It changes nothing in Kafka.
 
-use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, GroupVisibility, TopicLookup, TransactionAccess};
+use crate::kafka::admin::{Admin, AdminError, ConfigNames, GroupVisibility, TopicLookup, TransactionAccess};
 use crate::kafka::{TopicId, config};
 use crate::ledger::LedgerSpec;
 use crate::queue::internal_topics::{UncreatableTopic, uncreatable_topics};
 use std::collections::BTreeMap;
 
 pub const VERIFICATION: &str = "transaction.partition.verification.enable";
+pub const TOO_OLD: &str = "brokers before Kafka 3.6 accept a delayed write from a stopped operator, so a replay could duplicate messages. Upgrade them. Until then, messages can be read, exported and dismissed";
 
 /// The default has no obstacles.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -19,12 +20,15 @@ pub struct Prerequisites {
     pub transactions: TransactionAccess,
     /// Whether any broker is known to accept the writes of a fenced producer.
     pub lacks_verification: bool,
+    /// Whether any broker is too old to have that setting.
+    pub predates_verification: bool,
+    pub transactional_id_prefix: String,
     pub groups: GroupVisibility,
 }
 
 impl Prerequisites {
     pub async fn read(admin: &Admin, ledger: &LedgerSpec) -> Result<Self, AdminError> {
-        let made_up_id = transactional_id(&ledger.topic, TopicId::nil());
+        let made_up_id = ledger.transactional_id(TopicId::nil());
         let (uncreatable_topics, lookup, configs, transactions, verification, listed) = tokio::try_join!(
             uncreatable_topics(admin, ledger),
             admin.topic(&ledger.topic),
@@ -42,7 +46,9 @@ impl Prerequisites {
             ledger_denials,
             uncreatable_topics,
             transactions,
-            lacks_verification: verification.values().any(|is_enabled| *is_enabled == Some(false)),
+            lacks_verification: verification.values().any(|state| *state == Verification::Off),
+            predates_verification: verification.values().any(|state| *state == Verification::Unsupported),
+            transactional_id_prefix: ledger.transactional_id_prefix.clone(),
             groups: admin.group_visibility(&listed).await?,
         })
     }
@@ -61,14 +67,26 @@ pub fn denied_operations(lookup: &TopicLookup, are_configs_denied: bool) -> Vec<
     operations.into_iter().filter(|(_, is_denied)| *is_denied).map(|(operation, _)| operation).collect()
 }
 
-/// All replays of a dead-letter topic share this ID, so that each fences the ones before it.
-pub fn transactional_id(ledger_topic: &str, dlq: TopicId) -> String {
-    format!("redrive.{ledger_topic}.{dlq}")
+/// Whether a broker rejects the writes of a fenced producer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verification {
+    On,
+    Off,
+    /// The broker hides the config, which is on by default.
+    Hidden,
+    Unsupported,
 }
 
-/// Returns whether each broker rejects the writes of a fenced producer, or `None` if it hides that config.
-pub async fn verification(admin: &Admin) -> Result<BTreeMap<i32, Option<bool>>, AdminError> {
-    let is_enabled = |configs: Configs| configs.value(VERIFICATION).map(|_| configs.is_true(VERIFICATION));
-    let brokers = admin.broker_configs(&[VERIFICATION]).await?;
-    Ok(brokers.into_iter().map(|(id, configs)| (id, configs.ok().and_then(is_enabled))).collect())
+pub async fn verification(admin: &Admin) -> Result<BTreeMap<i32, Verification>, AdminError> {
+    let mut brokers = BTreeMap::new();
+    for (id, configs) in admin.broker_configs(&[VERIFICATION]).await? {
+        let state = match configs.ok().filter(|configs| configs.value(VERIFICATION).is_some()) {
+            Some(configs) if configs.is_true(VERIFICATION) => Verification::On,
+            Some(_) => Verification::Off,
+            None if admin.can_verify_transactions(id).await? => Verification::Hidden,
+            None => Verification::Unsupported,
+        };
+        brokers.insert(id, state);
+    }
+    Ok(brokers)
 }

@@ -7,6 +7,7 @@ pub mod edit;
 pub mod identity;
 pub mod message;
 pub mod newer_records;
+pub mod originals;
 pub mod past;
 pub mod prepare;
 pub mod record_summary;

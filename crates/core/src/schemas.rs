@@ -20,7 +20,7 @@ use crate::kafka::record::{Headers, Record};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use redrive_payload::{Decoder, IdType, Part, Schema, SchemaError, SchemaId, Schemas, Settings};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::OnceCell;
@@ -52,6 +52,34 @@ impl<'a> RecordRef<'a> {
             Part::Key => self.key,
             Part::Value => self.value,
         }
+    }
+}
+
+/// Registry schemas by the topic that uses them, each with a part that it was first seen on.
+#[derive(Clone, Debug, Default)]
+pub struct NeededSchemas(BTreeMap<String, BTreeMap<SchemaId, Part>>);
+
+impl NeededSchemas {
+    pub fn insert(&mut self, topic: &str, part: Part, id: SchemaId) {
+        if !self.contains(topic, id) {
+            self.0.entry(topic.into()).or_default().insert(id, part);
+        }
+    }
+
+    pub fn contains(&self, topic: &str, id: SchemaId) -> bool {
+        self.0.get(topic).is_some_and(|ids| ids.contains_key(&id))
+    }
+
+    pub fn add(&mut self, other: &Self) {
+        other.iter().for_each(|(topic, part, id)| self.insert(topic, part, id));
+    }
+
+    pub fn count(&self) -> usize {
+        self.0.values().map(BTreeMap::len).sum()
+    }
+
+    fn iter(&self) -> impl Iterator<Item = (&str, Part, SchemaId)> {
+        self.0.iter().flat_map(|(topic, ids)| ids.iter().map(|(id, part)| (topic.as_str(), *part, *id)))
     }
 }
 
@@ -88,7 +116,7 @@ impl Payloads {
         &self,
         topics: &BTreeSet<String>,
         parts: &[Part],
-        ids: BTreeSet<SchemaId>,
+        ids: NeededSchemas,
     ) -> Result<Decoder, PayloadError> {
         let Some(loader) = &self.0 else { return Ok(Decoder::default()) };
         let mut schemas = Schemas::default();
@@ -158,23 +186,26 @@ impl Loader {
         failure
     }
 
-    async fn add_registered(&self, ids: BTreeSet<SchemaId>, schemas: &mut Schemas) -> Option<PayloadError> {
+    async fn add_registered(&self, ids: NeededSchemas, schemas: &mut Schemas) -> Option<PayloadError> {
         let spec = self.spec.schema_registry.as_ref()?;
-        if ids.is_empty() {
+        if ids.count() == 0 {
             return None;
         }
         let registry = &self.registry.get_or_try_init(|| self.store.registry(&self.namespace, spec)).await;
         let deadline = Instant::now() + BATCH_TIMEOUT;
-        let look_up = |id| async move {
+        let ids: Vec<_> = ids.iter().map(|(topic, part, id)| (topic.to_owned(), part, id)).collect();
+        let look_up = |(topic, part, id): (String, Part, SchemaId)| async move {
+            let subject = format!("{topic}-{}", if part == Part::Key { "key" } else { "value" });
             match registry {
-                Ok(registry) => (id, self.store.registered_schema(registry, id, deadline).await),
-                Err(error) => (id, Err(error.clone())),
+                Ok(registry) => (topic, id, self.store.registered_schema(registry, id, &subject, deadline).await),
+                Err(error) => (topic, id, Err(error.clone())),
             }
         };
         let mut lookups = stream::iter(ids).map(look_up).buffer_unordered(MAX_CONCURRENT_LOOKUPS);
         let mut failure = None;
         let mut total_bytes = 0;
-        while let Some((id, lookup)) = lookups.next().await {
+        while let Some((topic, id, lookup)) = lookups.next().await {
+            let schemas = schemas.of_topic(&topic);
             total_bytes += lookup.as_ref().map_or(0, Lookup::size);
             if total_bytes > MAX_BATCH_BYTES {
                 return Some(PayloadError::TooManySchemas);
@@ -201,14 +232,18 @@ fn id_type(id_type: api::IdType) -> IdType {
     }
 }
 
-fn needed_ids(decoder: &Decoder, records: &[RecordRef<'_>]) -> BTreeSet<SchemaId> {
-    let mut ids = BTreeSet::new();
+fn needed_ids(decoder: &Decoder, records: &[RecordRef<'_>]) -> NeededSchemas {
+    let mut ids = NeededSchemas::default();
     let mut headers = Vec::new();
     for record in records {
         headers.clear();
         headers.extend(record.headers.iter().map(|header| (header.key, header.value)));
         for part in [Part::Key, Part::Value] {
-            ids.extend(record.part(part).and_then(|bytes| decoder.needed_schema(record.topic, part, bytes, &headers)));
+            if let Some(id) =
+                record.part(part).and_then(|bytes| decoder.needed_schema(record.topic, part, bytes, &headers))
+            {
+                ids.insert(record.topic, part, id);
+            }
         }
     }
     ids

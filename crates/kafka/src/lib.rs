@@ -25,11 +25,13 @@
 //! ```
 
 pub mod admin;
+pub mod aws;
 pub mod config;
 pub mod connection;
 mod credential_hints;
 mod error_kind;
 pub mod http;
+pub mod identity;
 pub mod oauth;
 pub mod offset_set;
 pub mod partitioner;

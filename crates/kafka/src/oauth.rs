@@ -1,13 +1,15 @@
-//! Fetches tokens for SASL OAUTHBEARER (KIP-255) with the client credentials grant (RFC 6749, section 4.4).
+//! Fetches tokens for SASL OAUTHBEARER (KIP-255) with the client credentials grant (RFC 6749, section 4.4). The client proves
+//! its identity with a secret, or with an assertion (RFC 7523, KIP-1258).
 //!
 //! Connections with the same settings share one token. It is refreshed near the end of its lifetime and used until it
 //! expires if the refresh fails. Tokens are kept only in memory and never logged.
 
-mod form;
+pub(crate) mod form;
 
 pub use crate::http::{Endpoint, EndpointError};
 
 use crate::credential_hints;
+use crate::identity::WorkloadIdentity;
 use crate::secret::Redacted;
 use crate::transport::tls::Tls;
 use serde::Deserialize;
@@ -17,6 +19,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 
+const JWT_BEARER: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The lifetime of a token that has no valid `expires_in`.
 const DEFAULT_LIFETIME: Duration = Duration::from_secs(60);
@@ -40,6 +43,12 @@ pub enum TokenError {
     ClientRejected { endpoint: String, client: String, reason: String },
     #[error("{endpoint} returned no valid token: {reason}")]
     InvalidResponse { endpoint: String, reason: String },
+    /// A workload identity could not be obtained or exchanged for now. It holds the cause and the remedy.
+    #[error("{0}")]
+    IdentityUnavailable(String),
+    /// Likewise, but a retry will not help.
+    #[error("{0}")]
+    IdentityRejected(String),
 }
 
 /// A bearer token for authenticating to brokers.
@@ -76,11 +85,17 @@ pub struct Request {
     /// Used to verify an https endpoint.
     pub tls: Tls,
     pub client_id: String,
-    pub client_secret: Redacted,
+    pub proof: ClientProof,
     pub scope: Option<String>,
     pub audience: Option<String>,
     /// Sent to the brokers with the token (KIP-342). The token endpoint never sees them.
     pub extensions: BTreeMap<String, String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum ClientProof {
+    Secret(Redacted),
+    Assertion(WorkloadIdentity),
 }
 
 impl PartialEq for TokenProvider {
@@ -118,7 +133,10 @@ impl TokenProvider {
         if let Some((_, error)) = cache.failure.as_ref().filter(|(at, _)| *at > requested_at) {
             return Err(error.clone());
         }
-        let response = self.fetch_with_either_encoding(&mut cache.encoding).await;
+        let response = match &self.request.proof {
+            ClientProof::Secret(secret) => self.fetch_with_either_encoding(secret, &mut cache.encoding).await,
+            ClientProof::Assertion(identity) => self.fetch_with_assertion(identity).await,
+        };
         cache.update(response, Instant::now())
     }
 
@@ -135,14 +153,27 @@ impl TokenProvider {
         self.request.endpoint.is_secure()
     }
 
-    async fn fetch_with_either_encoding(&self, encoding: &mut usize) -> Result<Token, TokenError> {
-        let credential_encodings = form::credential_encodings(&self.client_id, self.request.client_secret.reveal());
-        let first = self.fetch(&credential_encodings[*encoding]).await;
+    async fn fetch_with_assertion(&self, identity: &WorkloadIdentity) -> Result<Token, TokenError> {
+        let assertion = identity.token().await?;
+        let mut form = vec![("client_assertion_type", JWT_BEARER), ("client_assertion", assertion.reveal())];
+        form.extend((!self.client_id.is_empty()).then_some(("client_id", self.client_id.as_str())));
+        match self.fetch(None, form).await {
+            Err(TokenError::ClientRejected { endpoint, reason, .. }) => Err(TokenError::IdentityRejected(format!(
+                "{endpoint} refused the token of {identity:?}: {}. Check that the client trusts this cluster's issuer, that subject and that audience",
+                reason.replace(assertion.reveal(), "...")
+            ))),
+            result => result,
+        }
+    }
+
+    async fn fetch_with_either_encoding(&self, secret: &Redacted, encoding: &mut usize) -> Result<Token, TokenError> {
+        let credential_encodings = form::credential_encodings(&self.client_id, secret.reveal());
+        let first = self.fetch(Some(&credential_encodings[*encoding]), Vec::new()).await;
         let other = (*encoding + 1) % credential_encodings.len();
         if other == *encoding || !matches!(first, Err(TokenError::ClientRejected { .. })) {
             return first;
         }
-        match self.fetch(&credential_encodings[other]).await {
+        match self.fetch(Some(&credential_encodings[other]), Vec::new()).await {
             // The first error may be more informative, for example if it concerns the scope.
             Err(TokenError::ClientRejected { reason, .. })
                 if reason.starts_with("401") || reason.contains("invalid_client") =>
@@ -153,9 +184,10 @@ impl TokenProvider {
         }
     }
 
-    async fn fetch(&self, credentials: &str) -> Result<Token, TokenError> {
+    async fn fetch(&self, credentials: Option<&str>, proof: Vec<(&str, &str)>) -> Result<Token, TokenError> {
         let Request { endpoint, tls, scope, audience, .. } = &*self.request;
         let mut form = vec![("grant_type", "client_credentials")];
+        form.extend(proof);
         form.extend(scope.as_deref().map(|scope| ("scope", scope)));
         form.extend(audience.as_deref().map(|audience| ("audience", audience)));
         let post = form::post(endpoint, tls, credentials, &form);
@@ -181,9 +213,10 @@ impl TokenProvider {
         }
     }
 
-    fn rejected(&self, reason: String) -> TokenError {
-        let secret = self.request.client_secret.reveal();
-        let reason = reason + &credential_hints::describe([("client id", &self.client_id), ("client secret", secret)]);
+    fn rejected(&self, mut reason: String) -> TokenError {
+        if let ClientProof::Secret(secret) = &self.request.proof {
+            reason += &credential_hints::describe([("client id", &self.client_id), ("client secret", secret.reveal())]);
+        }
         TokenError::ClientRejected {
             endpoint: self.request.endpoint.to_string(),
             client: self.client_id.clone(),

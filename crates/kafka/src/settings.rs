@@ -3,12 +3,15 @@
 pub use crate::secret::Redacted;
 pub use crate::transport::tls::{Identity, Tls};
 
+use crate::aws::IamLogin;
+use crate::connection::ConnectionError;
 use crate::oauth::TokenProvider;
 use crate::throttle::Throttles;
 use crate::transport::Address;
 use parking_lot::Mutex;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 /// The client ID in broker logs, quotas and group member lists.
 const CLIENT_ID: &str = "redrive";
@@ -32,6 +35,14 @@ pub struct ClusterState {
     /// The last seen broker addresses, which a new connection falls back to if the bootstrap servers are down.
     pub(crate) addresses: Arc<Mutex<Vec<Address>>>,
     pub throttles: Arc<Throttles>,
+    /// Set while the latest login has failed.
+    pub(crate) login_failure: Arc<Mutex<Option<(Instant, ConnectionError)>>>,
+}
+
+impl ClusterState {
+    pub fn login_failure_within(&self, period: Duration) -> Option<ConnectionError> {
+        self.login_failure.lock().clone().filter(|(at, _)| at.elapsed() <= period).map(|(_, error)| error)
+    }
 }
 
 impl PartialEq for ClusterState {
@@ -52,6 +63,8 @@ pub enum Sasl {
     Password(Credentials),
     /// OAUTHBEARER.
     Token(TokenProvider),
+    /// Amazon MSK IAM, which uses OAUTHBEARER too.
+    Iam(IamLogin),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -98,7 +111,7 @@ impl Settings {
     pub fn cleartext_warning(&self) -> Option<String> {
         let secret = match (self.sasl.as_ref()?, &self.tls) {
             (Sasl::Password(Credentials { mechanism: Mechanism::Plain, .. }), None) => "password",
-            (Sasl::Token(_), None) => "token",
+            (Sasl::Token(_) | Sasl::Iam(_), None) => "token",
             (Sasl::Token(provider), Some(_)) if !provider.is_secure() => return Some(INSECURE_ENDPOINT_WARNING.into()),
             _ => return None,
         };

@@ -29,6 +29,8 @@ pub struct DeadLetter {
     pub has_payload: bool,
     /// Whether that key and value are the original's byte for byte. Some applications serialize them again.
     pub is_exact: bool,
+    /// Whether at least the value is.
+    pub has_exact_value: bool,
 }
 
 impl DeadLetter {
@@ -44,13 +46,17 @@ pub enum Source {
     /// The position that the dead letter names.
     Known(Coordinates),
     /// The dead letter names none, so it stands for the record itself.
-    Unknown { dead_letter: Coordinates },
+    Unknown {
+        dead_letter: Coordinates,
+        /// The source topic, if the dead letter names that much.
+        topic: Option<Box<str>>,
+    },
 }
 
 impl Source {
     /// The inverse of [`Self::record`].
     pub fn from_record(record: Coordinates, dead_letter: &Coordinates) -> Self {
-        if record == *dead_letter { Self::Unknown { dead_letter: record } } else { Self::Known(record) }
+        if record == *dead_letter { Self::Unknown { dead_letter: record, topic: None } } else { Self::Known(record) }
     }
 
     /// The position in a topic that the group reads.
@@ -58,6 +64,14 @@ impl Source {
         match self {
             Self::Known(position) => Some(position),
             Self::Unknown { .. } => None,
+        }
+    }
+
+    /// The topic that the group read the record from.
+    pub fn topic(&self) -> Option<&str> {
+        match self {
+            Self::Known(position) => Some(&position.topic),
+            Self::Unknown { topic, .. } => topic.as_deref(),
         }
     }
 
@@ -69,7 +83,7 @@ impl Source {
     /// and statuses hold.
     pub fn record(&self) -> &Coordinates {
         match self {
-            Self::Known(record) | Self::Unknown { dead_letter: record } => record,
+            Self::Known(record) | Self::Unknown { dead_letter: record, .. } => record,
         }
     }
 }

@@ -38,6 +38,9 @@ pub struct Claim {
     pub term: u64,
     /// Milliseconds since the epoch, here and in every entry.
     pub at: i64,
+    /// `None` stands for the default, which released versions always use.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub transactional_id_prefix: Option<String>,
 }
 
 /// A replay has frozen its selection; nothing is sent yet.

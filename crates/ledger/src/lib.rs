@@ -65,7 +65,9 @@ pub use replay_history::{ReplayHistory, StartedReplay};
 pub use replay_ref::ReplayRef;
 pub use rewinds::{Rewind, Rewinds};
 pub use summary::LedgerSummary;
-pub use topic::{Completeness, Ledger, LedgerSpec, MAX_ENTRY_BYTES};
+pub use topic::{
+    CONFIG_REMEDY, Completeness, DEFAULT_TRANSACTIONAL_ID_PREFIX, Ledger, LedgerProblem, LedgerSpec, MAX_ENTRY_BYTES,
+};
 pub use verdict::Verdict;
 
 use redrive_kafka::admin::{Admin, Append};

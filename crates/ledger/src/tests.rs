@@ -102,7 +102,13 @@ fn history(entries: Vec<LedgerEntry>) -> History {
 }
 
 fn claim(operator: &str, term: u64) -> LedgerEntry {
-    LedgerEntry::Claim(Claim { operator: operator.into(), installation: "i".into(), term, at: 0 })
+    LedgerEntry::Claim(Claim {
+        operator: operator.into(),
+        installation: "i".into(),
+        term,
+        at: 0,
+        transactional_id_prefix: None,
+    })
 }
 
 fn owned() -> LedgerEntry {
@@ -184,7 +190,8 @@ fn highest_term_wins_then_latest_claim() {
 
 #[test]
 fn terms_of_different_installations_are_not_compared() {
-    let foreign = Claim { operator: "c".into(), installation: "elsewhere".into(), term: 1, at: 0 };
+    let foreign =
+        Claim { operator: "c".into(), installation: "elsewhere".into(), term: 1, at: 0, transactional_id_prefix: None };
     let history = history(vec![claim("a", 9), LedgerEntry::Claim(foreign.clone())]);
     assert_eq!(history.claim, Some(foreign));
 }
@@ -398,8 +405,9 @@ fn any_move() -> impl Strategy<Value = Move> {
 
 fn any_entry() -> impl Strategy<Value = LedgerEntry> {
     let text = || ".{0,12}";
-    let claim = (text(), text(), any::<u64>(), any::<i64>())
-        .prop_map(|(operator, installation, term, at)| LedgerEntry::Claim(Claim { operator, installation, term, at }));
+    let claim = (text(), text(), any::<u64>(), any::<i64>()).prop_map(|(operator, installation, term, at)| {
+        LedgerEntry::Claim(Claim { operator, installation, term, at, transactional_id_prefix: None })
+    });
     let start =
         (text(), text(), option::of(text()), any_sets(), any::<i64>()).prop_map(|(uid, name, reason, selected, at)| {
             let ends = BTreeMap::from([(3, at)]);

@@ -2,6 +2,8 @@
 
 mod creation;
 
+pub use self::creation::LedgerProblem;
+use super::entry::Claim;
 use super::error::LedgerError;
 use redrive_kafka::admin::{Admin, Configs, OffsetSpec, Topic, TopicLookup};
 use redrive_kafka::config;
@@ -11,16 +13,43 @@ use std::time::{Duration, Instant};
 
 /// This is enough for a selection of tens of millions of scattered dead letters.
 pub const MAX_ENTRY_BYTES: usize = 8 << 20;
+pub const DEFAULT_TRANSACTIONAL_ID_PREFIX: &str = "redrive.";
+/// Ends the message about an unsafe config.
+pub const CONFIG_REMEDY: &str = "Set it with kafka-configs.sh or, if a tool manages the topic, there";
 const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The settings for creating the ledger topic if it doesn't exist.
+/// The settings for creating the ledger topic if it doesn't exist, and for writing to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LedgerSpec {
     pub topic: String,
     pub partitions: i32,
     /// `None` uses the brokers' default.
     pub replication_factor: Option<i16>,
+    pub transactional_id_prefix: String,
+}
+
+impl LedgerSpec {
+    /// Returns a spec with the default prefix.
+    pub fn new(topic: String, partitions: i32, replication_factor: Option<i16>) -> Self {
+        Self { topic, partitions, replication_factor, transactional_id_prefix: DEFAULT_TRANSACTIONAL_ID_PREFIX.into() }
+    }
+
+    /// All replays of a dead-letter topic share this ID, so that each fences the ones before it.
+    pub fn transactional_id(&self, dlq: TopicId) -> String {
+        format!("{}{}.{dlq}", self.transactional_id_prefix, self.topic)
+    }
+
+    /// A producer with another ID would not fence the one that made the claim.
+    pub fn prefix_conflict(&self, claim: &Claim) -> Option<String> {
+        let recorded = claim.transactional_id_prefix.as_deref().unwrap_or(DEFAULT_TRANSACTIONAL_ID_PREFIX);
+        (recorded != self.transactional_id_prefix).then(|| {
+            format!(
+                "earlier replays of this queue used the transactional ID prefix {recorded:?}, and one with {:?} would not fence them. Set the operator's --transactional-id-prefix back",
+                self.transactional_id_prefix
+            )
+        })
+    }
 }
 
 /// An existing ledger topic. Callers remember its ID, because a recreated topic is a different ledger.
@@ -204,14 +233,33 @@ fn config_problem(configs: &Configs) -> Option<String> {
         (config::UNCLEAN_ELECTION, "false", "an out-of-sync replica could become the leader"),
     ];
     required.into_iter().find_map(|(name, value, risk)| {
-        let actual = configs.value(name).unwrap_or_default();
-        (actual != value).then(|| {
-            format!("its {name} is \"{actual}\" instead of \"{value}\", so {risk}. Set it with kafka-configs.sh")
-        })
+        // Some services have no unclean elections, and do not report the config. A preview warns of that.
+        let actual = configs.value(name).or((name == config::CLEANUP).then_some(""))?;
+        (actual != value)
+            .then(|| format!("its {name} is \"{actual}\" instead of \"{value}\", so {risk}. {CONFIG_REMEDY}"))
     })
 }
 
 fn replica_problem(spec: &LedgerSpec, replicas: usize) -> Option<String> {
     let required = usize::try_from(spec.replication_factor?).unwrap_or(0);
     (replicas < required).then(|| format!("one of its partitions has {replicas} replicas instead of {required}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use redrive_kafka::admin::ConfigChange;
+
+    #[test]
+    fn only_the_election_setting_may_be_unreported() {
+        let configs = |values: &[(&str, &str)]| {
+            let changes: Vec<_> = values.iter().map(|(name, value)| ConfigChange::set(*name, *value)).collect();
+            Configs::default().with_changes(&changes)
+        };
+        assert_eq!(config_problem(&configs(&[(config::CLEANUP, "compact")])), None);
+        assert!(
+            config_problem(&configs(&[(config::CLEANUP, "compact"), (config::UNCLEAN_ELECTION, "true")])).is_some()
+        );
+        assert!(config_problem(&configs(&[(config::UNCLEAN_ELECTION, "false")])).is_some());
+    }
 }

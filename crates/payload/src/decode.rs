@@ -85,7 +85,7 @@ impl Decoder {
             return decoded;
         }
         let Some(frame) = frame else { return decode_unframed(part, bytes, headers) };
-        let decoded = match self.registry_schema(frame.id) {
+        let decoded = match self.registry_schema(topic, frame.id) {
             Ok(_) if framing::is_avro_json(part, headers) => decode_json(bytes, frame.body_start),
             Ok(schema) => decode_framed(schema, bytes, &frame),
             Err(error) => decode_json_body(bytes, frame.body_start).unwrap_or_else(|| Decoded::binary(error)),
@@ -100,7 +100,7 @@ impl Decoder {
 
     /// Returns the schema of a value that was decoded as Avro or Protobuf.
     fn value_schema(&self, topic: &str, id: Option<SchemaId>) -> Option<&Schema> {
-        id.and_then(|id| self.registry_schema(id).ok()).or_else(|| self.schemas.local(topic, Part::Value))
+        id.and_then(|id| self.registry_schema(topic, id).ok()).or_else(|| self.schemas.local(topic, Part::Value))
     }
 
     fn frame<'a>(&self, part: Part, bytes: &[u8], headers: &[Header<'a>]) -> Option<Frame<'a>> {
@@ -108,8 +108,8 @@ impl Decoder {
         framing::from_headers(part, headers, id_type).or_else(|| framing::from_prefix(bytes, id_type))
     }
 
-    fn registry_schema(&self, id: SchemaId) -> Result<&Schema, DecodeError> {
-        match self.schemas.by_id.get(&id) {
+    fn registry_schema(&self, topic: &str, id: SchemaId) -> Result<&Schema, DecodeError> {
+        match self.schemas.registered(topic, id) {
             Some(Some(Ok(schema))) => Ok(schema),
             Some(Some(Err(error))) => Err(DecodeError::SchemaInvalid(id, error.clone())),
             Some(None) => Err(DecodeError::SchemaMissing(id)),

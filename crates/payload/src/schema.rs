@@ -173,7 +173,9 @@ fn check_file_count(count: usize) -> Result<(), SchemaError> {
 #[derive(Clone, Debug, Default)]
 pub struct Schemas {
     /// `None` means that the registry does not have the ID.
-    pub(crate) by_id: HashMap<SchemaId, Option<Result<Schema, SchemaError>>>,
+    by_id: HashMap<SchemaId, Option<Result<Schema, SchemaError>>>,
+    /// These take precedence. In a Confluent registry, one ID can mean another schema for each topic.
+    by_topic: HashMap<String, Schemas>,
     local: HashMap<String, [Option<Schema>; 2]>,
 }
 
@@ -186,6 +188,15 @@ impl Schemas {
     /// Records that the registry does not have this ID.
     pub fn insert_missing(&mut self, id: SchemaId) {
         self.by_id.insert(id, None);
+    }
+
+    /// Returns the registry schemas that apply only to this topic.
+    pub fn of_topic(&mut self, topic: &str) -> &mut Self {
+        self.by_topic.entry(topic.into()).or_default()
+    }
+
+    pub(crate) fn registered(&self, topic: &str, id: SchemaId) -> Option<&Option<Result<Schema, SchemaError>>> {
+        self.by_topic.get(topic).and_then(|own| own.by_id.get(&id)).or_else(|| self.by_id.get(&id))
     }
 
     /// Sets the schema for a topic's keys or values that don't name one.

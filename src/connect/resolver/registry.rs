@@ -1,5 +1,6 @@
 //! Resolves `spec.payload.schemaRegistry` and its Secrets to the settings of a registry client.
 
+use super::login::client_secret;
 use super::secret::SecretValues;
 use super::{ConnectError, ConnectionResolver, Secrets};
 use crate::api::{RegistrySecret, SchemaRegistry};
@@ -22,13 +23,22 @@ impl ConnectionResolver {
             field: "spec.payload.schemaRegistry.url",
             endpoint: registry.url.clone(),
         })?;
-        let mut settings = RegistrySettings { endpoint, tls: Tls::default(), authorization: None };
+        let mut settings = RegistrySettings { endpoint, tls: Tls::default(), authorization: None, tokens: None };
         if settings.endpoint.is_secure() {
             settings.tls.ca = secrets.ca("spec.payload.schemaRegistry.caSecret", registry.ca_secret.as_ref()).await?;
+            settings.tls.identity =
+                secrets.identity("spec.payload.schemaRegistry.clientSecret", registry.client_secret.as_ref()).await?;
         }
         if let Some(secret) = &registry.secret {
             let values = secrets.get("spec.payload.schemaRegistry.secret", &secret.name).await?;
-            settings.authorization = Some(Redacted::new(authorization(&values, secret)?));
+            if let Some(oauth) = &registry.oauth {
+                let (client_id, proof) = client_secret(&values, oauth, [&secret.username_key, &secret.password_key])?;
+                let fields =
+                    ["spec.payload.schemaRegistry.oauth.tokenEndpoint", "spec.payload.schemaRegistry.oauth.caSecret"];
+                settings.tokens = Some(secrets.token_provider(oauth, fields, client_id, proof).await?);
+            } else {
+                settings.authorization = Some(Redacted::new(authorization(&values, secret)?));
+            }
         }
         Ok(settings)
     }

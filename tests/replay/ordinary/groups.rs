@@ -111,7 +111,7 @@ async fn preview_warns_that_console_consumer_may_stall() {
 
 #[tokio::test]
 async fn replay_waits_for_internal_topics_the_cluster_cannot_create() {
-    let name = "groups-strict-small";
+    let name = "groups-strict-barred";
     let scenario = Scenario::start_on(crate::queue::obstacles::strict_broker().await, name).await;
     scenario.apply_dlq(json!({})).await;
     scenario.until_dlq("Ready", "True").await;

@@ -653,8 +653,8 @@ spec:
                 type: string
               custom:
                 description: >-
-                  The header mapping for format Custom. Setting it requires the verb publish on
-                  all targettopics.
+                  The mapping for format Custom, which kubectl redrive create can infer. Setting
+                  it requires the verb publish on all targettopics.
                 properties:
                   commit:
                     default: Unordered
@@ -666,12 +666,117 @@ spec:
                     type: string
                   copy:
                     default: Reserialized
-                    description: "How the dead letter's key, value and headers relate to the original's. Unless it is Exact, a replay sends the copy only with allowInexactCopies. Default: Reserialized."
+                    description: "What the dead letter keeps of the original, byte for byte. Exact: the key, value and headers. ExactPayload: the key and value. ExactValue: the value. PayloadOnly: probably the value. Reserialized: nothing for certain. Unless it is Exact or ExactPayload, a replay sends the copy only with allowInexactCopies. Default: Reserialized."
                     enum:
                     - Exact
                     - Reserialized
                     - PayloadOnly
+                    - ExactPayload
+                    - ExactValue
                     type: string
+                  envelope:
+                    description: >-
+                      Set if the dead letter's value is a JSON object that wraps the message. Its
+                      fields take precedence over headers.
+                    properties:
+                      errorClass:
+                        description: >-
+                          The exception's class name. It appears in statuses, so it must not hold payload
+                          data.
+                        maxLength: 256
+                        minLength: 2
+                        pattern: ^(write a path like .error.message){0}(\.[^.\[\]]+)+$
+                        type: string
+                      errorMessage:
+                        description: The exception's message.
+                        maxLength: 256
+                        minLength: 2
+                        pattern: ^(write a path like .error.message){0}(\.[^.\[\]]+)+$
+                        type: string
+                      errorTrace:
+                        description: The stack trace.
+                        maxLength: 256
+                        minLength: 2
+                        pattern: ^(write a path like .error.message){0}(\.[^.\[\]]+)+$
+                        type: string
+                      headers:
+                        description: An object with the message's headers, whose values are strings.
+                        maxLength: 256
+                        minLength: 2
+                        pattern: ^(write a path like .error.message){0}(\.[^.\[\]]+)+$
+                        type: string
+                      key:
+                        description: The message's key. Defaults to the dead letter's own key.
+                        properties:
+                          encoding:
+                            default: String
+                            description: "String means text, and Base64 encoded bytes. Inline means the field's own JSON. Surrounding means that the application added this top-level field to the message, so that the message is the rest of the object. Default: String."
+                            enum:
+                            - String
+                            - Base64
+                            - Inline
+                            - Surrounding
+                            type: string
+                          path:
+                            description: Path of the field.
+                            maxLength: 256
+                            minLength: 2
+                            pattern: ^(write a path like .error.message){0}(\.[^.\[\]]+)+$
+                            type: string
+                        required:
+                        - path
+                        type: object
+                      offset:
+                        description: The source offset, as a number or a string of digits.
+                        maxLength: 256
+                        minLength: 2
+                        pattern: ^(write a path like .error.message){0}(\.[^.\[\]]+)+$
+                        type: string
+                      owner:
+                        description: The ID of the group that failed.
+                        maxLength: 256
+                        minLength: 2
+                        pattern: ^(write a path like .error.message){0}(\.[^.\[\]]+)+$
+                        type: string
+                      partition:
+                        description: The source partition, as a number or a string of digits.
+                        maxLength: 256
+                        minLength: 2
+                        pattern: ^(write a path like .error.message){0}(\.[^.\[\]]+)+$
+                        type: string
+                      topic:
+                        description: The source topic.
+                        maxLength: 256
+                        minLength: 2
+                        pattern: ^(write a path like .error.message){0}(\.[^.\[\]]+)+$
+                        type: string
+                      value:
+                        description: >-
+                          The message's value. Without it, a message can be replayed only while its
+                          original exists.
+                        properties:
+                          encoding:
+                            default: String
+                            description: "String means text, and Base64 encoded bytes. Inline means the field's own JSON. Surrounding means that the application added this top-level field to the message, so that the message is the rest of the object. Default: String."
+                            enum:
+                            - String
+                            - Base64
+                            - Inline
+                            - Surrounding
+                            type: string
+                          path:
+                            description: Path of the field.
+                            maxLength: 256
+                            minLength: 2
+                            pattern: ^(write a path like .error.message){0}(\.[^.\[\]]+)+$
+                            type: string
+                        required:
+                        - path
+                        type: object
+                    type: object
+                    x-kubernetes-validations:
+                    - message: set partition and offset together, or neither
+                      rule: has(self.partition) == has(self.offset)
                   error:
                     default: {}
                     description: >-
@@ -716,10 +821,11 @@ spec:
                     properties:
                       encoding:
                         default: Text
-                        description: "Text means decimal digits. BigEndian means a binary integer of 4 or 8 bytes. Default: Text."
+                        description: "Text means decimal digits. BigEndian and LittleEndian mean a binary integer of 4 or 8 bytes. Default: Text."
                         enum:
                         - Text
                         - BigEndian
+                        - LittleEndian
                         type: string
                       header:
                         description: Name of the header.
@@ -752,10 +858,11 @@ spec:
                     properties:
                       encoding:
                         default: Text
-                        description: "Text means decimal digits. BigEndian means a binary integer of 4 or 8 bytes. Default: Text."
+                        description: "Text means decimal digits. BigEndian and LittleEndian mean a binary integer of 4 or 8 bytes. Default: Text."
                         enum:
                         - Text
                         - BigEndian
+                        - LittleEndian
                         type: string
                       header:
                         description: Name of the header.
@@ -772,6 +879,11 @@ spec:
                     - Last
                     - First
                     type: string
+                  positionOptional:
+                    description: >-
+                      Whether a record without an offset is still a dead letter, as when the
+                      application began to record positions later.
+                    type: boolean
                   strip:
                     description: >-
                       Further headers that a replay removes, besides those named in this mapping. An
@@ -793,8 +905,20 @@ spec:
                     - Original
                     type: string
                   topic:
-                    description: The source topic.
+                    description: >-
+                      The source topic. Without it, each replay names its target. Without a partition
+                      and an offset, a replay sends the copy.
                     properties:
+                      default:
+                        description: The topic of the dead letters that have neither this header nor a position.
+                        maxLength: 249
+                        minLength: 1
+                        type: string
+                        x-kubernetes-validations:
+                        - message: "not a legal Kafka topic name: use letters, digits, '.', '_' and '-'"
+                          rule: self.matches('^[a-zA-Z0-9._-]*$') && !(self in ['.', '..'])
+                        - message: names that start with __ are reserved for Kafka's internal topics
+                          rule: "!self.startsWith('__')"
                       header:
                         description: Name of the header.
                         maxLength: 256
@@ -821,10 +945,12 @@ spec:
                       rule: has(self.header) != has(self.value)
                 type: object
                 x-kubernetes-validations:
-                - message: >-
-                    set topic, partition and offset together, or none of them; without them, each
-                    replay names its target
-                  rule: has(self.topic) == has(self.partition) && has(self.topic) == has(self.offset)
+                - message: set partition and offset together, or neither
+                  rule: has(self.partition) == has(self.offset)
+                - message: "a position needs a topic: set topic, partition and offset together"
+                  rule: "!(has(self.offset) || (has(self.envelope) && has(self.envelope.offset))) || has(self.topic) || (has(self.envelope) && has(self.envelope.topic))"
+                - message: an envelope needs a value or a position, or there is nothing to replay
+                  rule: "!has(self.envelope) || has(self.envelope.value) || has(self.envelope.offset) || has(self.offset)"
               format:
                 description: >-
                   What writes the dead letters. If the records do not match, the Ready condition
@@ -897,13 +1023,32 @@ spec:
                       SASL authentication. If omitted, the connection is anonymous or authenticated
                       by the client certificate.
                     properties:
+                      aws:
+                        description: Settings for AWS_MSK_IAM.
+                        properties:
+                          region:
+                            description: >-
+                              The cluster's region. Defaults to the one in the name of the first bootstrap
+                              server.
+                            maxLength: 32
+                            pattern: ^(write a region like eu-west-1){0}[a-z]+(-[a-z]+)+-[0-9]+$
+                            type: string
+                          roleArn:
+                            description: >-
+                              The IAM role that the ServiceAccount assumes. Defaults to its annotation
+                              eks.amazonaws.com/role-arn.
+                            maxLength: 2048
+                            pattern: ^arn:aws[a-z-]*:iam::[0-9]{12}:role/[!-~]+$
+                            type: string
+                        type: object
                       mechanism:
-                        description: SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER.
+                        description: SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER or AWS_MSK_IAM.
                         enum:
                         - SCRAM-SHA-512
                         - SCRAM-SHA-256
                         - PLAIN
                         - OAUTHBEARER
+                        - AWS_MSK_IAM
                         type: string
                       oauth:
                         description: >-
@@ -937,6 +1082,13 @@ spec:
                             required:
                             - name
                             type: object
+                          clientId:
+                            description: >-
+                              The client ID, if a ServiceAccount replaces the Secret and the server requires
+                              one.
+                            maxLength: 256
+                            minLength: 1
+                            type: string
                           extensions:
                             additionalProperties:
                               maxLength: 1024
@@ -976,7 +1128,8 @@ spec:
                       secret:
                         description: >-
                           Secret with the username and password or, for OAUTHBEARER, the client ID and
-                          client secret.
+                          client secret. For AWS_MSK_IAM, it has the keys AWS_ACCESS_KEY_ID,
+                          AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN.
                         properties:
                           name:
                             description: Name of the Secret.
@@ -1001,15 +1154,46 @@ spec:
                         required:
                         - name
                         type: object
+                      serviceAccount:
+                        description: >-
+                          A ServiceAccount in this namespace whose tokens replace the Secret. Both the
+                          operator and whoever sets or changes kafka need the verb create on its
+                          serviceaccounts/token.
+                        properties:
+                          audience:
+                            description: >-
+                              The audience of the token that is sent as the OAuth client assertion. It must
+                              be one of the operator's --assertion-audiences, and defaults to the first.
+                            maxLength: 1024
+                            minLength: 1
+                            type: string
+                          name:
+                            description: Name of the ServiceAccount.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                        required:
+                        - name
+                        type: object
                     required:
                     - mechanism
-                    - secret
                     type: object
                     x-kubernetes-validations:
                     - message: >-
                         sasl.oauth is required with mechanism OAUTHBEARER and not allowed with any
                         other mechanism
                       rule: (self.mechanism == 'OAUTHBEARER') == has(self.oauth)
+                    - fieldPath: .secret
+                      message: name a Secret or, for OAUTHBEARER and AWS_MSK_IAM, a serviceAccount
+                      reason: FieldValueRequired
+                      rule: has(self.secret) || has(self.serviceAccount)
+                    - message: serviceAccount replaces secret, and only for OAUTHBEARER and AWS_MSK_IAM
+                      rule: "!has(self.serviceAccount) || (!has(self.secret) && self.mechanism in ['OAUTHBEARER', 'AWS_MSK_IAM'])"
+                    - message: aws requires mechanism AWS_MSK_IAM, and aws.roleArn requires serviceAccount
+                      rule: "!has(self.aws) || (self.mechanism == 'AWS_MSK_IAM' && (!has(self.aws.roleArn) || has(self.serviceAccount)))"
+                    - message: the audience for AWS is always sts.amazonaws.com; remove serviceAccount.audience
+                      rule: "!has(self.serviceAccount) || !has(self.serviceAccount.audience) || self.mechanism == 'OAUTHBEARER'"
                   strimziCluster:
                     description: >-
                       A Strimzi Kafka resource to connect to. Redrive trusts the listener's
@@ -1100,6 +1284,8 @@ spec:
                 - message: bindingSecret supplies the TLS and SASL settings; remove tls and sasl
                   reason: FieldValueForbidden
                   rule: "!has(self.bindingSecret) || (!has(self.tls) && !has(self.sasl))"
+                - message: "AWS_MSK_IAM needs TLS; add tls: {}"
+                  rule: "!has(self.sasl) || self.sasl.mechanism != 'AWS_MSK_IAM' || has(self.tls)"
               payload:
                 description: >-
                   Where to find the schemas of Avro and Protobuf messages, in order to display
@@ -1129,6 +1315,32 @@ spec:
                         required:
                         - name
                         type: object
+                      clientSecret:
+                        description: Client certificate for mutual TLS.
+                        properties:
+                          certKey:
+                            default: user.crt
+                            description: "Secret key that holds the certificate. In a Secret of type kubernetes.io/tls, tls.crt is found automatically. Default: user.crt."
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[-._a-zA-Z0-9]+$
+                            type: string
+                          keyKey:
+                            default: user.key
+                            description: "Secret key that holds the private key. In a Secret of type kubernetes.io/tls, tls.key is found automatically. Default: user.key."
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[-._a-zA-Z0-9]+$
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                        required:
+                        - name
+                        type: object
                       idType:
                         default: Auto
                         description: "What the ID at the start of a key or value means to Apicurio, which numbers schemas in two ways. Auto reads 4 bytes as a content ID and 8 bytes as a global ID, as the serializers do by default. ContentId and GlobalId apply to both widths. Default: Auto."
@@ -1137,6 +1349,81 @@ spec:
                         - ContentId
                         - GlobalId
                         type: string
+                      oauth:
+                        description: >-
+                          Obtain bearer tokens with the client ID and client secret in secret. For
+                          Confluent Cloud, set the extensions logicalCluster and identityPoolId.
+                        properties:
+                          audience:
+                            description: Audience to request, if the server requires one.
+                            maxLength: 1024
+                            minLength: 1
+                            type: string
+                          caSecret:
+                            description: >-
+                              CA certificates to trust for an https tokenEndpoint. Defaults to the system's
+                              root CAs.
+                            properties:
+                              key:
+                                description: >-
+                                  Secret key that holds the certificates. Defaults to all keys ending in .crt or,
+                                  if there are none, in .pem or .cer.
+                                maxLength: 253
+                                minLength: 1
+                                pattern: ^[-._a-zA-Z0-9]+$
+                                type: string
+                              name:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          clientId:
+                            description: >-
+                              The client ID, if a ServiceAccount replaces the Secret and the server requires
+                              one.
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                          extensions:
+                            additionalProperties:
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                            description: >-
+                              SASL extensions to send to the brokers with the token (KIP-342), at most 16.
+                              Confluent Cloud needs logicalCluster and identityPoolId.
+                            maxProperties: 16
+                            minProperties: 1
+                            type: object
+                            x-kubernetes-validations:
+                            - message: "the name of an extension consists of letters and is not auth. Omit the prefix extension_ that Java clients use: logicalCluster"
+                              rule: self.all(name, name.matches('^[A-Za-z]+$') && name != 'auth')
+                            - message: >-
+                                the value of an extension must be printable ASCII, without spaces or line
+                                breaks around it
+                              rule: self.all(name, self[name].matches('^[!-~]([ -~]*[!-~])?$'))
+                          scope:
+                            description: Scope to request. Defaults to the server's default scope.
+                            maxLength: 1024
+                            minLength: 1
+                            type: string
+                          tokenEndpoint:
+                            description: URL of the token endpoint. Use https unless the network is trusted.
+                            maxLength: 2048
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: >-
+                                tokenEndpoint must be an http or https URL without a username, such as
+                                https://sso.example/realms/kafka/protocol/openid-connect/token
+                              rule: self.matches('^https?://[^/@?#\\s]+(/[^#\\s]*)?$')
+                        required:
+                        - tokenEndpoint
+                        type: object
                       secret:
                         description: >-
                           Secret with a username and password, or with a bearer token. If omitted,
@@ -1196,6 +1483,14 @@ spec:
                         only Apicurio's own API resolves global IDs; end url with /apis/registry/v2 or
                         /apis/registry/v3
                       rule: self.idType != 'GlobalId' || self.url.matches('/apis/registry/v[23]/*$')
+                    - fieldPath: .clientSecret
+                      message: clientSecret applies only to an https url
+                      rule: "!has(self.clientSecret) || self.url.startsWith('https://')"
+                    - fieldPath: .secret
+                      message: >-
+                        oauth needs secret, with the client ID as username and the client secret as
+                        password
+                      rule: "!has(self.oauth) || has(self.secret)"
                   schemas:
                     description: "Schemas for records that carry no schema ID, at most 32: one for a topic's values and one for its keys."
                     items:
@@ -1323,8 +1618,9 @@ spec:
               sourceTopics:
                 description: >-
                   The topics that the application reads. Dead letters that point elsewhere are
-                  not replayed. Defaults to the topics on which the group has offsets. Setting it
-                  requires the verb publish on all targettopics.
+                  not replayed, and unless they name this group, they belong to another application.
+                  Defaults to the topics on which the group has offsets. Setting it requires the
+                  verb publish on all targettopics.
                 items:
                   maxLength: 249
                   minLength: 1

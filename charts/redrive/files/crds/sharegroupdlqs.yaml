@@ -716,13 +716,32 @@ spec:
                       SASL authentication. If omitted, the connection is anonymous or authenticated
                       by the client certificate.
                     properties:
+                      aws:
+                        description: Settings for AWS_MSK_IAM.
+                        properties:
+                          region:
+                            description: >-
+                              The cluster's region. Defaults to the one in the name of the first bootstrap
+                              server.
+                            maxLength: 32
+                            pattern: ^(write a region like eu-west-1){0}[a-z]+(-[a-z]+)+-[0-9]+$
+                            type: string
+                          roleArn:
+                            description: >-
+                              The IAM role that the ServiceAccount assumes. Defaults to its annotation
+                              eks.amazonaws.com/role-arn.
+                            maxLength: 2048
+                            pattern: ^arn:aws[a-z-]*:iam::[0-9]{12}:role/[!-~]+$
+                            type: string
+                        type: object
                       mechanism:
-                        description: SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER.
+                        description: SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER or AWS_MSK_IAM.
                         enum:
                         - SCRAM-SHA-512
                         - SCRAM-SHA-256
                         - PLAIN
                         - OAUTHBEARER
+                        - AWS_MSK_IAM
                         type: string
                       oauth:
                         description: >-
@@ -756,6 +775,13 @@ spec:
                             required:
                             - name
                             type: object
+                          clientId:
+                            description: >-
+                              The client ID, if a ServiceAccount replaces the Secret and the server requires
+                              one.
+                            maxLength: 256
+                            minLength: 1
+                            type: string
                           extensions:
                             additionalProperties:
                               maxLength: 1024
@@ -795,7 +821,8 @@ spec:
                       secret:
                         description: >-
                           Secret with the username and password or, for OAUTHBEARER, the client ID and
-                          client secret.
+                          client secret. For AWS_MSK_IAM, it has the keys AWS_ACCESS_KEY_ID,
+                          AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN.
                         properties:
                           name:
                             description: Name of the Secret.
@@ -820,15 +847,46 @@ spec:
                         required:
                         - name
                         type: object
+                      serviceAccount:
+                        description: >-
+                          A ServiceAccount in this namespace whose tokens replace the Secret. Both the
+                          operator and whoever sets or changes kafka need the verb create on its
+                          serviceaccounts/token.
+                        properties:
+                          audience:
+                            description: >-
+                              The audience of the token that is sent as the OAuth client assertion. It must
+                              be one of the operator's --assertion-audiences, and defaults to the first.
+                            maxLength: 1024
+                            minLength: 1
+                            type: string
+                          name:
+                            description: Name of the ServiceAccount.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                        required:
+                        - name
+                        type: object
                     required:
                     - mechanism
-                    - secret
                     type: object
                     x-kubernetes-validations:
                     - message: >-
                         sasl.oauth is required with mechanism OAUTHBEARER and not allowed with any
                         other mechanism
                       rule: (self.mechanism == 'OAUTHBEARER') == has(self.oauth)
+                    - fieldPath: .secret
+                      message: name a Secret or, for OAUTHBEARER and AWS_MSK_IAM, a serviceAccount
+                      reason: FieldValueRequired
+                      rule: has(self.secret) || has(self.serviceAccount)
+                    - message: serviceAccount replaces secret, and only for OAUTHBEARER and AWS_MSK_IAM
+                      rule: "!has(self.serviceAccount) || (!has(self.secret) && self.mechanism in ['OAUTHBEARER', 'AWS_MSK_IAM'])"
+                    - message: aws requires mechanism AWS_MSK_IAM, and aws.roleArn requires serviceAccount
+                      rule: "!has(self.aws) || (self.mechanism == 'AWS_MSK_IAM' && (!has(self.aws.roleArn) || has(self.serviceAccount)))"
+                    - message: the audience for AWS is always sts.amazonaws.com; remove serviceAccount.audience
+                      rule: "!has(self.serviceAccount) || !has(self.serviceAccount.audience) || self.mechanism == 'OAUTHBEARER'"
                   strimziCluster:
                     description: >-
                       A Strimzi Kafka resource to connect to. Redrive trusts the listener's
@@ -919,6 +977,8 @@ spec:
                 - message: bindingSecret supplies the TLS and SASL settings; remove tls and sasl
                   reason: FieldValueForbidden
                   rule: "!has(self.bindingSecret) || (!has(self.tls) && !has(self.sasl))"
+                - message: "AWS_MSK_IAM needs TLS; add tls: {}"
+                  rule: "!has(self.sasl) || self.sasl.mechanism != 'AWS_MSK_IAM' || has(self.tls)"
               payload:
                 description: >-
                   Where to find the schemas of Avro and Protobuf messages, in order to display
@@ -948,6 +1008,32 @@ spec:
                         required:
                         - name
                         type: object
+                      clientSecret:
+                        description: Client certificate for mutual TLS.
+                        properties:
+                          certKey:
+                            default: user.crt
+                            description: "Secret key that holds the certificate. In a Secret of type kubernetes.io/tls, tls.crt is found automatically. Default: user.crt."
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[-._a-zA-Z0-9]+$
+                            type: string
+                          keyKey:
+                            default: user.key
+                            description: "Secret key that holds the private key. In a Secret of type kubernetes.io/tls, tls.key is found automatically. Default: user.key."
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[-._a-zA-Z0-9]+$
+                            type: string
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                        required:
+                        - name
+                        type: object
                       idType:
                         default: Auto
                         description: "What the ID at the start of a key or value means to Apicurio, which numbers schemas in two ways. Auto reads 4 bytes as a content ID and 8 bytes as a global ID, as the serializers do by default. ContentId and GlobalId apply to both widths. Default: Auto."
@@ -956,6 +1042,81 @@ spec:
                         - ContentId
                         - GlobalId
                         type: string
+                      oauth:
+                        description: >-
+                          Obtain bearer tokens with the client ID and client secret in secret. For
+                          Confluent Cloud, set the extensions logicalCluster and identityPoolId.
+                        properties:
+                          audience:
+                            description: Audience to request, if the server requires one.
+                            maxLength: 1024
+                            minLength: 1
+                            type: string
+                          caSecret:
+                            description: >-
+                              CA certificates to trust for an https tokenEndpoint. Defaults to the system's
+                              root CAs.
+                            properties:
+                              key:
+                                description: >-
+                                  Secret key that holds the certificates. Defaults to all keys ending in .crt or,
+                                  if there are none, in .pem or .cer.
+                                maxLength: 253
+                                minLength: 1
+                                pattern: ^[-._a-zA-Z0-9]+$
+                                type: string
+                              name:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          clientId:
+                            description: >-
+                              The client ID, if a ServiceAccount replaces the Secret and the server requires
+                              one.
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                          extensions:
+                            additionalProperties:
+                              maxLength: 1024
+                              minLength: 1
+                              type: string
+                            description: >-
+                              SASL extensions to send to the brokers with the token (KIP-342), at most 16.
+                              Confluent Cloud needs logicalCluster and identityPoolId.
+                            maxProperties: 16
+                            minProperties: 1
+                            type: object
+                            x-kubernetes-validations:
+                            - message: "the name of an extension consists of letters and is not auth. Omit the prefix extension_ that Java clients use: logicalCluster"
+                              rule: self.all(name, name.matches('^[A-Za-z]+$') && name != 'auth')
+                            - message: >-
+                                the value of an extension must be printable ASCII, without spaces or line
+                                breaks around it
+                              rule: self.all(name, self[name].matches('^[!-~]([ -~]*[!-~])?$'))
+                          scope:
+                            description: Scope to request. Defaults to the server's default scope.
+                            maxLength: 1024
+                            minLength: 1
+                            type: string
+                          tokenEndpoint:
+                            description: URL of the token endpoint. Use https unless the network is trusted.
+                            maxLength: 2048
+                            minLength: 1
+                            type: string
+                            x-kubernetes-validations:
+                            - message: >-
+                                tokenEndpoint must be an http or https URL without a username, such as
+                                https://sso.example/realms/kafka/protocol/openid-connect/token
+                              rule: self.matches('^https?://[^/@?#\\s]+(/[^#\\s]*)?$')
+                        required:
+                        - tokenEndpoint
+                        type: object
                       secret:
                         description: >-
                           Secret with a username and password, or with a bearer token. If omitted,
@@ -1015,6 +1176,14 @@ spec:
                         only Apicurio's own API resolves global IDs; end url with /apis/registry/v2 or
                         /apis/registry/v3
                       rule: self.idType != 'GlobalId' || self.url.matches('/apis/registry/v[23]/*$')
+                    - fieldPath: .clientSecret
+                      message: clientSecret applies only to an https url
+                      rule: "!has(self.clientSecret) || self.url.startsWith('https://')"
+                    - fieldPath: .secret
+                      message: >-
+                        oauth needs secret, with the client ID as username and the client secret as
+                        password
+                      rule: "!has(self.oauth) || has(self.secret)"
                   schemas:
                     description: "Schemas for records that carry no schema ID, at most 32: one for a topic's values and one for its keys."
                     items:

@@ -128,9 +128,10 @@ static PRESETS: [Preset; 6] = [
         source_prefix: "__streams.errors.",
         encoding: NumberEncoding::Text,
         owner: None,
-        class: &["__streams.errors.exception"],
-        message: &["__streams.errors.message"],
-        trace: &["__streams.errors.stacktrace"],
+        // The second names are those of bakdata's error handling, which shares the prefix.
+        class: &["__streams.errors.exception", "__streams.errors.exception.class.name"],
+        message: &["__streams.errors.message", "__streams.errors.exception.message"],
+        trace: &["__streams.errors.stacktrace", "__streams.errors.exception.stack_trace"],
         pick: Pick::Last,
         strip: &["__streams.errors."],
         copy: CopyFidelity::Exact,
@@ -171,6 +172,9 @@ impl Preset {
             copy: self.copy,
             timestamp: self.timestamp,
             commit: self.commit,
+            envelope: None,
+            // Connect writes no headers by default.
+            position_optional: self.format == DeadLetterFormat::Connect,
         }
     }
 }

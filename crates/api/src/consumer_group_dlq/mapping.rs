@@ -1,5 +1,6 @@
 //! Describes a dead-letter format: which headers hold what, and what the application's commits and copies can be trusted with.
 
+use super::Envelope;
 use crate::schema;
 use kube::KubeSchema;
 use schemars::JsonSchema;
@@ -8,10 +9,14 @@ use serde::{Deserialize, Serialize};
 /// Where a dead letter names its source and its error.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[serde(rename_all = "camelCase")]
-#[x_kube(validation = Rule::new("has(self.topic) == has(self.partition) && has(self.topic) == has(self.offset)")
-    .message("set topic, partition and offset together, or none of them; without them, each replay names its target"))]
+#[x_kube(validation = Rule::new("has(self.partition) == has(self.offset)")
+    .message("set partition and offset together, or neither"))]
+#[x_kube(validation = Rule::new("!(has(self.offset) || (has(self.envelope) && has(self.envelope.offset))) || has(self.topic) || (has(self.envelope) && has(self.envelope.topic))")
+    .message("a position needs a topic: set topic, partition and offset together"))]
+#[x_kube(validation = Rule::new("!has(self.envelope) || has(self.envelope.value) || has(self.envelope.offset) || has(self.offset)")
+    .message("an envelope needs a value or a position, or there is nothing to replay"))]
 pub struct HeaderMapping {
-    /// The source topic.
+    /// The source topic. Without it, each replay names its target. Without a partition and an offset, a replay sends the copy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub topic: Option<TopicHeader>,
 
@@ -22,6 +27,14 @@ pub struct HeaderMapping {
     /// The source offset.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub offset: Option<NumberHeader>,
+
+    /// Set if the dead letter's value is a JSON object that wraps the message. Its fields take precedence over headers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub envelope: Option<Box<Envelope>>,
+
+    /// Whether a record without an offset is still a dead letter, as when the application began to record positions later.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub position_optional: bool,
 
     /// Separates the dead letters of applications that share the topic. One without this header belongs to every queue.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -41,8 +54,9 @@ pub struct HeaderMapping {
     #[schemars(with = "Vec<schema::HeaderPattern>", length(min = 1, max = 32), extend("x-kubernetes-list-type" = "set"))]
     pub strip: Vec<String>,
 
-    /// How the dead letter's key, value and headers relate to the original's. Unless it is Exact, a replay sends the copy only
-    /// with allowInexactCopies.
+    /// What the dead letter keeps of the original, byte for byte. Exact: the key, value and headers. ExactPayload: the key and
+    /// value. ExactValue: the value. PayloadOnly: probably the value. Reserialized: nothing for certain. Unless it is Exact or
+    /// ExactPayload, a replay sends the copy only with allowInexactCopies.
     #[serde(default)]
     pub copy: CopyFidelity,
 
@@ -55,6 +69,18 @@ pub struct HeaderMapping {
     /// failure.
     #[serde(default)]
     pub commit: CommitOrder,
+}
+
+impl HeaderMapping {
+    /// Whether dead letters name the partition and offset of the record that failed.
+    pub fn has_position(&self) -> bool {
+        self.offset.is_some() || self.envelope.as_ref().is_some_and(|envelope| envelope.offset.is_some())
+    }
+
+    /// Whether dead letters name their group or application.
+    pub fn has_owner(&self) -> bool {
+        self.owner.is_some() || self.envelope.as_ref().is_some_and(|envelope| envelope.owner.is_some())
+    }
 }
 
 /// The header with the source topic's name, or a fixed name.
@@ -72,6 +98,11 @@ pub struct TopicHeader {
     #[schemars(length(min = 1, max = 256))]
     pub trim_prefix: Option<String>,
 
+    /// The topic of the dead letters that have neither this header nor a position.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::TopicName>")]
+    pub default: Option<String>,
+
     /// The topic that all dead letters come from.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::TopicName>")]
@@ -85,7 +116,7 @@ pub struct NumberHeader {
     #[schemars(with = "schema::HeaderName")]
     pub header: String,
 
-    /// Text means decimal digits. BigEndian means a binary integer of 4 or 8 bytes.
+    /// Text means decimal digits. BigEndian and LittleEndian mean a binary integer of 4 or 8 bytes.
     #[serde(default)]
     pub encoding: NumberEncoding,
 }
@@ -127,6 +158,7 @@ pub enum NumberEncoding {
     #[default]
     Text,
     BigEndian,
+    LittleEndian,
 }
 
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -142,6 +174,15 @@ pub enum CopyFidelity {
     #[default]
     Reserialized,
     PayloadOnly,
+    ExactPayload,
+    ExactValue,
+}
+
+impl CopyFidelity {
+    /// Whether a replay may send the copy in place of the original.
+    pub fn is_trusted(self) -> bool {
+        matches!(self, Self::Exact | Self::ExactPayload)
+    }
 }
 
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]

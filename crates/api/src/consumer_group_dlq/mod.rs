@@ -1,9 +1,11 @@
 //! ConsumerGroupDLQ: a dead-letter topic that an application writes, and the consumer group that it belongs to.
 
 pub(crate) mod crd;
+mod envelope;
 mod format;
 mod mapping;
 
+pub use envelope::*;
 pub use format::*;
 pub use mapping::*;
 
@@ -72,11 +74,12 @@ pub struct ConsumerGroupDLQSpec {
     /// What writes the dead letters. If the records do not match, the Ready condition names the format that does.
     pub format: DeadLetterFormat,
 
-    /// The header mapping for format Custom. Setting it requires the verb publish on all targettopics.
+    /// The mapping for format Custom, which kubectl redrive create can infer. Setting it requires the verb publish on all targettopics.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub custom: Option<Box<HeaderMapping>>,
 
-    /// The topics that the application reads. Dead letters that point elsewhere are not replayed. Defaults to the topics on
+    /// The topics that the application reads. Dead letters that point elsewhere are not replayed, and unless they name this
+    /// group, they belong to another application. Defaults to the topics on
     /// which the group has offsets. Setting it requires the verb publish on all targettopics.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<schema::TopicName>", length(min = 1, max = 100), extend("x-kubernetes-list-type" = "set"))]

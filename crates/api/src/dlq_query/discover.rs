@@ -1,7 +1,7 @@
 //! The `discover` query, which describes the groups of a queue's Kafka cluster.
 
 use super::{DLQQuerySpec, Question};
-use crate::{DeadLetterFormat, QueueKind, Time, schema};
+use crate::{DeadLetterFormat, HeaderMapping, QueueKind, Time, schema};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +15,7 @@ pub struct DiscoverQuestion {
     #[schemars(with = "Option<schema::GroupId>")]
     pub group_id: Option<String>,
 
-    /// The topic in which to detect a consumer group's format. Defaults to the topics that have Spring's default names. Naming
+    /// The topic in which to detect a consumer group's format. Defaults to the topics that are named after the group or its sources. Naming
     /// it requires the verb read on the deadlettertopics of that name.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::TopicName>")]
@@ -92,6 +92,33 @@ impl TopicHistory {
 pub struct DiscoveredTopic {
     pub name: String,
     pub content: TopicContent,
+    /// For `Unknown` content, the mapping that the records suggest, or why there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inference: Option<Inference>,
+}
+
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+pub enum Inference {
+    Mapping(Box<InferredMapping>),
+    /// Holds a clause that says what is missing.
+    Refused(String),
+    /// The records are the dead letters of another group.
+    OtherOwner,
+}
+
+/// A mapping, and how far the source records bear it out.
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", default)]
+pub struct InferredMapping {
+    pub mapping: HeaderMapping,
+    /// The number of the group's dead letters that were sampled.
+    pub sampled: usize,
+    /// How many of their originals were found.
+    pub found: usize,
+    /// The group's topics, if only those tell its dead letters from another application's.
+    pub source_topics: Vec<String>,
+    /// Other groups that read the same source, and may have written the dead letters instead.
+    pub other_readers: Vec<String>,
 }
 
 /// What a topic's oldest and newest records are.

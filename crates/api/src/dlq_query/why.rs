@@ -73,6 +73,9 @@ pub struct ExceptionGroup {
     /// The exception's message for one of them. It may hold payload data.
     pub example: Option<Content>,
     pub failed: u64,
+    /// Without a class, the text that all of their errors start with, for `selection.errorContains`. It may hold payload data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wording: Option<String>,
 }
 
 /// A condition that is much more common among the failed messages than among their neighbors.

@@ -1,6 +1,7 @@
 //! Reads the status of a DLQReplay, whichever version of the operator wrote it.
 
 use super::{DLQReplay, Preview, Progress, Returned, SettlementReport};
+use crate::ProblemSubtype;
 use crate::outcome::{self, Reason};
 use crate::replay_topic::depends_on_source;
 use crate::{Condition, conditions};
@@ -53,11 +54,14 @@ pub fn progress(replay: &DLQReplay) -> Progress {
     replay.status.as_ref().and_then(|status| status.progress.clone()).unwrap_or_default()
 }
 
-/// Whether the replay sends messages whose dead letters do not name their source. Without a target, it skips them.
+/// Whether the replay sends messages whose dead letters name no position. It skips those that have no target.
 pub fn lacks_coordinates(replay: &DLQReplay) -> bool {
     let Some(preview) = preview(replay) else { return false };
     let has_one_replay_topic = preview.replay_topic.as_deref().is_some_and(|name| !depends_on_source(name));
-    (target_topic(replay).is_some() || has_one_replay_topic) && preview.without_coordinates.unwrap_or(0) > 0
+    let all_have_topics =
+        !preview.problems.iter().any(|problem| problem.subtype == Some(ProblemSubtype::NoCoordinates.to_string()));
+    (target_topic(replay).is_some() || has_one_replay_topic || all_have_topics)
+        && preview.without_coordinates.unwrap_or(0) > 0
 }
 
 /// Whether messages have returned that may be new ones now. Without coordinates, nothing links them to the replay.

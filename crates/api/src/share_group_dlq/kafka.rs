@@ -14,6 +14,8 @@ use std::collections::BTreeMap;
 #[x_kube(validation = Rule::new("!has(self.bindingSecret) || (!has(self.tls) && !has(self.sasl))")
     .message("bindingSecret supplies the TLS and SASL settings; remove tls and sasl")
     .reason(Reason::FieldValueForbidden))]
+#[x_kube(validation = Rule::new("!has(self.sasl) || self.sasl.mechanism != 'AWS_MSK_IAM' || has(self.tls)")
+    .message("AWS_MSK_IAM needs TLS; add tls: {}"))]
 pub struct Kafka {
     /// Bootstrap brokers, separated by commas, spaces or line breaks. Example: kafka-0:9092, kafka-1:9092. A prefix such as
     /// SASL_SSL:// is ignored, because tls and sasl determine the protocol.
@@ -124,16 +126,67 @@ pub struct ClientSecret {
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = Rule::new("(self.mechanism == 'OAUTHBEARER') == has(self.oauth)")
     .message("sasl.oauth is required with mechanism OAUTHBEARER and not allowed with any other mechanism"))]
+#[x_kube(validation = Rule::new("has(self.secret) || has(self.serviceAccount)")
+    .message("name a Secret or, for OAUTHBEARER and AWS_MSK_IAM, a serviceAccount")
+    .field_path(".secret")
+    .reason(Reason::FieldValueRequired))]
+#[x_kube(validation = Rule::new("!has(self.serviceAccount) || (!has(self.secret) && self.mechanism in ['OAUTHBEARER', 'AWS_MSK_IAM'])")
+    .message("serviceAccount replaces secret, and only for OAUTHBEARER and AWS_MSK_IAM"))]
+#[x_kube(validation = Rule::new("!has(self.aws) || (self.mechanism == 'AWS_MSK_IAM' && (!has(self.aws.roleArn) || has(self.serviceAccount)))")
+    .message("aws requires mechanism AWS_MSK_IAM, and aws.roleArn requires serviceAccount"))]
+#[x_kube(validation = Rule::new("!has(self.serviceAccount) || !has(self.serviceAccount.audience) || self.mechanism == 'OAUTHBEARER'")
+    .message("the audience for AWS is always sts.amazonaws.com; remove serviceAccount.audience"))]
 pub struct Sasl {
-    /// SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER.
+    /// SCRAM-SHA-512, SCRAM-SHA-256, PLAIN, OAUTHBEARER or AWS_MSK_IAM.
     pub mechanism: SaslMechanism,
 
-    /// Secret with the username and password or, for OAUTHBEARER, the client ID and client secret.
+    /// Secret with the username and password or, for OAUTHBEARER, the client ID and client secret. For AWS_MSK_IAM, it has the
+    /// keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN.
+    #[serde(default, skip_serializing_if = "SaslSecret::is_unset")]
     pub secret: SaslSecret,
+
+    /// A ServiceAccount in this namespace whose tokens replace the Secret. Both the operator and whoever sets or changes kafka
+    /// need the verb create on its serviceaccounts/token.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub service_account: Option<ServiceAccountLogin>,
+
+    /// Settings for AWS_MSK_IAM.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub aws: Option<Aws>,
 
     /// How to obtain tokens with the OAuth client credentials grant. Only for OAUTHBEARER.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub oauth: Option<Oauth>,
+}
+
+/// A ServiceAccount whose tokens prove the client's identity.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct ServiceAccountLogin {
+    /// Name of the ServiceAccount.
+    #[schemars(with = "schema::ResourceName")]
+    pub name: String,
+
+    /// The audience of the token that is sent as the OAuth client assertion. It must be one of the operator's
+    /// --assertion-audiences, and defaults to the first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 1024))]
+    pub audience: Option<String>,
+}
+
+/// Settings for Amazon MSK.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct Aws {
+    /// The cluster's region. Defaults to the one in the name of the first bootstrap server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32), regex(pattern = "^(write a region like eu-west-1){0}[a-z]+(-[a-z]+)+-[0-9]+$"))]
+    pub region: Option<String>,
+
+    /// The IAM role that the ServiceAccount assumes. Defaults to its annotation eks.amazonaws.com/role-arn.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 2048), regex(pattern = "^arn:aws[a-z-]*:iam::[0-9]{12}:role/[!-~]+$"))]
+    pub role_arn: Option<String>,
 }
 
 /// An authorization server that supports the client credentials grant (RFC 6749, section 4.4).
@@ -145,6 +198,11 @@ pub struct Oauth {
     #[x_kube(validation = Rule::new(r"self.matches('^https?://[^/@?#\\s]+(/[^#\\s]*)?$')")
         .message("tokenEndpoint must be an http or https URL without a username, such as https://sso.example/realms/kafka/protocol/openid-connect/token"))]
     pub token_endpoint: String,
+
+    /// The client ID, if a ServiceAccount replaces the Secret and the server requires one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 256))]
+    pub client_id: Option<String>,
 
     /// Scope to request. Defaults to the server's default scope.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -181,10 +239,12 @@ pub enum SaslMechanism {
     Plain,
     #[serde(rename = "OAUTHBEARER")]
     OauthBearer,
+    #[serde(rename = "AWS_MSK_IAM")]
+    AwsMskIam,
 }
 
 /// A Secret with a username and a password.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct SaslSecret {
     /// Name of the Secret.
@@ -200,6 +260,13 @@ pub struct SaslSecret {
     #[serde(default = "password")]
     #[schemars(with = "schema::SecretKey")]
     pub password_key: String,
+}
+
+impl SaslSecret {
+    /// A login with a ServiceAccount has no Secret.
+    pub fn is_unset(&self) -> bool {
+        self.name.is_empty()
+    }
 }
 
 fn user_crt() -> String {

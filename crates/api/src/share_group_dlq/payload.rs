@@ -1,6 +1,6 @@
 //! Where a ShareGroupDLQ finds the schemas of its messages.
 
-use super::{CaSecret, schema};
+use super::{CaSecret, ClientSecret, Oauth, schema};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -31,6 +31,12 @@ pub struct PayloadSpec {
 #[x_kube(validation = Rule::new("self.idType != 'GlobalId' || self.url.matches('/apis/registry/v[23]/*$')")
     .message("only Apicurio's own API resolves global IDs; end url with /apis/registry/v2 or /apis/registry/v3")
     .field_path(".idType"))]
+#[x_kube(validation = Rule::new("!has(self.clientSecret) || self.url.startsWith('https://')")
+    .message("clientSecret applies only to an https url")
+    .field_path(".clientSecret"))]
+#[x_kube(validation = Rule::new("!has(self.oauth) || has(self.secret)")
+    .message("oauth needs secret, with the client ID as username and the client secret as password")
+    .field_path(".secret"))]
 pub struct SchemaRegistry {
     /// Base URL of the registry's API, such as https://registry.example:8081. For Apicurio, end it with /apis/registry/v2 or
     /// /apis/registry/v3.
@@ -46,6 +52,15 @@ pub struct SchemaRegistry {
     /// CA certificates to trust for an https url. Defaults to the system's root CAs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca_secret: Option<CaSecret>,
+
+    /// Client certificate for mutual TLS.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub client_secret: Option<ClientSecret>,
+
+    /// Obtain bearer tokens with the client ID and client secret in secret. For Confluent Cloud, set the extensions
+    /// logicalCluster and identityPoolId.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub oauth: Option<Oauth>,
 
     /// What the ID at the start of a key or value means to Apicurio, which numbers schemas in two ways. Auto reads 4 bytes as
     /// a content ID and 8 bytes as a global ID, as the serializers do by default. ContentId and GlobalId apply to both widths.

@@ -52,7 +52,7 @@ impl RunError {
         let Self::Ownership(OwnershipError::Send(error)) = self else { return None };
         let transactional_id = error.denied_transactional_id()?;
         Some(format!(
-            "NotFenceable: not authorized to use the transactional id {transactional_id}, so nothing is sent; grant Write and Describe on transactional ids with the prefix redrive. to the queue's Kafka user"
+            "NotFenceable: not authorized to use the transactional id {transactional_id}, so nothing is sent; grant Write and Describe on its prefix to the queue's Kafka user, or set the operator's --transactional-id-prefix"
         ))
     }
 
@@ -106,7 +106,7 @@ impl RunError {
 fn ownership_action(error: &OwnershipError) -> ErrorAction {
     match error {
         OwnershipError::LeaseLost | OwnershipError::StaleTerm { .. } => ErrorAction::LostLease,
-        OwnershipError::OtherInstallation { .. } => ErrorAction::End(Reason::Failed),
+        OwnershipError::OtherInstallation { .. } | OwnershipError::PrefixChanged(_) => ErrorAction::End(Reason::Failed),
         OwnershipError::TargetLost { .. } => ErrorAction::End(Reason::TargetChanged),
         OwnershipError::Send(error) => match error.rejection() {
             // The broker would reject the same records again.
@@ -129,9 +129,11 @@ impl OwnershipError {
             Self::Ledger(error) => ledger_error_kind(error),
             Self::Recovery(error) => error.kind(),
             Self::ClaimNotVisible => ErrorKind::Transient,
-            Self::LeaseLost | Self::OtherInstallation { .. } | Self::StaleTerm { .. } | Self::TargetLost { .. } => {
-                ErrorKind::Terminal
-            }
+            Self::LeaseLost
+            | Self::OtherInstallation { .. }
+            | Self::PrefixChanged(_)
+            | Self::StaleTerm { .. }
+            | Self::TargetLost { .. } => ErrorKind::Terminal,
         }
     }
 }

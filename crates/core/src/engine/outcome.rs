@@ -453,7 +453,8 @@ mod tests {
 
     #[test]
     fn interruption_names_the_previous_owner() {
-        let claim = Claim { operator: "pod-a".into(), installation: "i".into(), term: 3, at: 0 };
+        let claim =
+            Claim { operator: "pod-a".into(), installation: "i".into(), term: 3, at: 0, transactional_id_prefix: None };
         let message = interrupted_message(Some(&claim), &account());
         assert!(message.starts_with("the operator process pod-a (term 3 of the lease) exited"), "{message}");
     }

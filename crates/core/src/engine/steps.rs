@@ -25,6 +25,7 @@ use super::{Job, RunError};
 use crate::api::{Lag, SettlementReport, StepVerdict};
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::reader::Fetcher;
 use crate::ledger::{Invalidation, Move, ReplayHistory, Settled};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -118,8 +119,8 @@ impl ActiveSteps {
     }
 
     fn new(job: &Job, canary: Canary, last_sample: Sample, returns: ReturnWatcher, remaining: PartitionSets) -> Self {
-        let builder =
-            BatchBuilder::new(&job.queue.settings, DeadLetterReader::new(job, remaining), BatchEditor::for_job(job));
+        let fetcher = job.route.provenance.format.fetcher(Fetcher::new(&job.queue.settings));
+        let builder = BatchBuilder::new(fetcher, DeadLetterReader::new(job, remaining), BatchEditor::for_job(job));
         Self {
             canary,
             clock: Clock::start(),

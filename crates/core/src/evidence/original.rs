@@ -2,7 +2,7 @@
 
 use super::Answer;
 use crate::ledger::dead_letter::DeadLetter;
-use crate::scan::resolve::{Fingerprint, RecordInfo};
+use crate::scan::resolve::{Fingerprint, RecordInfo, VALUE_PART};
 use crate::time::Millis;
 
 /// What a dead letter says about the record at its source position.
@@ -16,6 +16,7 @@ pub struct PositionClaim {
     pub embedded: Option<Fingerprint>,
     /// Whether the embedded payload is the original's byte for byte.
     pub is_exact: bool,
+    pub has_exact_value: bool,
 }
 
 impl PositionClaim {
@@ -25,6 +26,7 @@ impl PositionClaim {
             text_key: dead_letter.text_key,
             embedded,
             is_exact: dead_letter.is_exact,
+            has_exact_value: dead_letter.has_exact_value,
         }
     }
 
@@ -40,6 +42,13 @@ impl PositionClaim {
         match (self.embedded, record.fingerprint) {
             (Some(embedded), Some(found)) if embedded == found => Answer::Yes,
             (Some(_), Some(_)) if self.is_exact => Answer::No,
+            (Some(embedded), Some(found)) if self.has_exact_value => {
+                if embedded[..VALUE_PART] == found[..VALUE_PART] {
+                    Answer::Yes
+                } else {
+                    Answer::No
+                }
+            }
             _ => Answer::Unknown,
         }
     }

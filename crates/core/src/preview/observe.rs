@@ -2,6 +2,7 @@
 
 mod adoption;
 mod application;
+mod audience;
 mod dormant;
 mod groups;
 mod required_headers;
@@ -9,6 +10,7 @@ mod required_headers;
 pub mod samples;
 
 pub use self::application::Application;
+use self::audience::Audience;
 pub use self::groups::{GroupInfo, dead_letter_topic_of};
 pub use self::required_headers::RequiredHeaders;
 use crate::api;
@@ -22,7 +24,7 @@ use crate::ledger::{History, Ledger, Lineage};
 use crate::queue::Queue;
 use crate::queue::format::Format;
 use crate::queue::internal_topics::{RequiredTopic, UncreatableTopic, uncreatable_topics};
-use crate::replayable::verification;
+use crate::replayable::{Verification, verification};
 use crate::scan::edit::{EditKey, Editor, queue_name};
 use crate::scan::newer_records::{Search, Superseded};
 use crate::scan::past::Past;
@@ -95,8 +97,10 @@ pub struct PreviewObservation {
     pub groups: BTreeMap<String, GroupInfo>,
     /// The dead-letter topics of those groups.
     pub dead_letter_topics: BTreeMap<String, TopicInfo>,
-    /// Whether each broker rejects the writes of a fenced producer. `None` if it hides that config.
-    pub verification: BTreeMap<i32, Option<bool>>,
+    /// By broker.
+    pub verification: BTreeMap<i32, Verification>,
+    /// Set if earlier replays used another prefix for their transactional ID.
+    pub prefix_conflict: Option<String>,
     /// Topics that a replay needs and that the cluster would refuse to create.
     pub uncreatable_topics: Vec<UncreatableTopic>,
 }
@@ -166,40 +170,39 @@ pub async fn observe(
         backlogs.count_within(queue, COUNT_TIMEOUT).await.map(|open| other_messages(&open, &scan))
     };
     let targets = targets(&scope, &scan);
-    // A replay topic holds only old messages, so newer ones are in the source.
-    let live_topics = if scope.routing().replay_topic().is_some() { scan.main_topics() } else { targets.clone() };
-    let search = if is_automatic { Search::Automatic(&live_topics) } else { Search::Quick(&live_topics) };
-    let superseded = match skipped {
+    let mut superseded = match skipped {
         Some(skipped) => skipped,
-        None => scan.keys.messages.superseded(&scope, &topics, &past.lineage, search).await?,
+        None => superseded(&scope, &scan, &topics, &past.lineage, is_automatic).await?,
     };
-    let mut adoption = adoption::observe(queue, &past, &scan).await?;
-    if let Some(adoption) = adoption.as_mut().filter(|adoption| queue.auto_replay.is_some() && !adoption.is_suspect()) {
-        // A script may have run just before the queue was declared. Automatic replay must find out, and so must a user who takes
-        // over what it has parked.
-        let copies = Box::pin(Scanner::new(&scope, matcher, &past)?.find_republished(&spans)).await?;
-        adoption.has_resent = !copies.dead_letters.is_empty();
-    }
-    let readers = if targets.is_empty() { Vec::new() } else { admin.readers(&targets).await? };
+    // Without a position, nothing shows which records are newer than a message.
+    superseded.is_incomplete |= !scan.without_source.is_empty()
+        && (matcher.skips_superseded()
+            || targets.iter().filter_map(|name| topics.get(name)).any(TopicInfo::is_compacted));
+    let adoption = adoption::observe_with_copies(queue, &scope, &past, &scan, (matcher, &spans)).await?;
     let partitions = partitions(&topics, &targets);
-    let listed = admin.groups().await?;
-    let groups = groups::observe(&scope, settling_group, &listed, &readers, &partitions).await?;
-    let dead_letter_topic_names = groups.values().filter_map(dead_letter_topic_of).map(str::to_string).collect();
-    let mut uncreatable_topics = uncreatable_topics(admin, &services.ledger).await?;
+    let (audience, mut uncreatable_topics, verification, has_original_timestamps) = tokio::try_join!(
+        Box::pin(Audience::observe(queue, &scope, settling_group, &targets, &partitions)),
+        async { Ok(uncreatable_topics(admin, &services.ledger).await?) },
+        async { Ok(verification(admin).await?) },
+        has_original_timestamps(&scope),
+    )?;
+    queue.connector.name_ledger_manager(&mut uncreatable_topics).await;
     uncreatable_topics.retain(|topic| !commits || topic.kind != RequiredTopic::ShareState);
+    let Audience { readers, dormant, groups, group_visibility, dead_letter_topics, application } = audience;
     Ok(PreviewObservation {
         format: scope.format.clone(),
-        has_original_timestamps: has_original_timestamps(&scope).await?,
-        application: application::observe(queue, &committed, &readers, &targets).await?,
+        has_original_timestamps,
+        application,
         adoption,
         cluster_id: cluster.id,
         attempts: attempts(backlogs, queue, is_automatic).await?,
         required_headers: required_headers::find(scope.settings, &scan.payloads.embedded_by_topic, &topics).await?,
-        dormant: dormant::find(admin, &readers, &partitions).await?,
-        verification: verification(admin).await?,
-        group_visibility: admin.group_visibility(&listed).await?,
+        dormant,
+        verification,
+        prefix_conflict: past.history.claim.as_ref().and_then(|claim| services.ledger.prefix_conflict(claim)),
+        group_visibility,
         held_back,
-        dead_letter_topics: look_up(admin, &dead_letter_topic_names).await?,
+        dead_letter_topics,
         uncreatable_topics,
         groups,
         dead_letter_topic,
@@ -216,6 +219,19 @@ pub async fn observe(
         topics,
         readers,
     })
+}
+
+async fn superseded(
+    scope: &Scope<'_>,
+    scan: &ScanResult,
+    topics: &BTreeMap<String, TopicInfo>,
+    lineage: &Lineage,
+    is_automatic: bool,
+) -> Result<Superseded, ScanError> {
+    // A replay topic holds only old messages, so newer ones are in the source.
+    let live_topics = if scope.routing().replay_topic().is_some() { scan.main_topics() } else { targets(scope, scan) };
+    let search = if is_automatic { Search::Automatic(&live_topics) } else { Search::Quick(&live_topics) };
+    scan.keys.messages.superseded(scope, topics, lineage, search).await
 }
 
 /// Samples the group, so that a rewind since the last poll counts too. Returns the offsets that the group has passed.

@@ -236,7 +236,7 @@ fn sample_message(request: &PreviewRequest<'_>, sample: &Message) -> api::Sample
         offset: dead_letter.offset,
         source: Some(dead_letter.source.record().to_string()),
         origin: sample.replayed.as_ref().map(|replayed| replayed.origin.at.to_string()),
-        target: api::clip(&request.routing.target_of(&sample.main_source().topic), MAX_TOPIC_NAME_BYTES),
+        target: api::clip(&request.routing.target_of(sample.main_topic()), MAX_TOPIC_NAME_BYTES),
         cause: select::cause(dead_letter.cause),
         message: api::clip(&dead_letter.message, api::MAX_QUOTED_CHARS),
         deliveries: dead_letter.deliveries,

@@ -1,6 +1,8 @@
 //! The `discover` query: the groups of the queue's Kafka cluster, and what a queue for each would have to declare.
 
 mod history;
+mod inference;
+mod names;
 mod topics;
 
 use super::error::QueryError;
@@ -34,7 +36,8 @@ pub async fn answer(
     if supports_share_group_dlq {
         add_share_configs(admin, &mut groups).await?;
     }
-    topics::add(admin, settings, request.dead_letter_topic.as_deref(), &mut groups).await?;
+    let ids = listed.iter().map(|group| group.id.clone()).collect();
+    Box::pin(topics::add(admin, settings, request.dead_letter_topic.as_deref(), &ids, &mut groups)).await?;
     history::add(admin, &mut groups, request.group_id.is_some()).await?;
     fit(recipient, groups.len(), |rows| Page {
         answer: DiscoverAnswer {

@@ -19,7 +19,7 @@ fn editable(resolved: &ResolvedMessage<Record>) -> Option<Editable> {
     let dead_letter = &resolved.message.dead_letter;
     Some(Editable {
         dead_letter: (dead_letter.partition, dead_letter.offset),
-        topic: resolved.message.main_source().topic.clone(),
+        topic: resolved.message.main_topic().to_owned(),
         record: resolved.record.clone()?,
         replay: resolved.message.replayed.as_ref().map(|replayed| replayed.replay.clone()),
     })

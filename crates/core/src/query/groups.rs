@@ -55,7 +55,7 @@ async fn count_groups(
 fn group_of_one(message: Message) -> Group {
     let returned = u64::from(message.returns() > 0);
     let first = time(message.first_failed_at());
-    let source_topic = message.main_source().topic.clone();
+    let source_topic = message.main_topic().to_owned();
     let dead_letter = message.dead_letter;
     Group {
         cause: cause(dead_letter.cause),

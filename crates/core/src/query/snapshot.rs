@@ -147,7 +147,7 @@ impl<'a> Snapshot<'a> {
     pub async fn decoding(&self, messages: impl IntoIterator<Item = &ResolvedMessage<Record>>) -> Decoding {
         let mut records = Vec::new();
         for resolved in messages {
-            let topic = &resolved.message.main_source().topic;
+            let topic = resolved.message.main_topic();
             records.extend(resolved.record.as_ref().map(|record| RecordRef::new(topic, record)));
         }
         let (decoder, failure) = self.queue.payloads.load(records).await;

@@ -81,7 +81,7 @@ impl View {
         };
         let (key, value) = (record.key.as_deref(), record.value.as_deref());
         let headers = record.headers.iter().map(|header| (header.key, header.value));
-        let payload = decoding.decoder.message(&resolved.message.main_source().topic, key, value, headers);
+        let payload = decoding.decoder.message(resolved.message.main_topic(), key, value, headers);
         let found = self.searches.iter().filter_map(|search| search.find(&payload));
         let shows_value = value.is_some() && self.max_value_bytes > 0;
         Ok(Message {

@@ -6,6 +6,7 @@
 mod choose;
 mod exceptions;
 mod load;
+mod locate;
 mod neighbors;
 
 use self::choose::Choice;
@@ -34,9 +35,10 @@ pub async fn answer(snapshot: &Snapshot<'_>, request: &WhyQuestion, recipient: &
     let open = snapshot.open_messages().await?;
     let choice = choose::choose(snapshot, &mut scanner, &selection, &open).await?;
     let filters = scanner.filter_report(Audience::Sealed);
-    let logs = SourceLogs::new(&choice.messages, scanner.rules(), &open.failed, &progress);
+    let located = locate::locate(snapshot, scanner.rules(), &choice.messages, &progress).await?;
+    let logs = SourceLogs::new(&choice.messages, scanner.rules(), &open.failed, located, &progress);
     let loaded = Loader::new(snapshot, &matcher, &logs).load(&mut scanner, &choice.messages).await?;
-    let exceptions = exceptions::group(snapshot, &mut scanner, &choice.messages).await?;
+    let exceptions = exceptions::group(snapshot, &choice.messages).await?;
 
     let states_unknown = snapshot.are_states_unknown();
     let scanned = choice.scanned.cast_signed();

@@ -1,9 +1,14 @@
-//! How a queue's dead letters are written: by brokers for a share group, or by an application with a header mapping. Pure.
+//! How a queue's dead letters are written: by brokers for a share group, or by an application with a mapping. Pure.
+//!
+//! Whatever reads the dead-letter topic first calls [`Format::unwrap`], or uses [`Format::fetcher`].
 //!
 //! Any producer may write to a dead-letter topic, so all headers are untrusted.
 
 pub mod broker;
+mod envelope;
 mod exception;
+pub mod infer;
+mod json;
 mod mapped;
 
 pub use self::exception::Exception;
@@ -12,6 +17,7 @@ use crate::api::{ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, DeadLette
 use crate::evidence::Answer;
 use crate::kafka::Coordinates;
 use crate::kafka::Isolation;
+use crate::kafka::reader::Fetcher;
 use crate::kafka::record::{Headers, Record};
 use crate::ledger::dead_letter::DeadLetter;
 use std::hash::{DefaultHasher, Hasher};
@@ -19,6 +25,8 @@ use std::sync::Arc;
 
 /// No log is this long. A larger offset would overflow in the arithmetic on positions.
 const MAX_OFFSET: i64 = (1 << 62) - 1;
+
+const READER_OF: &str = " reader of ";
 
 /// Why a record in a dead-letter topic cannot be parsed as a dead letter.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -38,6 +46,10 @@ pub enum ParseDeadLetterError {
     /// It does not quote the value, because a wrong mapping can name a header with payload data.
     #[error("header {header} {problem}")]
     Mismatch { header: String, problem: &'static str },
+    #[error("field {path} {problem}")]
+    FieldMismatch { path: String, problem: &'static str },
+    #[error("the value is not a JSON object")]
+    NotAnEnvelope,
 }
 
 /// It is cheap to clone. The default is the format of brokers (KIP-1191).
@@ -57,9 +69,41 @@ impl Format {
     /// A dead letter that names no owner gets the queue's group.
     pub fn parse(&self, record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
         match &self.0 {
+            Some(mapped) if mapped.is_wrapped(record) => mapped.parse(&self.unwrap(record.clone())),
             Some(mapped) => mapped.parse(record),
             None => broker::parse(record),
         }
+    }
+
+    /// Takes the message out of its envelope, if the format has one. Doing so twice changes nothing.
+    pub fn unwrap(&self, record: Record) -> Record {
+        match self.0.as_ref().and_then(|mapped| mapped.mapping.envelope.as_ref()) {
+            Some(fields) => envelope::unwrap(fields, record),
+            None => record,
+        }
+    }
+
+    /// Makes a fetcher unwrap the records of the dead-letter topic. They are also the originals of messages without a position.
+    pub fn fetcher(&self, fetcher: Fetcher) -> Fetcher {
+        let Some(mapped) = self.0.as_ref().filter(|mapped| mapped.mapping.envelope.is_some()) else { return fetcher };
+        let format = self.clone();
+        fetcher.transforming(&mapped.topic, move |record| format.unwrap(record))
+    }
+
+    /// The topic that a message is assumed to come from if its dead letter names none, and has no position to confirm that.
+    pub fn assumed_topic(&self) -> Option<&str> {
+        let mapping = &self.0.as_ref()?.mapping;
+        let topic = mapping.topic.as_ref()?;
+        topic
+            .value
+            .as_deref()
+            .filter(|_| mapping.offset.is_none() || mapping.position_optional)
+            .or(topic.default.as_deref())
+    }
+
+    /// Whether copies are trusted although they may lack the original's headers.
+    pub fn loses_headers(&self) -> bool {
+        self.0.as_ref().is_some_and(|mapped| mapped.mapping.copy == CopyFidelity::ExactPayload)
     }
 
     /// Returns the positions of the group's failures that the record's headers name, newest first. There are several if a dead
@@ -119,13 +163,16 @@ impl Format {
             return None;
         }
         let own_headers = || dead_letter.headers.iter().filter(|header| !self.is_context_header(header.key)).collect();
-        let headers = if self.keeps_headers() { own_headers() } else { Headers::default() };
+        let has_headers = self.0.as_ref().is_some_and(|mapped| mapped.mapping.copy != CopyFidelity::PayloadOnly);
+        let headers = if has_headers { own_headers() } else { Headers::default() };
         Some(Record { key: dead_letter.key.clone(), value: dead_letter.value.clone(), headers, ..*dead_letter })
     }
 
     /// Whether the copy includes the original's headers.
     pub fn keeps_headers(&self) -> bool {
-        self.0.as_ref().is_some_and(|mapped| mapped.mapping.copy != CopyFidelity::PayloadOnly)
+        self.0
+            .as_ref()
+            .is_some_and(|mapped| matches!(mapped.mapping.copy, CopyFidelity::Exact | CopyFidelity::Reserialized))
     }
 
     /// Whether a dead letter has the timestamp of its original record. `timestamp_type` is the dead-letter topic's
@@ -150,6 +197,16 @@ impl Format {
     pub fn error_texts<'r>(&'r self, dead_letter: &'r Record) -> impl Iterator<Item = &'r [u8]> {
         self.0.iter().flat_map(|mapped| mapped.error_texts(dead_letter))
     }
+}
+
+/// Stands in for the owner of a dead letter that names only its source topic. No group's ID starts with a space.
+pub fn reader_of(topic: &str) -> String {
+    format!("{READER_OF}{topic}")
+}
+
+/// Whether [`reader_of`] made the name.
+pub fn is_reader_of_topic(owner: &str) -> bool {
+    owner.starts_with(READER_OF)
 }
 
 fn check_offset(header: &str, offset: i64) -> Result<i64, ParseDeadLetterError> {

@@ -1,6 +1,7 @@
 //! A queue bound to its ledger and topic ID, with a Kafka connection that follows changes to the spec and credentials.
 
 use super::directory::Directory;
+use super::internal_topics::{UncreatableTopic, name_ledger_manager};
 use super::observations::Observations;
 use super::pool::{AdminPool, LedgerPool};
 use super::resolver::Resolver;
@@ -81,6 +82,16 @@ pub struct Connector {
 }
 
 impl Connector {
+    /// Reads the Secrets again, in case credentials were rotated. See [`QueueHandle::refresh_connection`].
+    pub async fn reread(&self) {
+        self.services.resolver.reread(&self.namespace, &self.spec.get()).await;
+    }
+
+    pub async fn name_ledger_manager(&self, topics: &mut [UncreatableTopic]) {
+        let Services { resolver, ledger, .. } = &*self.services;
+        name_ledger_manager(topics, &**resolver, (&self.namespace, &self.spec.get()), &ledger.topic).await;
+    }
+
     /// The connection as of the queue's last reconcile, or `None` before the first one.
     fn current(&self) -> Option<(Settings, Admin)> {
         let settings = self.services.resolver.last_resolved(&self.namespace, &self.spec.get())?;

@@ -1,7 +1,9 @@
 //! Detects topics that share groups and replays need but the cluster cannot create. To clients, that looks like a hang.
 
+use super::resolver::Resolver;
+use crate::api::Kafka;
 use crate::kafka::admin::{Admin, AdminError, ConfigsResult, TopicLookup};
-use crate::ledger::{Ledger, LedgerSpec};
+use crate::ledger::{CONFIG_REMEDY, Ledger, LedgerSpec};
 use std::collections::BTreeMap;
 
 /// A topic that share groups or replays depend on.
@@ -17,7 +19,7 @@ pub enum RequiredTopic {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UncreatableTopic {
     pub kind: RequiredTopic,
-    /// False if ACLs hide the topic, which may have been created when there were more brokers.
+    /// False if Kafka hides what would tell. A hidden topic may have been created when there were more brokers.
     pub is_certain: bool,
     /// The cause and the remedy.
     pub message: String,
@@ -67,9 +69,29 @@ pub async fn uncreatable_topics(admin: &Admin, ledger: &LedgerSpec) -> Result<Ve
     )?;
     let internal =
         INTERNAL_TOPICS.iter().filter_map(|internal| internal.check_creatable(&brokers, topics.get(internal.topic)?));
-    let ledger_problem =
-        ledger_problem.map(|message| UncreatableTopic { kind: RequiredTopic::Ledger, is_certain: true, message });
+    let ledger_problem = ledger_problem.map(|problem| UncreatableTopic {
+        kind: RequiredTopic::Ledger,
+        is_certain: problem.prevents_replays,
+        message: problem.message,
+    });
     Ok(internal.chain(ledger_problem).collect())
+}
+
+/// Strimzi reverts what `kafka-configs.sh` sets, so the remedy for an unsafe ledger must name its KafkaTopic.
+pub async fn name_ledger_manager(
+    topics: &mut [UncreatableTopic],
+    resolver: &dyn Resolver,
+    (namespace, kafka): (&str, &Kafka),
+    ledger: &str,
+) {
+    for topic in topics {
+        if let Some(cause) = topic.message.strip_suffix(CONFIG_REMEDY)
+            && let Some(name) = resolver.kafka_topic(namespace, kafka, ledger).await
+        {
+            topic.message =
+                format!("{cause}Set it in spec.config of KafkaTopic {name}, which reverts any other change");
+        }
+    }
 }
 
 impl InternalTopic {

@@ -2,6 +2,7 @@
 
 use crate::api::{Kafka, SchemaRegistry};
 use crate::kafka::http::Endpoint;
+use crate::kafka::oauth::TokenProvider;
 use crate::kafka::settings::{Redacted, Settings, Tls};
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
@@ -10,6 +11,13 @@ use std::collections::BTreeMap;
 pub trait Resolver: Send + Sync {
     /// Returns the most recently resolved settings, without any request.
     fn last_resolved(&self, namespace: &str, kafka: &Kafka) -> Option<Settings>;
+
+    /// Updates what [`Self::last_resolved`] returns. After a failure, that stays as it is.
+    fn reread<'a>(&'a self, namespace: &'a str, kafka: &'a Kafka) -> BoxFuture<'a, ()>;
+
+    /// Returns the name of the Strimzi KafkaTopic that is known to manage the topic.
+    fn kafka_topic<'a>(&'a self, namespace: &'a str, kafka: &'a Kafka, topic: &'a str)
+    -> BoxFuture<'a, Option<String>>;
 
     fn registry<'a>(
         &'a self,
@@ -35,6 +43,8 @@ pub struct RegistrySettings {
     pub tls: Tls,
     /// The value of the Authorization header.
     pub authorization: Option<Redacted>,
+    /// Provides a bearer token instead.
+    pub tokens: Option<TokenProvider>,
 }
 
 /// Each variant holds a message with the cause and the remedy.

@@ -68,8 +68,8 @@ impl<'a> Classifier<'a> {
             topics: BTreeMap::new(),
             traces_first_failure: false,
             now: now(),
-            committed: Fetcher::read_committed(scope.settings),
-            uncommitted: Fetcher::new(scope.settings),
+            committed: scope.format.fetcher(Fetcher::read_committed(scope.settings)),
+            uncommitted: scope.format.fetcher(Fetcher::new(scope.settings)),
             tracer: Tracer::new(scope.admin, scope.settings, scope.dead_letter_topic, scope.format),
         }
     }
@@ -99,8 +99,13 @@ impl<'a> Classifier<'a> {
         if self.past.history.has_evicted() {
             self.past.history.load_messages(&Vec::from_iter(dead_letters.iter().map(any_source))).await?;
         }
-        let names = dead_letters.iter().map(|dead_letter| &dead_letter.source.record().topic);
-        let mut new_topics: BTreeSet<_> = names.filter(|name| !self.topics.contains_key(*name)).cloned().collect();
+        let mut names = BTreeSet::new();
+        for source in dead_letters.iter().map(|dead_letter| &dead_letter.source) {
+            names.insert(source.record().topic.as_str());
+            names.extend(source.topic().filter(|_| !source.is_known()));
+        }
+        let mut new_topics: BTreeSet<_> =
+            names.into_iter().filter(|name| !self.topics.contains_key(*name)).map(str::to_owned).collect();
         if !new_topics.is_empty() && self.topics.len() + new_topics.len() > MAX_SOURCE_TOPICS {
             return Err(ScanError::TooManySources { topics: MAX_SOURCE_TOPICS, partitions: MAX_SOURCE_PARTITIONS });
         }
@@ -111,8 +116,11 @@ impl<'a> Classifier<'a> {
 
     /// Returns the main sources and the targets that have not been looked up yet.
     fn related_topics(&self, dead_letters: &[DeadLetter]) -> BTreeSet<String> {
-        let sources = dead_letters.iter().filter_map(|dead_letter| dead_letter.source.position());
-        let main_topics: BTreeSet<_> = sources.map(|source| self.past.lineage.main_topic(source)).collect();
+        let main_topics = dead_letters.iter().filter_map(|dead_letter| match dead_letter.source.position() {
+            Some(source) => Some(self.past.lineage.main_topic(source)),
+            None => dead_letter.source.topic().map(Into::into),
+        });
+        let main_topics: BTreeSet<_> = main_topics.collect();
         let routing = self.scope.routing();
         let names = main_topics.iter().flat_map(|topic| [topic.to_string(), routing.target_of(topic).into_owned()]);
         names.filter(|name| !self.topics.contains_key(name)).collect()

@@ -4,7 +4,7 @@
 //! of their embedded payloads distinguish them.
 
 use super::message::Message;
-use super::resolve::Fingerprint;
+use super::resolve::{Fingerprint, VALUE_PART};
 use crate::ledger::{PartitionMap, Position, PositionSet};
 use std::collections::HashSet;
 
@@ -94,5 +94,8 @@ fn word(position: Position<'_>, embedded: Option<&Fingerprint>) -> Option<u64> {
         return None;
     }
     let fingerprint = embedded?;
-    Some(u64::from_le_bytes(std::array::from_fn(|index| fingerprint[index])) ^ position.offset.cast_unsigned())
+    Some(
+        u64::from_le_bytes(std::array::from_fn(|index| fingerprint[index] ^ fingerprint[VALUE_PART + index]))
+            ^ position.offset.cast_unsigned(),
+    )
 }

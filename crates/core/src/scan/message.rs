@@ -5,7 +5,7 @@ use super::resolve::{Fingerprint, PayloadSource, Resolution};
 use crate::api::dlq_query::UnconfirmedCause;
 use crate::evidence::need::Redelivery;
 use crate::kafka::{Coordinates, TopicId};
-use crate::ledger::dead_letter::DeadLetter;
+use crate::ledger::dead_letter::{DeadLetter, Source};
 use crate::ledger::{Action, ActionKind, Origin, Position, ReplayRef};
 use crate::time::Millis;
 use std::sync::Arc;
@@ -152,6 +152,14 @@ impl Message {
         match &self.replayed {
             Some(replayed) if self.is_from_replay_topic() => &replayed.origin.at,
             _ => self.dead_letter.source.record(),
+        }
+    }
+
+    /// The topic of the main source. It is the dead-letter topic only if the dead letter names no other.
+    pub fn main_topic(&self) -> &str {
+        match &self.dead_letter.source {
+            Source::Unknown { topic: Some(topic), .. } => topic,
+            _ => &self.main_source().topic,
         }
     }
 

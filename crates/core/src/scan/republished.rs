@@ -64,8 +64,7 @@ impl CopySearch {
         let dead_letter = &message.dead_letter;
         let source = dead_letter.source.position();
         self.count += 1;
-        let Some(topic) = source.map(|source| source.topic.as_str()).or(target).filter(|_| self.count <= MAX_MESSAGES)
-        else {
+        let Some(topic) = dead_letter.source.topic().or(target).filter(|_| self.count <= MAX_MESSAGES) else {
             self.is_incomplete = true;
             return;
         };

@@ -20,15 +20,18 @@ pub const MAX_CLOCK_SKEW: Millis = 10_000;
 /// A hash that identifies a key and value without holding them in memory.
 pub type Fingerprint = [u8; 32];
 
+/// The part of a fingerprint that depends on the value. The rest depends on the key.
+pub const VALUE_PART: usize = 24;
+
 /// Hashes the key and value. Null and empty hash differently.
 pub fn fingerprint(record: &Record) -> Fingerprint {
-    let mut hash = Sha256::new();
-    for part in [&record.key, &record.value] {
-        let length = part.as_ref().map_or(-1, |bytes| bytes.len() as i64);
-        hash.update(length.to_be_bytes());
-        hash.update(part.as_deref().unwrap_or_default());
-    }
-    hash.finalize().into()
+    let mut value = Sha256::new();
+    value.update([u8::from(record.value.is_some())]);
+    value.update(record.value.as_deref().unwrap_or_default());
+    let mut fingerprint: Fingerprint = value.finalize().into();
+    let key = KeyDigest::from_record(record).map_or(0, |key| key.0);
+    fingerprint[VALUE_PART..].copy_from_slice(&key.to_le_bytes());
+    fingerprint
 }
 
 /// What a scan needs to know about a record before it is sent.
@@ -87,7 +90,7 @@ impl PositionClaim {
     /// `is_replaced` is the scan's result.
     pub fn resolve_again(&self, record: Option<&Record>, is_replaced: bool) -> Resolution {
         // Only a contradiction matters now, so the record is hashed only if that can show one.
-        let info = record.map(|record| RecordInfo::new(record, self.is_exact && self.embedded.is_some()));
+        let info = record.map(|record| RecordInfo::new(record, self.has_exact_value && self.embedded.is_some()));
         self.choose_payload(info.as_ref(), is_replaced)
     }
 
@@ -180,11 +183,12 @@ mod tests {
             timestamp: None,
             embedded: embedded.and_then(|value| record(0, value).fingerprint),
             is_exact: true,
+            has_exact_value: true,
         }
     }
 
     fn reserialized(embedded: &str) -> PositionClaim {
-        PositionClaim { is_exact: false, ..exact(Some(embedded)) }
+        PositionClaim { is_exact: false, has_exact_value: false, ..exact(Some(embedded)) }
     }
 
     fn at(timestamp: Millis, claim: PositionClaim) -> PositionClaim {

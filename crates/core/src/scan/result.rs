@@ -19,6 +19,7 @@ use super::select::misses::Misses;
 use crate::api::{FilterReport, Reopening};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, TopicPartition};
+use crate::ledger::dead_letter::Source;
 use crate::ledger::dead_letter::{Cause, DeadLetter};
 use crate::ledger::{Action, Position, PositionSet, ReplayRef};
 use std::collections::BTreeMap;
@@ -111,8 +112,10 @@ pub struct ScanResult {
     pub has_unknown_origin: bool,
     /// The selected dead letters that may not come from the current topic of their source's name.
     pub from_other_topics: PartitionSets,
-    /// The selected dead letters that name no source.
+    /// The selected dead letters that name no position.
     pub without_source: PartitionSets,
+    /// Those of them that name a topic, by that topic.
+    pub with_topic_only: BTreeMap<String, PartitionSets>,
     /// The others, by source partition.
     pub selected_by_source: BTreeMap<TopicPartition, PartitionSets>,
     /// Those that failed in a replay topic, by the partition of their origin.
@@ -278,6 +281,9 @@ impl ScanResult {
             Some(source) => insert(self.selected_by_source.entry(source.topic_partition()).or_default(), dead_letter),
             None => insert(&mut self.without_source, dead_letter),
         }
+        if let Source::Unknown { topic: Some(topic), .. } = &dead_letter.source {
+            insert(self.with_topic_only.entry(topic.to_string()).or_default(), dead_letter);
+        }
         let main_source = message.main_source();
         if message.is_from_replay_topic() {
             insert(self.from_replay_topics.entry(main_source.topic_partition()).or_default(), dead_letter);
@@ -301,7 +307,7 @@ impl ScanResult {
             insert(&mut self.before_queue, dead_letter);
             self.oldest_before_queue = self.oldest_before_queue.into_iter().chain([dead_letter.timestamp]).min();
         }
-        self.breakdown.add(dead_letter, &main_source.topic);
+        self.breakdown.add(dead_letter, message.main_topic());
         if self.samples.len() < MAX_SAMPLES {
             self.samples.push(message.clone());
         }

@@ -131,7 +131,7 @@ impl<'a> Scanner<'a> {
 
     /// Makes the scan try an edit on every message that it selects.
     pub fn try_edit(&mut self, editor: Arc<Editor>) {
-        self.edit = Some(EditTrial::new(editor, self.classifier.scope.settings));
+        self.edit = Some(EditTrial::new(editor, self.classifier.scope));
     }
 
     pub async fn scan(&mut self, spans: Vec<Span>) -> Result<(), ScanError> {
@@ -220,7 +220,7 @@ impl<'a> Scanner<'a> {
         for (&partition, set) in &nearby {
             offsets.extend(set.iter().map(|offset| Coordinates::new(dead_letter_topic, partition, offset)));
         }
-        let fetcher = Fetcher::read_committed(settings);
+        let fetcher = format.fetcher(Fetcher::read_committed(settings));
         for offsets in offsets.chunks(NEARBY_PER_FETCH) {
             let records = fetcher.fetch_as(offsets, |record, buffer| record.detached(buffer)).await?;
             let mut candidates = Vec::new();
@@ -345,7 +345,7 @@ impl<'a> Scanner<'a> {
                 if let (Some(copies), Some(record)) = (&mut self.copies, &record) {
                     copies.insert(&message, &record.info, self.classifier.scope.routing().fixed_target());
                 }
-                let topics = (message.dead_letter.source.record().topic.as_str(), message.main_source().topic.as_str());
+                let topics = (message.dead_letter.source.record().topic.as_str(), message.main_topic());
                 if !limits.are_for(topics) {
                     limits = self.source_limits(topics);
                 }

@@ -11,6 +11,7 @@ use crate::api::{self, Cause, ClosedState, KeyEncoding, Remedy, Setting, SpecFie
 use crate::kafka::offset_set::{ParseOffsetsError, PartitionSets};
 use crate::kafka::{Coordinates, Span};
 use crate::ledger::dead_letter::DeadLetter;
+use crate::ledger::dead_letter::Source;
 use crate::ledger::{Lineage, PositionSet, dead_letter};
 use redrive_payload::{FilterError, RawSearch, Search, SearchError};
 
@@ -162,7 +163,7 @@ impl Matcher {
                 selection.message_contains.as_deref().is_none_or(|text| dead_letter.message.contains(text)),
             ),
             (Filter::MinDeliveries, dead_letter.deliveries >= selection.min_deliveries),
-            (Filter::SourceTopics, may_be_replayed || allows(&selection.source_topics, &source.topic)),
+            (Filter::SourceTopics, may_be_replayed || self.matches_topic(&dead_letter.source)),
             (Filter::SourcePartitions, may_be_replayed || allows(&selection.source_partitions, &source.partition)),
             (Filter::DeadLettered, self.matches_time(dead_letter.timestamp)),
         ])
@@ -209,6 +210,11 @@ impl Matcher {
         lists.into_iter().filter_map(|(filter, list)| Some((filter, list.first_unmatched(named)?))).collect()
     }
 
+    fn matches_topic(&self, source: &Source) -> bool {
+        let topics = &self.selection.source_topics;
+        allows(topics, &source.record().topic) || topics.iter().any(|topic| Some(topic.as_str()) == source.topic())
+    }
+
     /// Whether the source topic and partition match.
     pub fn matches_source(&self, source: &Coordinates) -> bool {
         allows(&self.selection.source_topics, &source.topic)
@@ -224,10 +230,17 @@ impl Matcher {
         let is_addressed =
             self.offsets.is_empty() || self.offsets.contains(&message.dead_letter) || has_origin(&self.offsets);
         let sources = [message.dead_letter.source.record(), message.main_source()];
+        let is_in_partition = match message.dead_letter.source {
+            Source::Known(_) => sources.iter().any(|source| self.matches_source(source)),
+            Source::Unknown { .. } => allows(&selection.source_partitions, &sources[0].partition),
+        };
         first_miss([
             (self.offsets_filter(), is_addressed),
-            (Filter::SourceTopics, sources.iter().any(|source| allows(&selection.source_topics, &source.topic))),
-            (Filter::SourcePartitions, sources.iter().any(|source| self.matches_source(source))),
+            (
+                Filter::SourceTopics,
+                self.matches_topic(&message.dead_letter.source) || allows(&selection.source_topics, &sources[1].topic),
+            ),
+            (Filter::SourcePartitions, is_in_partition),
             (Filter::ExcludeSourceOffsets, !has_origin(&self.excluded)),
             (Filter::MaxAttempts, selection.max_attempts.is_none_or(|max| message.returns() < max.unsigned_abs())),
             (Filter::MinAttempts, selection.min_attempts.is_none_or(|min| message.returns() >= min.unsigned_abs())),
@@ -349,6 +362,7 @@ mod tests {
             deliveries: Some(2),
             has_payload: false,
             is_exact: true,
+            has_exact_value: true,
         }
     }
 

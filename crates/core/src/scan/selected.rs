@@ -46,6 +46,14 @@ impl SelectedDeadLetter {
         }
     }
 
+    /// See [`super::message::Message::main_topic`].
+    pub fn main_topic(&self) -> &str {
+        match &self.source {
+            Source::Unknown { topic: Some(topic), .. } => topic,
+            _ => &self.main_source().topic,
+        }
+    }
+
     pub fn origin(&self) -> Position<'_> {
         self.replayed_from
             .as_ref()

@@ -96,6 +96,7 @@ mod tests {
             deliveries: None,
             has_payload: true,
             is_exact: false,
+            has_exact_value: false,
         }
     }
 

@@ -138,6 +138,7 @@ impl ParsedReader {
                 && let Some(records) = reader.next_batch().await
             {
                 slot.send(records.map(|records| {
+                    let records: Vec<_> = records.into_iter().map(|record| format.unwrap(record)).collect();
                     let parsed = records.iter().map(|record| format.parse(record)).collect();
                     (records, parsed)
                 }));
@@ -178,6 +179,7 @@ mod tests {
             deliveries: None,
             has_payload: false,
             is_exact: true,
+            has_exact_value: true,
         };
         origins.map(|origin| (dead_letter(origin), ())).collect()
     }

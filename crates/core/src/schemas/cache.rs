@@ -13,8 +13,9 @@ const NOT_FOUND_TTL: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Key {
-    /// A client stands for a URL and its credentials, so a queue never sees a schema that its own login cannot read.
-    Registered { client: u64, id: SchemaId },
+    /// A client stands for a URL and its credentials, so a queue never sees a schema that its own login cannot read. The
+    /// subject, whose digest this holds, selects the context of the ID.
+    Registered { client: u64, id: SchemaId, subject: [u8; 32] },
     /// The digest of a ConfigMap's files and the type that was chosen from them.
     Local([u8; 32]),
 }
@@ -93,7 +94,7 @@ mod tests {
     use redrive_payload::SchemaKind;
 
     fn key(id: u32) -> Key {
-        Key::Registered { client: 0, id: SchemaId::Id(id) }
+        Key::Registered { client: 0, id: SchemaId::Id(id), subject: [0; 32] }
     }
 
     fn found(source_bytes: usize) -> Lookup {

@@ -1,6 +1,7 @@
 //! Why schemas could not be loaded. No error quotes a credential or the body of a response.
 
 use crate::api::DlqReason;
+use crate::kafka::oauth::TokenError;
 use crate::queue::resolver::ResolveError;
 use http::StatusCode;
 
@@ -66,11 +67,16 @@ pub enum RegistryError {
     UnexpectedResponse(StatusCode),
     #[error("gave a response that is too large")]
     ResponseTooLarge,
+    #[error("needs a token, but {0}")]
+    Token(TokenError),
 }
 
 impl RegistryError {
     pub fn is_transient(&self) -> bool {
-        matches!(self, Self::Unreachable(_) | Self::TimedOut | Self::Failing(_))
+        matches!(
+            self,
+            Self::Unreachable(_) | Self::TimedOut | Self::Failing(_) | Self::Token(TokenError::Unreachable { .. })
+        )
     }
 
     fn remedy(&self) -> &'static str {
@@ -88,6 +94,7 @@ impl RegistryError {
             Self::Denied(_) => {
                 "Check that spec.payload.schemaRegistry.secret holds valid credentials that may read schemas and subjects"
             }
+            Self::Token(_) => "Check spec.payload.schemaRegistry.oauth, and the client in its secret",
             Self::Redirected(_) => "Set spec.payload.schemaRegistry.url to the final address",
             Self::UnexpectedResponse(_) | Self::ResponseTooLarge => {
                 "Set spec.payload.schemaRegistry.url to the base URL of its API. For Apicurio, that ends with \

@@ -20,7 +20,7 @@ use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// After a transient failure, lookups fail at once for this long. Otherwise each of them would wait for its own timeout.
@@ -30,6 +30,11 @@ const HEALTH_WAIT: Duration = Duration::from_secs(1);
 /// The limit on one response, and on a schema together with its references.
 const MAX_SCHEMA_BYTES: usize = 4 << 20;
 const MAX_REFERENCES: usize = 500;
+/// For a registry that limits the rate, or fails behind its load balancer.
+const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(200), Duration::from_millis(1000)];
+/// Confluent Cloud takes as headers what its brokers take as SASL extensions.
+const EXTENSION_HEADERS: [(&str, &str); 2] =
+    [("logicalCluster", "target-sr-cluster"), ("identityPoolId", "Confluent-Identity-Pool-Id")];
 
 pub struct RegistryClient {
     id: u64,
@@ -80,13 +85,13 @@ impl RegistryClient {
         response.map(drop).ok_or(RegistryError::UnexpectedResponse(StatusCode::NOT_FOUND))
     }
 
-    pub async fn look_up(&self, id: SchemaId, deadline: Instant) -> Result<Lookup, PayloadError> {
+    pub async fn look_up(&self, id: SchemaId, subject: &str, deadline: Instant) -> Result<Lookup, PayloadError> {
         if let Some((failed_at, error)) = &*self.last_failure.lock()
             && failed_at.elapsed() < FAIL_FAST
         {
             return Err(self.with_url(error.clone()));
         }
-        match timeout_at(deadline, self.fetch_and_compile(id)).await.unwrap_or(Err(RegistryError::TimedOut)) {
+        match timeout_at(deadline, self.fetch_and_compile(id, subject)).await.unwrap_or(Err(RegistryError::TimedOut)) {
             Ok(lookup) => Ok(lookup),
             Err(RegistryError::ResponseTooLarge) => Ok(too_large()),
             Err(error) => {
@@ -98,14 +103,17 @@ impl RegistryClient {
         }
     }
 
-    async fn fetch_and_compile(&self, id: SchemaId) -> Result<Lookup, RegistryError> {
+    async fn fetch_and_compile(&self, id: SchemaId, subject: &str) -> Result<Lookup, RegistryError> {
         let location = match self.api.locate(id) {
             Ok(Some(location)) => location,
             Ok(None) => return Ok(Lookup::Missing),
             Err(error) => return Ok(Lookup::Invalid(error)),
         };
-        let main = match self.fetch(&location).await {
+        let main = match self.fetch_for_subject(&location, subject).await {
             Ok(Some(main)) => main,
+            Ok(None) if self.may_hide(subject).await? => {
+                return Ok(invalid("the registry does not have it, or does not let this login read its subject"));
+            }
             Ok(None) => return Ok(Lookup::Missing),
             // Registries before Confluent 8 have no endpoint for GUIDs.
             Err(RegistryError::UnexpectedResponse(StatusCode::NOT_FOUND)) if matches!(id, SchemaId::Guid(_)) => {
@@ -137,9 +145,32 @@ impl RegistryClient {
         Ok(Lookup::compile(source_bytes, move || Schema::compile(kind, &main.text, &files)).await)
     }
 
+    /// The subject selects the context that the ID belongs to. A schema may also be registered under another name.
+    async fn fetch_for_subject(&self, location: &Location, subject: &str) -> Result<Option<Document>, RegistryError> {
+        if let Some(location) = location.with_subject(subject)
+            && let Some(document) = self.fetch(&location).await?
+        {
+            return Ok(Some(document));
+        }
+        self.fetch(location).await
+    }
+
+    /// Karapace reports a schema as missing if the login may not read its subject.
+    async fn may_hide(&self, subject: &str) -> Result<bool, RegistryError> {
+        let Some(path) = self.api.subject_path(subject).filter(|_| self.has_login()) else { return Ok(false) };
+        match self.get_json::<IgnoredAny>(&path).await {
+            Err(RegistryError::Denied(_)) => Ok(true),
+            versions => Ok(versions?.is_none()),
+        }
+    }
+
+    fn has_login(&self) -> bool {
+        self.settings.authorization.is_some() || self.settings.tokens.is_some()
+    }
+
     async fn fetch_reference(&self, reference: &Reference) -> Result<Option<Document>, RegistryError> {
         match self.api.locate_reference(reference) {
-            Some(location) => self.fetch(&location).await,
+            Some(location) => Ok(self.fetch(&location).await?.map(|document| document.in_context_of(reference))),
             None => Ok(None),
         }
     }
@@ -157,25 +188,43 @@ impl RegistryClient {
         }
     }
 
-    async fn get_json<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, RegistryError> {
+    async fn get_json<T: DeserializeOwned + Send>(&self, path: &str) -> Result<Option<T>, RegistryError> {
         self.get(path, |body| serde_json::from_slice(&body).ok()).await
     }
 
     /// Returns `None` if the registry says that it has no such schema.
-    async fn get<T>(&self, path: &str, parse: impl FnOnce(Bytes) -> Option<T>) -> Result<Option<T>, RegistryError> {
+    async fn get<T: Send>(&self, path: &str, parse: impl Fn(Bytes) -> Option<T>) -> Result<Option<T>, RegistryError> {
+        for delay in RETRY_DELAYS {
+            match self.get_once(path, &parse).await {
+                Err(RegistryError::Failing(_)) => sleep(delay).await,
+                result => return result,
+            }
+        }
+        self.get_once(path, &parse).await
+    }
+
+    async fn get_once<T: Send>(
+        &self,
+        path: &str,
+        parse: impl Fn(Bytes) -> Option<T>,
+    ) -> Result<Option<T>, RegistryError> {
         let started_at = Instant::now();
         let response = timeout(REQUEST_TIMEOUT, self.send(path)).await.unwrap_or(Err(RegistryError::TimedOut));
-        let has_login = self.settings.authorization.is_some();
-        let result = response.and_then(|(status, body)| match api::interpret(status, body, has_login)? {
+        let result = response.and_then(|(status, body)| match api::interpret(status, body, self.has_login())? {
             Some(body) => parse(body).map(Some).ok_or(RegistryError::UnexpectedResponse(status)),
             None => Ok(None),
         });
         self.metrics.record(outcome(&result), started_at.elapsed());
+        if let (Err(RegistryError::Denied(StatusCode::UNAUTHORIZED)), Some(tokens)) =
+            (result.as_ref().map(drop), &self.settings.tokens)
+        {
+            tokens.invalidate().await;
+        }
         result
     }
 
     async fn send(&self, path: &str) -> Result<(StatusCode, Bytes), RegistryError> {
-        let RegistrySettings { endpoint, tls, authorization } = &self.settings;
+        let RegistrySettings { endpoint, tls, authorization, tokens } = &self.settings;
         let base = endpoint.path_and_query().trim_end_matches('/');
         let mut request = endpoint
             .request(Method::GET, &format!("{base}/{path}"))
@@ -183,6 +232,15 @@ impl RegistryClient {
             .header(USER_AGENT, concat!("redrive/", env!("CARGO_PKG_VERSION")));
         if let Some(authorization) = authorization {
             request = request.header(AUTHORIZATION, authorization.reveal());
+        }
+        if let Some(tokens) = tokens {
+            let token = tokens.token().await.map_err(RegistryError::Token)?;
+            request = request.header(AUTHORIZATION, format!("Bearer {}", token.value.reveal()));
+            for (extension, header) in EXTENSION_HEADERS {
+                if let Some(value) = tokens.extensions().get(extension) {
+                    request = request.header(header, value);
+                }
+            }
         }
         endpoint.send(tls, request, Bytes::new(), MAX_SCHEMA_BYTES).await.map_err(|error| match error {
             EndpointError::Unreachable(reason) => RegistryError::Unreachable(reason),

@@ -9,6 +9,7 @@ use crate::api::{SchemaRegistry, TopicSchema};
 use crate::cache::{Cache, IdleCache};
 use crate::queue::resolver::{RegistrySettings, Resolver};
 use redrive_payload::{Schema, SchemaId};
+use sha2::{Digest, Sha256};
 use std::sync::Arc;
 
 /// Clones share the clients and the cache.
@@ -50,13 +51,14 @@ impl SchemaStore {
         &self,
         registry: &RegistryClient,
         id: SchemaId,
+        subject: &str,
         deadline: tokio::time::Instant,
     ) -> Result<Lookup, PayloadError> {
-        let key = Key::Registered { client: registry.id(), id };
+        let key = Key::Registered { client: registry.id(), id, subject: Sha256::digest(subject).into() };
         if let Some(lookup) = self.0.schemas.get(key) {
             return Ok(lookup);
         }
-        let lookup = registry.look_up(id, deadline).await?;
+        let lookup = registry.look_up(id, subject, deadline).await?;
         self.0.schemas.insert(key, lookup.clone());
         Ok(lookup)
     }

@@ -1,6 +1,7 @@
 //! Cluster-wide information: brokers, feature levels and broker configs.
 
 use futures::future::try_join_all;
+use kafka_protocol::messages::ApiKey;
 use kafka_protocol::messages::{ApiVersionsResponse, DescribeConfigsResponse, MetadataRequest, MetadataResponse};
 use std::collections::BTreeMap;
 
@@ -51,6 +52,13 @@ impl Admin {
         let brokers = read_brokers(&self.brokers(deadline).await?);
         let requests = brokers.iter().map(|broker| self.configs_of_broker(*broker, names, deadline));
         Ok(try_join_all(requests).await?.into_iter().flatten().collect())
+    }
+
+    /// Whether the broker can check that a transactional write belongs to a live transaction (KIP-890, Kafka 3.6). The version
+    /// of the request with which brokers do that shows it.
+    pub async fn can_verify_transactions(&self, broker: i32) -> Result<bool, AdminError> {
+        let Some((_, versions)) = self.features(broker, self.deadline()).await? else { return Ok(true) };
+        Ok(versions.api_keys.iter().any(|api| api.api_key == ApiKey::AddPartitionsToTxn as i16 && api.max_version >= 4))
     }
 
     pub(super) async fn brokers(&self, deadline: Deadline) -> Result<MetadataResponse, ConnectionError> {

@@ -76,7 +76,8 @@ pub struct Operations {
 impl Operations {
     /// Decodes Kafka's bit field, which has one bit per AclOperation code.
     fn from_bits(bits: i32) -> Self {
-        let has = |operation: u32| bits & (1 << operation) != 0;
+        // The lowest value means that the service does not report them. A request then shows what is denied.
+        let has = |operation: u32| bits == i32::MIN || bits & (1 << operation) != 0;
         Self { read: has(3), write: has(4) }
     }
 }
@@ -163,6 +164,11 @@ fn omitted(topic: &str) -> AdminError {
 
 fn to_lookup(name: &str, topic: MetadataResponseTopic) -> Result<TopicLookup, AdminError> {
     match BrokerError::from_code(topic.error_code, None) {
+        // The ledger, fencing and the detection of recreated topics all rest on IDs.
+        None if topic.topic_id.is_nil() => Err(AdminError::IncompleteResponse {
+            action: format!("look up topic {name}. With ZooKeeper, set inter.broker.protocol.version to 2.8 or later"),
+            what: "the topic ID".into(),
+        }),
         None => Ok(TopicLookup::Found(read_topic(name, topic))),
         Some(_) if has_leader_error(&topic) => Ok(TopicLookup::Found(read_topic(name, topic))),
         Some(broker_error) if broker_error.is_unknown() => Ok(TopicLookup::Missing),
@@ -207,7 +213,9 @@ mod tests {
 
     #[test]
     fn distinguishes_missing_from_unauthorized() {
-        let lookup = |code| to_lookup("t", MetadataResponseTopic::default().with_error_code(code));
+        assert!(to_lookup("t", MetadataResponseTopic::default()).unwrap_err().to_string().contains("the topic ID"));
+        let topic = MetadataResponseTopic::default().with_topic_id(TopicId::max());
+        let lookup = |code| to_lookup("t", topic.clone().with_error_code(code));
         assert_eq!(lookup(3).unwrap(), TopicLookup::Missing);
         assert_eq!(lookup(29).unwrap(), TopicLookup::NotAuthorized);
         assert_eq!(lookup(17).unwrap(), TopicLookup::Invalid);

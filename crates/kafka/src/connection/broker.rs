@@ -71,6 +71,22 @@ impl BrokerConnection {
         settings: &Settings,
         deadline: Deadline,
     ) -> Result<BrokerConnection, ConnectionError> {
+        let opened = Self::connect(address, settings, deadline).await;
+        match &opened {
+            Ok(_) => *settings.cluster_state.login_failure.lock() = None,
+            Err(error @ (ConnectionError::AuthenticationFailed { .. } | ConnectionError::Token(_))) => {
+                *settings.cluster_state.login_failure.lock() = Some((Instant::now(), error.clone()));
+            }
+            Err(_) => {}
+        }
+        opened
+    }
+
+    async fn connect(
+        address: &Address,
+        settings: &Settings,
+        deadline: Deadline,
+    ) -> Result<BrokerConnection, ConnectionError> {
         let credential = match &settings.sasl {
             Some(sasl) => Some(Credential::resolve(sasl).await?),
             None => None,
@@ -190,8 +206,10 @@ pub fn connect_timed_out(address: &Address) -> ConnectionError {
 
 /// Discards the cached token, which may have been revoked before its expiry.
 async fn invalidate_token(settings: &Settings) {
-    if let Some(Sasl::Token(provider)) = &settings.sasl {
-        provider.invalidate().await;
+    match &settings.sasl {
+        Some(Sasl::Token(provider)) => provider.invalidate().await,
+        Some(Sasl::Iam(login)) => login.invalidate().await,
+        Some(Sasl::Password(_)) | None => {}
     }
 }
 

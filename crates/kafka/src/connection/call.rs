@@ -1,5 +1,5 @@
-//! Encodes requests and decodes responses. Only flexible versions (KIP-482) are used: every Kafka release with share
-//! groups supports them, and their lengths can be validated before use (see [`CheckedBuf`]).
+//! Encodes requests and decodes responses. Only flexible versions (KIP-482) are used: Kafka 3.1, the oldest
+//! release that can fetch by topic ID, supports them, and their lengths can be validated before use (see [`CheckedBuf`]).
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::*;
@@ -86,7 +86,7 @@ calls! {
     EndTxn: EndTxnRequest => EndTxnResponse, from 3 to 4;
     ListTransactions: ListTransactionsRequest => ListTransactionsResponse, from 0 to 0;
     ListOffsets: ListOffsetsRequest => ListOffsetsResponse, from 6, searches if searches_by_time;
-    ListGroups: ListGroupsRequest => ListGroupsResponse, from 5;
+    ListGroups: ListGroupsRequest => ListGroupsResponse, from 4;
     DescribeGroups: DescribeGroupsRequest => DescribeGroupsResponse, from 5;
     ConsumerGroupDescribe: ConsumerGroupDescribeRequest => ConsumerGroupDescribeResponse, from 0;
     ShareGroupDescribe: ShareGroupDescribeRequest => ShareGroupDescribeResponse, from 1;

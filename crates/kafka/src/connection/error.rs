@@ -20,7 +20,9 @@ pub enum ConnectionError {
     Throttled { api: String },
     #[error("the connection to Kafka broker {address} broke: {reason}")]
     Disconnected { address: String, reason: String },
-    #[error("Kafka broker {address} supports {offered} of {api}, but version {required} is needed")]
+    #[error(
+        "Kafka broker {address} supports {offered} of {api}, but version {required} is needed. Redrive needs the protocol of Kafka 3.1 or later"
+    )]
     UnsupportedVersion { address: String, api: String, offered: String, required: String },
     #[error("Kafka broker {address} sent a malformed {api} response: {reason}")]
     MalformedResponse { address: String, api: String, reason: String },

@@ -11,7 +11,7 @@ use super::call::{Call, frame, read_response};
 use super::frame::{MAX_HANDSHAKE_RESPONSE_BYTES, read_frame};
 use super::scram::{ClientFirst, Hash};
 use crate::credential_hints;
-use crate::oauth::Token;
+use crate::secret::Redacted;
 use crate::settings::{Credentials, Mechanism, OAUTHBEARER, Sasl};
 use crate::transport::{Address, Transport};
 
@@ -19,10 +19,12 @@ use crate::transport::{Address, Transport};
 const HANDSHAKE_VERSION: i16 = 1;
 const AUTHENTICATE_VERSION: i16 = 2;
 
+static NO_EXTENSIONS: BTreeMap<String, String> = BTreeMap::new();
+
 /// The credentials to present to a broker.
 pub enum Credential<'s> {
     Password(&'s Credentials),
-    Token { token: Token, extensions: &'s BTreeMap<String, String> },
+    Token { token: Redacted, extensions: &'s BTreeMap<String, String> },
 }
 
 impl<'s> Credential<'s> {
@@ -31,8 +33,9 @@ impl<'s> Credential<'s> {
         match sasl {
             Sasl::Password(credentials) => Ok(Self::Password(credentials)),
             Sasl::Token(provider) => {
-                Ok(Self::Token { token: provider.token().await?, extensions: provider.extensions() })
+                Ok(Self::Token { token: provider.token().await?.value, extensions: provider.extensions() })
             }
+            Sasl::Iam(login) => Ok(Self::Token { token: login.token().await?, extensions: &NO_EXTENSIONS }),
         }
     }
 
@@ -105,9 +108,9 @@ impl Exchange<'_> {
 
     /// The broker sends error details as a challenge, which the client must acknowledge before it is rejected (RFC
     /// 7628).
-    async fn bearer(&mut self, token: &Token, extensions: &BTreeMap<String, String>) -> Result<(), ConnectionError> {
+    async fn bearer(&mut self, token: &Redacted, extensions: &BTreeMap<String, String>) -> Result<(), ConnectionError> {
         let extensions: Vec<_> = extensions.iter().map(|(name, value)| format!("{name}={value}\x01")).collect();
-        let message = format!("n,,\x01auth=Bearer {}\x01{}\x01", token.value.reveal(), extensions.concat());
+        let message = format!("n,,\x01auth=Bearer {}\x01{}\x01", token.reveal(), extensions.concat());
         let details = self.send(message.into_bytes()).await?;
         if details.is_empty() {
             return Ok(());
@@ -146,7 +149,8 @@ impl Exchange<'_> {
             code => {
                 let reason =
                     response.error_message.map_or_else(|| format!("error {code}"), |message| message.to_string());
-                Err(self.rejected(reason))
+                // Amazon MSK limits the rate of logins, and reports that as a failed one.
+                Err(if reason.contains("Too many connects") { self.failed(&reason) } else { self.rejected(reason) })
             }
         }
     }

@@ -32,7 +32,10 @@ pub struct Fetcher {
     client: Arc<LogClient>,
     /// Consecutive calls mostly want consecutive records, which would otherwise be fetched several times.
     last_fetches: Mutex<LastFetches>,
+    transform: Option<(String, Transform)>,
 }
+
+type Transform = Box<dyn Fn(Record) -> Record + Send + Sync>;
 
 #[derive(Default)]
 struct LastFetches(BTreeMap<TopicPartition, LastFetch>);
@@ -90,7 +93,13 @@ impl Fetcher {
             settings: settings.clone(),
             client: Arc::new(LogClient::new(settings, isolation)),
             last_fetches: Mutex::default(),
+            transform: None,
         }
+    }
+
+    /// Passes each record of `topic` through `transform` before the caller sees it.
+    pub fn transforming(self, topic: &str, transform: impl Fn(Record) -> Record + Send + Sync + 'static) -> Self {
+        Self { transform: Some((topic.into(), Box::new(transform))), ..self }
     }
 
     /// Switches to new connection settings, keeping the pinned topic IDs.
@@ -148,7 +157,12 @@ impl Fetcher {
             async move {
                 let at = TopicPartition::new(topic, partition);
                 reader.last_fetch = self.last_fetches.lock().take(&at);
-                let records = read(&mut reader, extract).await?;
+                let transform = self.transform.as_ref().filter(|(name, _)| name == topic);
+                let extract = |record, buffer: &mut BytesMut| match transform {
+                    Some((_, transform)) => extract(transform(record), buffer),
+                    None => extract(record, buffer),
+                };
+                let records = read(&mut reader, &extract).await?;
                 self.last_fetches.lock().keep(at, reader.last_fetch, records.offsets.len());
                 Ok((topic, partition, records))
             }

@@ -10,7 +10,7 @@ use super::QueueView;
 use crate::args::CreateArgs;
 use crate::views::text::is_unsafe_char;
 use names::Names;
-use redrive_api::dlq_query::{DiscoverAnswer, DiscoveredGroup, TopicHistory};
+use redrive_api::dlq_query::{DiscoverAnswer, DiscoveredGroup, InferredMapping, TopicHistory};
 use redrive_api::{DeadLetterFormat, Kafka, PayloadSpec, Provisioner, QueueKind};
 use serde_json::{Value, json};
 
@@ -30,6 +30,8 @@ pub struct NewQueue {
     pub manifest: Value,
     /// Set if the topic's dead letters may have been handled already.
     pub history: Option<TopicHistory>,
+    /// Set for format Custom.
+    pub inferred: Option<InferredMapping>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -156,7 +158,8 @@ impl Planner<'_> {
             spec["replayTopic"] = json!(replay_topic);
         }
         let history = group.histories.iter().find(|history| history.topic == topic).cloned();
-        let mut queue = NewQueue { history, name, group: group.id.clone(), topic, settings, manifest: Value::Null };
+        let mut queue =
+            NewQueue { history, inferred: None, name, group: group.id.clone(), topic, settings, manifest: Value::Null };
         queue.manifest = json!({
             "apiVersion": "redrive.dev/v1alpha1",
             "kind": queue.kind(),

@@ -1,12 +1,13 @@
 //! The arguments of `kubectl redrive create`.
 
+mod login;
+
+use self::login::LoginFlags;
 use super::TypedName;
 use clap::{ArgGroup, Args};
 use redrive_api::{
-    BindingSecret, CaSecret, ClientSecret, DeadLetterFormat, Kafka, ReplayTopic, Sasl, SaslMechanism, SaslSecret,
-    StrimziCluster, Tls,
+    BindingSecret, CaSecret, ClientSecret, DeadLetterFormat, Kafka, ReplayTopic, SaslMechanism, StrimziCluster, Tls,
 };
-use serde_json::json;
 use std::net::Ipv6Addr;
 use std::num::NonZeroU16;
 
@@ -24,13 +25,13 @@ pub struct CreateArgs {
     /// The consumers' group.id; connect-NAME for a connector, or the application.id for Kafka Streams
     #[arg(value_name = "GROUP", group = "groups", value_parser = group_id)]
     pub group: Option<String>,
-    /// Cover every share group, and every consumer group whose dead-letter topic has Spring's default name, besides GROUP
+    /// Cover every share group, and every consumer group whose dead-letter topic has a usual name such as orders.dlq, besides GROUP
     #[arg(long, group = "groups")]
     pub all: bool,
     /// The topic that the consumer group writes its dead letters to
     #[arg(long, alias = "topic", value_name = "TOPIC", requires = "group", value_parser = topic)]
     pub dead_letter_topic: Option<String>,
-    /// What writes them: Spring, SpringRetryTopics, SpringCloudStream, Connect, Streams or SmallRye [default: detected]
+    /// What writes them: Spring, SpringRetryTopics, SpringCloudStream, Connect, Streams or SmallRye [default: detected, or inferred as Custom]
     #[arg(long, value_name = "FRAMEWORK", requires = "dead_letter_topic", value_parser = format)]
     pub format: Option<DeadLetterFormat>,
     /// Create a topic through which replays reach only GROUP, such as '{topic}.billing.replay'; its consumers must subscribe to it
@@ -86,28 +87,22 @@ pub struct KafkaFlags {
     /// Present the client certificate in this Secret
     #[arg(long, value_name = "SECRET", value_parser = secret)]
     client_secret: Option<String>,
-    /// Log in with the username and password in this Secret
-    #[arg(long, value_name = "SECRET", value_parser = secret)]
-    sasl_secret: Option<String>,
-    /// SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN [default: SCRAM-SHA-512]
-    #[arg(long, value_name = "MECHANISM", requires = "sasl_secret", value_parser = mechanism)]
-    sasl_mechanism: Option<SaslMechanism>,
+    #[command(flatten)]
+    login: LoginFlags,
 }
 
 impl KafkaFlags {
     /// Returns the connection that the flags describe, or `None` if it is to be copied from a queue.
     pub fn connection(&self) -> Result<Option<Kafka>, &'static str> {
         self.check_addresses()?;
+        let sasl = self.login.sasl()?;
+        let needs_tls = sasl.as_ref().is_some_and(|sasl| sasl.mechanism == SaslMechanism::AwsMskIam);
         let kafka = Kafka {
             bootstrap_servers: self.bootstrap_server.as_ref().map(|servers| servers.trim().into()),
             strimzi_cluster: self.strimzi_cluster.as_deref().map(|name| self.strimzi_cluster(name)),
             binding_secret: self.binding_secret.clone().map(|name| BindingSecret { name }),
-            tls: self.tls(),
-            sasl: self.sasl_secret.clone().map(|name| Sasl {
-                mechanism: self.sasl_mechanism.unwrap_or(SaslMechanism::ScramSha512),
-                secret: SaslSecret { name, username_key: "username".into(), password_key: "password".into() },
-                oauth: None,
-            }),
+            tls: self.tls().or(needs_tls.then(Tls::default)),
+            sasl,
         };
         let has_address = kafka.bootstrap_servers.is_some() || kafka.strimzi_cluster.is_some();
         if !has_address && (kafka.tls.is_some() || kafka.sasl.is_some()) {
@@ -139,7 +134,7 @@ impl KafkaFlags {
             if protocol.starts_with("HTTP") || !is_host_and_port(address) {
                 return Err(EXPECTED);
             }
-            if protocol.starts_with("SASL") && self.sasl_secret.is_none() {
+            if protocol.starts_with("SASL") && !self.login.is_given() {
                 return Err("The address in --bootstrap-server is for SASL. Add --sasl-secret with the login.");
             }
         }
@@ -210,16 +205,8 @@ pub fn is_topic_name(name: &str) -> bool {
 fn format(text: &str) -> Result<DeadLetterFormat, &'static str> {
     let typed = text.replace(['-', '_', ' '], "");
     DeadLetterFormat::named().find(|format| format.to_string().eq_ignore_ascii_case(&typed)).ok_or(
-        "expected Spring, SpringRetryTopics, SpringCloudStream, Connect, Streams or SmallRye. A custom format needs a manifest",
+        "expected Spring, SpringRetryTopics, SpringCloudStream, Connect, Streams or SmallRye. For any other, leave out --format",
     )
-}
-
-fn mechanism(text: &str) -> Result<SaslMechanism, &'static str> {
-    match serde_json::from_value(json!(text.to_uppercase().replace('_', "-"))) {
-        Ok(SaslMechanism::OauthBearer) => Err("for OAuth, write the first queue's manifest, then use --like"),
-        Ok(mechanism) => Ok(mechanism),
-        Err(_) => Err("expected SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN"),
-    }
 }
 
 #[cfg(test)]

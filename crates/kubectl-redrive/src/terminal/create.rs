@@ -1,5 +1,6 @@
 //! The `create` command: inspect Kafka, show the queues to create, confirm, then create them and wait.
 
+mod mapping;
 mod page;
 
 use super::output::Printer;
@@ -12,8 +13,8 @@ use crate::signals::Interrupt;
 use crate::terminal::{self, Page, Stream, Tone};
 use crate::views::text::counted;
 use crate::views::yaml;
-use redrive_api::QueueKind;
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoverQuestion, DiscoveredGroup, DiscoveredTopic, TopicContent};
+use redrive_api::{QueueKind, SaslMechanism};
 use serde_json::json;
 
 const DEFAULT_PREFIX: &str = "dlq.";
@@ -132,7 +133,11 @@ fn without_kafka(args: &CreateArgs) -> Result<DiscoverAnswer, Failure> {
         ));
     };
     let cause = "a dry run needs an existing queue to reach Kafka";
-    let topic = |name: &String| DiscoveredTopic { name: name.clone(), content: TopicContent::Unreadable(cause.into()) };
+    let topic = |name: &String| DiscoveredTopic {
+        name: name.clone(),
+        content: TopicContent::Unreadable(cause.into()),
+        inference: None,
+    };
     let topics = Vec::from_iter(args.dead_letter_topic.as_ref().map(topic));
     let kind = if topics.is_empty() { QueueKind::ShareGroupDLQ } else { QueueKind::ConsumerGroupDLQ };
     Stream::Err
@@ -183,14 +188,20 @@ fn print_manifests(printer: Printer, queues: &[NewQueue]) -> Result<(), Failure>
 
 /// Lists the flags that the connection came from, each with the field by which the operator's errors name it.
 fn connection_flags(kafka: &redrive_api::Kafka) -> Vec<&'static str> {
-    let tls = kafka.tls.as_ref();
+    let (tls, sasl) = (kafka.tls.as_ref(), kafka.sasl.as_ref());
     let flags = [
         (kafka.bootstrap_servers.is_some(), "--bootstrap-server"),
         (kafka.strimzi_cluster.is_some(), "--strimzi-cluster [NAMESPACE/]NAME and --listener (strimziCluster)"),
         (kafka.binding_secret.is_some(), "--binding-secret (bindingSecret)"),
         (tls.is_some_and(|tls| tls.ca_secret.is_some()), "--ca-secret (tls.caSecret)"),
         (tls.is_some_and(|tls| tls.client_secret.is_some()), "--client-secret (tls.clientSecret)"),
-        (kafka.sasl.is_some(), "--sasl-secret (sasl.secret)"),
+        (sasl.is_some_and(|sasl| !sasl.secret.is_unset()), "--sasl-secret (sasl.secret)"),
+        (sasl.is_some_and(|sasl| sasl.service_account.is_some()), "--service-account (sasl.serviceAccount)"),
+        (
+            sasl.is_some_and(|sasl| sasl.mechanism == SaslMechanism::AwsMskIam),
+            "--aws-region and --aws-role-arn (sasl.aws)",
+        ),
+        (sasl.is_some_and(|sasl| sasl.oauth.is_some()), "--token-endpoint (sasl.oauth)"),
         (true, "the other Kafka flags in --help"),
     ];
     flags.into_iter().filter(|(is_used, _)| *is_used).map(|(_, flag)| flag).collect()

@@ -50,7 +50,10 @@ pub fn exception_line(message: &Message) -> String {
 pub fn copy_note(fidelity: Option<CopyFidelity>) -> &'static str {
     match fidelity {
         Some(CopyFidelity::Exact) => "This is the dead letter's exact copy of the record.",
-        Some(CopyFidelity::PayloadOnly) => {
+        Some(CopyFidelity::ExactPayload) => {
+            "This is the dead letter's copy of the key and value. It can lack the headers."
+        }
+        Some(CopyFidelity::PayloadOnly | CopyFidelity::ExactValue) => {
             "This is the dead letter's copy of the value. It can lack the key and the headers."
         }
         Some(CopyFidelity::Reserialized) | None => {

@@ -172,11 +172,15 @@ fn exceptions(answer: &WhyAnswer) -> Vec<ExceptionRow<'_>> {
     // Messages without a payload are not compared, but they have an exception.
     let total = answer.exceptions.iter().map(|group| group.failed).sum::<u64>().max(answer.failed);
     let rows = answer.exceptions.iter().take(MAX_EXCEPTIONS).map(|group| ExceptionRow {
-        class: if group.class.is_empty() { application::NO_EXCEPTION } else { &group.class },
-        short_class: application::short_class(&group.class),
+        class: if group.class.is_empty() {
+            group.wording.as_deref().unwrap_or(application::NO_EXCEPTION)
+        } else {
+            &group.class
+        },
+        short_class: group.wording.as_deref().unwrap_or(application::short_class(&group.class)),
         example: application::text(group.example.as_ref()),
         failed: Share { count: group.failed, total },
-        term: Some(application::search_term(&group.class)).filter(|term| !term.is_empty()),
+        term: Some(application::search_term(&group.class)).filter(|term| !term.is_empty()).or(group.wording.as_deref()),
     });
     rows.collect()
 }

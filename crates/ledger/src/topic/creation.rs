@@ -9,46 +9,104 @@ use std::collections::BTreeMap;
 const MAX_BATCH_BYTES: usize = MAX_ENTRY_BYTES + (1 << 20);
 const LOG_SEGMENT: &str = "log.segment.bytes";
 
+/// The most that hosted services commonly allow.
+const HOSTED_MAX_BATCH_BYTES: usize = 8 << 20;
+const SEGMENT: &str = "segment.bytes";
+/// INVALID_CONFIG, INVALID_REQUEST and POLICY_VIOLATION.
+const REFUSED_CONFIG_CODES: [i16; 3] = [40, 42, 44];
+
+pub struct LedgerProblem {
+    /// The cause and the remedy.
+    pub message: String,
+    pub prevents_replays: bool,
+}
+
 impl Ledger {
     /// Explains why Kafka would not create the ledger, or why the existing one is unsafe, with a remedy.
-    pub async fn preflight(admin: &Admin, spec: &LedgerSpec) -> Result<Option<String>, AdminError> {
-        match admin.topic(&spec.topic).await? {
+    pub async fn preflight(admin: &Admin, spec: &LedgerSpec) -> Result<Option<LedgerProblem>, AdminError> {
+        let message = match admin.topic(&spec.topic).await? {
             TopicLookup::Found(topic) => {
                 let configs = admin.topic_config(&spec.topic, ConfigNames::only([CLEANUP, UNCLEAN_ELECTION])).await?;
-                Ok(configs
-                    .ok()
-                    .and_then(|configs| unsafe_settings(spec, &topic, &configs))
-                    .map(|error| error.to_string()))
+                let Ok(configs) = configs else { return Ok(None) };
+                match unsafe_settings(spec, &topic, &configs) {
+                    None if configs.value(UNCLEAN_ELECTION).is_none() => {
+                        let message = format!(
+                            "Kafka does not report {UNCLEAN_ELECTION} of the ledger {}. If the service elects out-of-sync replicas, it can forget what was sent",
+                            spec.topic
+                        );
+                        return Ok(Some(LedgerProblem { message, prevents_replays: false }));
+                    }
+                    error => error.map(|error| error.to_string()),
+                }
             }
             TopicLookup::Missing => {
-                let topic = new_topic(admin, spec).await?;
-                Ok(admin.validate_topic(&topic).await?.map(|error| manual_creation_hint(&topic, &error)))
+                let (topic, error) = accepted_topic(admin, spec).await?;
+                error.map(|error| manual_creation_hint(&topic, &error))
             }
-            TopicLookup::Invalid => Ok(Some(LedgerError::InvalidName { topic: spec.topic.clone() }.to_string())),
+            TopicLookup::Invalid => Some(LedgerError::InvalidName { topic: spec.topic.clone() }.to_string()),
             // Missing ACLs are reported when the ledger is read.
-            TopicLookup::NotAuthorized => Ok(None),
-        }
+            TopicLookup::NotAuthorized => None,
+        };
+        Ok(message.map(|message| LedgerProblem { message, prevents_replays: true }))
     }
 }
 
 pub(super) async fn create(admin: &Admin, spec: &LedgerSpec) -> Result<(), LedgerError> {
-    match async { admin.create_topic(&new_topic(admin, spec).await?).await }.await {
+    match async { admin.create_topic(&accepted_topic(admin, spec).await?.0).await }.await {
         // If the topic exists, another operator created it first.
         Ok(_) | Err(AdminError::TopicExists { .. }) => Ok(()),
         Err(source) => Err(LedgerError::CreateFailed { topic: spec.topic.clone(), source }),
     }
 }
 
-async fn new_topic(admin: &Admin, spec: &LedgerSpec) -> Result<NewTopic, AdminError> {
+/// Returns the best topic that Kafka accepts. If it accepts none, returns the ideal one with the error.
+async fn accepted_topic(admin: &Admin, spec: &LedgerSpec) -> Result<(NewTopic, Option<AdminError>), AdminError> {
     let brokers = admin.broker_configs(&[UNCLEAN_ELECTION, BROKER_MAX_MESSAGE, LOG_SEGMENT, MIN_IN_SYNC]).await?;
     // A default that a broker hides is overridden.
-    let brokers = brokers.into_iter().map(|(id, configs)| (id, configs.unwrap_or_default())).collect();
-    Ok(NewTopic {
+    let brokers: BTreeMap<_, _> = brokers.into_iter().map(|(id, configs)| (id, configs.unwrap_or_default())).collect();
+    let ideal = NewTopic {
         name: spec.topic.clone(),
         partitions: Some(spec.partitions),
         replication_factor: spec.replication_factor,
         configs: configs(spec.replication_factor, &brokers),
-    })
+    };
+    let error = admin.validate_topic(&ideal).await?;
+    if !error
+        .as_ref()
+        .and_then(AdminError::broker_error)
+        .is_some_and(|error| REFUSED_CONFIG_CODES.contains(&error.code))
+    {
+        return Ok((ideal, error));
+    }
+    let elects_unclean = brokers.values().any(|broker| broker.is_true(UNCLEAN_ELECTION));
+    for configs in fallbacks(&ideal.configs, elects_unclean) {
+        let topic = NewTopic { configs, ..ideal.clone() };
+        if admin.validate_topic(&topic).await?.is_none() {
+            return Ok((topic, None));
+        }
+    }
+    Ok((ideal, error))
+}
+
+/// Lists the configs that are safe too, the best first. A smaller message size only limits the size of a replay.
+fn fallbacks(ideal: &BTreeMap<String, String>, elects_unclean: bool) -> Vec<BTreeMap<String, String>> {
+    let election = [None].into_iter().chain((!elects_unclean).then_some(Some(UNCLEAN_ELECTION)));
+    let mut all = Vec::new();
+    for dropped_election in election {
+        for size in [Some(MAX_BATCH_BYTES), Some(HOSTED_MAX_BATCH_BYTES), None] {
+            for dropped_segment in [None, Some(SEGMENT)] {
+                let mut configs = ideal.clone();
+                configs.retain(|name, _| ![dropped_election, dropped_segment].contains(&Some(name)));
+                if configs.remove(MAX_MESSAGE).is_some() {
+                    configs.extend(size.map(|size| (MAX_MESSAGE.into(), size.to_string())));
+                }
+                if configs != *ideal && !all.contains(&configs) {
+                    all.push(configs);
+                }
+            }
+        }
+    }
+    all
 }
 
 /// Omits values that the topic inherits anyway, because a topic policy may reject a config by its name alone.
@@ -58,7 +116,7 @@ fn configs(replication_factor: Option<i16>, brokers: &BTreeMap<i32, Configs>) ->
         (UNCLEAN_ELECTION, UNCLEAN_ELECTION, "false".to_owned()),
         (MAX_MESSAGE, BROKER_MAX_MESSAGE, MAX_BATCH_BYTES.to_string()),
         // Only closed segments are compacted; the default of 1 GiB would keep superseded entries for very long.
-        ("segment.bytes", LOG_SEGMENT, (64 << 20).to_string()),
+        (SEGMENT, LOG_SEGMENT, (64 << 20).to_string()),
     ];
     // With three replicas, losing one broker neither loses an entry nor blocks writes.
     let min_in_sync = replication_factor.map(|replicas| if replicas >= 3 { 2 } else { 1 });

@@ -141,7 +141,7 @@ async fn observe_kafka(
     let cluster = caches.clusters.get_or_fetch(settings.clone(), read_cluster(&settings, &admin, ledger)).await;
     let cluster = cluster.map_err(ObserveError::Failed)?;
     let mut kafka = Box::new(read_kafka_state(context, &admin, cluster, object).await.map_err(ObserveError::Failed)?);
-    kafka.prerequisites = caches.counts.access.get(context, &settings, &kafka.topic).await;
+    kafka.prerequisites = caches.counts.access.get(context, object, &settings, &kafka.topic).await;
     if let (Some(topic), Some(stats)) = (kafka.topic.found(), &kafka.backlog) {
         kafka.samples = Box::pin(caches.samples.get(&settings, object, topic.id, &stats.spans)).await;
     }

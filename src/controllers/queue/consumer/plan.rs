@@ -194,7 +194,7 @@ fn check_format(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
         }
         Some(Writer::Application(found)) => format!("They have format {found}. Set spec.format: {found}"),
         Some(Writer::Broker) => "Brokers wrote them for a share group. Use a ShareGroupDLQ instead".into(),
-        None => "They have no other known format either. Check spec.topic.name, or describe their headers with format: Custom".into(),
+        None => "They have no other known format either. Check spec.topic.name. To infer a mapping for format: Custom, delete the queue and run kubectl redrive create with --dead-letter-topic".into(),
     };
     Check::stalled(
         Reason::FormatMismatch,

@@ -114,7 +114,7 @@ async fn observe_kafka(context: &Context, caches: &Caches, object: &ShareGroupDL
         Ok(kafka) => Box::new(kafka),
         Err(error) => return KafkaObservation::Failed(Arc::new(error)),
     };
-    kafka.prerequisites = caches.counts.access.get(context, &settings, &kafka.topic).await;
+    kafka.prerequisites = caches.counts.access.get(context, object, &settings, &kafka.topic).await;
     if let Some(view) = caches.counts.ledger_view(context, object, &settings, &kafka.state()).await {
         // If the ledger was deleted after the cluster was read, ownership is unknown. That keeps it from being silently recreated.
         let is_gone = view.ledger_id.is_none() && kafka.cluster.ledger.is_some();

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Names the jars that the oldest supported broker needs; build.sh copies them. Nothing is built with Maven itself. -->
+<!-- Names the jars that an old broker needs; build.sh fills in the version and copies them. Nothing is built with Maven itself. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>dev.redrive</groupId>
@@ -10,7 +10,7 @@
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>kafka_2.13</artifactId>
-      <version>3.9.1</version>
+      <version>KAFKA_VERSION</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>

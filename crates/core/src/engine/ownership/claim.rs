@@ -8,9 +8,8 @@ use super::recovery::{self, RecoveryError};
 use super::registry::Ownerships;
 use crate::kafka::sender::{Acknowledgment, OutgoingRecord, Rejection, SendError, Sender};
 use crate::leadership::Leadership;
-use crate::ledger::{Claim, History, Ledger, LedgerEntry, LedgerError};
+use crate::ledger::{Claim, DEFAULT_TRANSACTIONAL_ID_PREFIX, History, Ledger, LedgerEntry, LedgerError};
 use crate::queue::handle::QueueHandle;
-use crate::replayable::transactional_id;
 use crate::time::now;
 use std::sync::Arc;
 
@@ -22,6 +21,8 @@ pub enum OwnershipError {
         "another installation of the operator, {other}, uses this dead-letter topic with the same ledger. Remove one of the two, or give each its own Kafka cluster"
     )]
     OtherInstallation { other: String },
+    #[error("{0}")]
+    PrefixChanged(String),
     #[error(
         "the ledger shows that {operator} took over with lease term {term}, but this operator holds term {held}. If no other operator is the leader, the lease was rolled back, for example by a restore of the API server's data. In that case delete the lease; the operators recreate it"
     )]
@@ -56,13 +57,17 @@ impl Owner {
         max_record_batch_bytes: usize,
     ) -> Result<(Owner, Arc<History>, Option<Claim>), OwnershipError> {
         require_lease(leadership)?;
-        let transactional_id = transactional_id(&queue.ledger.topic, queue.dead_letter_topic_id);
+        let spec = &queue.connector.services.ledger;
+        let transactional_id = spec.transactional_id(queue.dead_letter_topic_id);
         let sender = Sender::take_over_with_limit(&queue.settings, &transactional_id, max_record_batch_bytes).await?;
         let (previous_claim, unresolved) = {
             let history = queue.history().await?;
             (history.claim.clone(), recovery::find_unresolved(&history))
         };
         check_claim(previous_claim.as_ref(), leadership)?;
+        if let Some(conflict) = previous_claim.as_ref().and_then(|claim| spec.prefix_conflict(claim)) {
+            return Err(OwnershipError::PrefixChanged(conflict));
+        }
         // This must precede the claim. If the commit's response is lost, a retry finds its own claim instead of the previous one.
         ownerships.note_claim(queue.dead_letter_topic_id, previous_claim.as_ref(), leadership.identity());
         let mut owner = Owner { queue: queue.clone(), leadership: leadership.clone(), sender };
@@ -111,7 +116,9 @@ impl Owner {
     }
 
     fn claim(&self) -> LedgerEntry {
+        let prefix = &self.queue.connector.services.ledger.transactional_id_prefix;
         LedgerEntry::Claim(Claim {
+            transactional_id_prefix: (prefix != DEFAULT_TRANSACTIONAL_ID_PREFIX).then(|| prefix.clone()),
             operator: self.leadership.identity().into(),
             installation: self.leadership.installation().into(),
             term: self.leadership.term(),

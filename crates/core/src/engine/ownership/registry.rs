@@ -58,7 +58,13 @@ mod tests {
     fn takeover_by_another_process_clears_replays() {
         let ownerships = Ownerships::default();
         let topic = TopicId::from_u128(1);
-        let claim = |operator: &str| Claim { operator: operator.into(), installation: "i".into(), term: 1, at: 0 };
+        let claim = |operator: &str| Claim {
+            operator: operator.into(),
+            installation: "i".into(),
+            term: 1,
+            at: 0,
+            transactional_id_prefix: None,
+        };
         ownerships.note_claim(topic, Some(&claim("a")), "b");
         assert!(!ownerships.has_run(topic, "r"), "a claim alone registers no replay");
         ownerships.register_replay(topic, "r");

@@ -184,11 +184,11 @@ pub struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    pub fn new(settings: &Settings, reader: DeadLetterReader, editor: Option<BatchEditor>) -> Self {
+    pub fn new(fetcher: Fetcher, reader: DeadLetterReader, editor: Option<BatchEditor>) -> Self {
         Self {
             reader,
             editor,
-            fetcher: Fetcher::new(settings),
+            fetcher,
             ahead: None,
             share: None,
             key_guard: KeyGuard::default(),

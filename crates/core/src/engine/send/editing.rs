@@ -33,7 +33,7 @@ impl BatchEditor {
         let link = self.lineage.link(Position::new(dead_letter.source.record(), dead_letter.source_id));
         Editable {
             dead_letter: (dead_letter.partition, dead_letter.offset),
-            topic: dead_letter.main_source().topic.clone(),
+            topic: dead_letter.main_topic().to_owned(),
             record: record.clone(),
             replay: link.map(|link| link.replay),
         }

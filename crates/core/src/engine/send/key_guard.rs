@@ -52,7 +52,7 @@ impl KeyGuard {
         returned.subtract(&self.returned);
         read_keys(job, returned.clone(), progress, |message, keyed| {
             if let Some(target) = job.route.target_topic(message) {
-                self.returned_keys.entry(target.clone()).or_default().insert(keyed.key);
+                self.returned_keys.entry(target.into()).or_default().insert(keyed.key);
             }
         })
         .await?;
@@ -133,7 +133,7 @@ async fn read_keys(
     if dead_letters.is_empty() {
         return Ok(());
     }
-    let fetcher = Fetcher::new(&job.queue.settings);
+    let fetcher = job.route.provenance.format.fetcher(Fetcher::new(&job.queue.settings));
     let mut reader = DeadLetterReader::new(job, dead_letters);
     loop {
         let pending = reader.peek(0, KEYS_PER_FETCH).await?;

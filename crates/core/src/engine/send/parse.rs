@@ -81,6 +81,7 @@ impl Parser {
     }
 
     fn parse_headers(&mut self, record: &Record) -> Result<(SelectedDeadLetter, PositionClaim), UnsendableReason> {
+        let record = &self.route.provenance.format.unwrap(record.clone());
         let parsed = self.route.provenance.format.parse(record).map_err(UnsendableReason::InvalidDeadLetter)?;
         let claim = PositionClaim::new(&parsed, parsed.has_payload.then(|| fingerprint(record)));
         let source_id =

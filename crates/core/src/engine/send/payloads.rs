@@ -119,6 +119,7 @@ mod tests {
                 timestamp: None,
                 embedded: embedded.map(|value| fingerprint(&record(value))),
                 is_exact: true,
+                has_exact_value: true,
             },
         }
     }
@@ -166,7 +167,8 @@ mod tests {
         for (timestamp, copy, allows_inexact_copies, expected) in table {
             let route = Route { allows_inexact_copies, ..samples::route() };
             let mut parsed = parsed(copy);
-            parsed.claim = PositionClaim { timestamp: Some(timestamp), is_exact: false, ..parsed.claim };
+            parsed.claim =
+                PositionClaim { timestamp: Some(timestamp), is_exact: false, has_exact_value: false, ..parsed.claim };
             assert_eq!(choose(&route, &parsed, Some("a"), copy), expected, "{timestamp} {copy:?}");
         }
     }

@@ -88,12 +88,12 @@ impl Route {
     }
 
     /// Returns `None` if the preview had no target for the message.
-    pub fn target_topic<'a>(&'a self, dead_letter: &'a SelectedDeadLetter) -> Option<&'a String> {
-        let main_topic = &dead_letter.main_source().topic;
+    pub fn target_topic<'a>(&'a self, dead_letter: &'a SelectedDeadLetter) -> Option<&'a str> {
+        let main_topic = dead_letter.main_topic();
         match &self.target {
             Some(target) => Some(target),
-            None if self.replay_topics.is_empty() => dead_letter.source.is_known().then_some(main_topic),
-            None => self.replay_topics.get(main_topic),
+            None if self.replay_topics.is_empty() => dead_letter.source.topic().and(Some(main_topic)),
+            None => self.replay_topics.get(main_topic).map(String::as_str),
         }
     }
 
@@ -101,7 +101,7 @@ impl Route {
         let topic = self.target_topic(dead_letter);
         match topic.map(|topic| self.partitions.get(topic)) {
             Some(partitions @ [_, ..]) => Ok(partitions),
-            _ => Err(UnknownTargetError { topic: topic.unwrap_or(&dead_letter.main_source().topic).clone() }),
+            _ => Err(UnknownTargetError { topic: topic.unwrap_or(dead_letter.main_topic()).into() }),
         }
     }
 

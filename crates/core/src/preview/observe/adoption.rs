@@ -2,10 +2,14 @@
 
 use crate::api::dlq_query::TopicHistory;
 use crate::evidence::need::{may_have_been_handled, topic_history};
+use crate::kafka::Span;
 use crate::queue::Queue;
 use crate::scan::past::Past;
 use crate::scan::result::ScanResult;
+use crate::scan::scanner::Scanner;
 use crate::scan::scope::ScanError;
+use crate::scan::scope::Scope;
+use crate::scan::select::Matcher;
 use crate::time::Millis;
 
 pub struct Adoption {
@@ -23,7 +27,7 @@ impl Adoption {
     }
 }
 
-pub async fn observe(queue: &Queue, past: &Past, scan: &ScanResult) -> Result<Option<Adoption>, ScanError> {
+async fn observe(queue: &Queue, past: &Past, scan: &ScanResult) -> Result<Option<Adoption>, ScanError> {
     let (Some(declared_at), Some(oldest)) = (queue.declared_at, scan.oldest_before_queue) else { return Ok(None) };
     let topic = &queue.dead_letter_topic;
     let readers = queue.admin.readers(&[topic.clone()].into()).await?;
@@ -32,4 +36,21 @@ pub async fn observe(queue: &Queue, past: &Past, scan: &ScanResult) -> Result<Op
         history: topic_history(topic, &queue.group, scan.before_queue.count(), oldest, &readers),
         has_resent: past.redeliveries.has_resent(),
     }))
+}
+
+/// Also searches for copies if the queue replays automatically. A script may have run just before the queue was declared. Automatic
+/// replay must find out, and so must a user who takes over what it has parked.
+pub async fn observe_with_copies(
+    queue: &Queue,
+    scope: &Scope<'_>,
+    past: &Past,
+    scan: &ScanResult,
+    (matcher, spans): (Matcher, &[Span]),
+) -> Result<Option<Adoption>, ScanError> {
+    let mut adoption = observe(queue, past, scan).await?;
+    if let Some(adoption) = adoption.as_mut().filter(|adoption| queue.auto_replay.is_some() && !adoption.is_suspect()) {
+        let copies = Box::pin(Scanner::new(scope, matcher, past)?.find_republished(spans)).await?;
+        adoption.has_resent = !copies.dead_letters.is_empty();
+    }
+    Ok(adoption)
 }

@@ -54,6 +54,7 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> PreviewObservation {
             topic_info("dlq.orders", 0..100, &[(config::DLQ_ENABLED, "true")]),
         )]),
         verification: BTreeMap::new(),
+        prefix_conflict: None,
         group_visibility: Default::default(),
         held_back: 0,
         uncreatable_topics: Vec::new(),

@@ -113,7 +113,7 @@ fn any_of(phrase: &str, values: &[impl Display]) -> Option<String> {
 fn describe_target(scan: &ScanResult, targets: &[PreviewTarget]) -> String {
     match targets {
         [target]
-            if !scan.without_source.is_empty() || scan.main_topics().iter().any(|topic| *topic != target.topic) =>
+            if !scan.without_topic().is_empty() || scan.main_topics().iter().any(|topic| *topic != target.topic) =>
         {
             let readers = target.groups.iter().filter(|group| group.will_receive).map(|group| group.group_id.as_str());
             let readers = readers.collect::<Vec<_>>().join(", ");

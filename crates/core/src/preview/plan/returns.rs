@@ -10,7 +10,8 @@ use crate::queue::routing::Routing;
 pub fn is_route_known(routing: Routing<'_>, observed: &PreviewObservation) -> bool {
     let Some(application) = observed.application.as_ref().filter(|_| routing != Routing::Source) else { return true };
     observed.scan.by_target(routing).keys().all(|target| {
-        let is_named = observed.scan.selected_by_source.keys().any(|source| source.topic == *target);
+        let is_named = observed.scan.selected_by_source.keys().any(|source| source.topic == *target)
+            || observed.scan.with_topic_only.contains_key(target);
         is_named || (observed.is_source(target) && application.sources.len() == 1)
     })
 }

@@ -5,6 +5,7 @@ use crate::kafka::config;
 use crate::kafka::share_groups::{GroupKind, Reader};
 use crate::preview::observe::{GroupInfo, samples};
 use crate::queue::routing::Routing;
+use crate::replayable::Verification;
 use crate::scan::topics::TopicInfo;
 use jiff::Timestamp;
 use serde_json::Value;
@@ -81,7 +82,7 @@ fn unsendable_messages_are_skipped_by_replay_but_not_dismissal() {
     observed.scan.records.too_large = sets(0..5);
     assert!(!planned(&json!({}), &observed).preview.summary.contains("Skip"), "nothing would be left");
     observed.scan.records.too_large = sets(0..3);
-    observed.verification = [(1, Some(false))].into();
+    observed.verification = [(1, Verification::Off)].into();
     let skipping = planned(&json!({"onUnsendable": "Skip"}), &observed);
     assert!(skipping.preview.problems.iter().any(|problem| problem.blocking), "skipping is not enough");
 }
@@ -102,8 +103,8 @@ fn wrong_positions_warn_and_suspect_ones_block() {
 #[test]
 fn hidden_verification_warns_and_disabled_blocks() {
     let mut observed = samples::observed(&[("orders", 0..5)]);
-    for (second_broker, is_blocking) in [(Some(true), false), (Some(false), true)] {
-        observed.verification = [(1, None), (2, second_broker)].into();
+    for (second_broker, is_blocking) in [(Verification::On, false), (Verification::Off, true)] {
+        observed.verification = [(1, Verification::Hidden), (2, second_broker)].into();
         let problems = planned(&json!({}), &observed).preview.problems;
         let found = problems.iter().find(|problem| problem.type_ == ProblemType::NotFenceable);
         assert_eq!(found.map(|problem| problem.blocking), Some(is_blocking));

@@ -1,93 +1,156 @@
 //! Finds the dead-letter topics of consumer groups, and detects their formats.
 
-use crate::api::dlq_query::{DiscoveredGroup, DiscoveredTopic, TopicContent};
+use super::inference::{Inspector, search};
+use super::names::{DeadLetterNames, framework_defaults, names_group};
+use crate::api::dlq_query::{DiscoveredGroup, DiscoveredTopic, Inference, TopicContent};
 use crate::api::{ConsumerGroupDLQSpec, DeadLetterFormat, Kafka, QueueKind};
 use crate::kafka::admin::{Admin, AdminError, Topic, TopicLookup, required_acl};
 use crate::kafka::settings::Settings;
+use crate::kafka::{Isolation, TopicPartition};
+use crate::queue::format::Format;
 use crate::queue::samples::{self, Sample, Writer};
 use crate::scan::scope::ScanError;
-use crate::scan::topics::{full_spans, log_ranges};
+use crate::scan::topics::{full_spans, log_ranges, readable};
 use std::collections::{BTreeMap, BTreeSet};
+use tokio::time::{Duration, Instant};
 
-/// Adds the `named` topic to each group that is not a share group. Without one, adds those with a framework's default name.
+/// No further group is inspected after this time, so that the page ends before the query times out.
+const PAGE_TIMEOUT: Duration = Duration::from_secs(4);
+
+type Offsets = BTreeMap<TopicPartition, i64>;
+
+/// Adds the `named` topic to each group that is not a share group. Without one, adds those that have a usual name. Drops the
+/// groups that it has no time for.
 pub async fn add(
     admin: &Admin,
     settings: &Settings,
     named: Option<&str>,
-    groups: &mut [DiscoveredGroup],
+    all_groups: &BTreeSet<String>,
+    groups: &mut Vec<DiscoveredGroup>,
 ) -> Result<(), AdminError> {
-    let sources = source_topics(admin, groups).await?;
-    let sources_of = |group: &DiscoveredGroup| sources.get(&group.id).into_iter().flatten();
-    let candidates = |group: &DiscoveredGroup| match named {
-        _ if group.kind == Some(QueueKind::ShareGroupDLQ) => BTreeSet::new(),
-        Some(topic) => BTreeSet::from([topic.to_owned()]),
-        None => sources_of(group).flat_map(|source| default_names(source, &group.id)).collect(),
-    };
-    let lookups = admin.topics(&groups.iter().flat_map(candidates).collect()).await?;
-    for group in groups {
-        for name in candidates(group) {
-            let content = match lookups.get(&name) {
-                Some(TopicLookup::Found(topic)) => match detect(admin, settings, &group.id, topic).await {
-                    Ok(TopicContent::Unknown) if sources_of(group).any(|source| *source == name) => TopicContent::Input,
-                    Ok(content) => content,
-                    Err(error) => TopicContent::Unreadable(error.to_string()),
-                },
-                _ if named.is_none() => continue,
-                Some(TopicLookup::NotAuthorized) => {
-                    TopicContent::Unreadable(format!("the Kafka user needs {}", required_acl("Read", "topic", &name)))
-                }
-                _ => TopicContent::Missing,
-            };
-            group.topics.push(DiscoveredTopic { name, content });
+    let deadline = Instant::now() + PAGE_TIMEOUT;
+    let mut offsets = committed_offsets(admin, groups).await?;
+    let names = DeadLetterNames::new(if named.is_none() { admin.topic_names().await? } else { BTreeSet::new() });
+    for index in 0..groups.len() {
+        if index > 0 && Instant::now() >= deadline {
+            groups.truncate(index);
+            break;
         }
+        let group = &mut groups[index];
+        if group.kind == Some(QueueKind::ShareGroupDLQ) {
+            continue;
+        }
+        let committed = offsets.remove(&group.id).unwrap_or_default();
+        let mut sources: BTreeSet<_> = committed.keys().map(|partition| partition.topic.clone()).collect();
+        if named.is_some() && group.kind.is_some() && group.error.is_none() {
+            // A consumer that commits only its successes may have no offsets yet.
+            sources.extend(admin.partition_owners(&group.id).await?.into_keys().map(|partition| partition.topic));
+        }
+        let inspector =
+            Inspector { admin, settings, group: &group.id, all_groups, sources: &sources, committed: &committed };
+        group.topics = match named {
+            Some(name) => vec![inspect(&inspector, name, &admin.topic(name).await?).await],
+            None => with_usual_names(&inspector, &names).await?,
+        };
     }
     Ok(())
 }
 
-async fn source_topics(
+async fn with_usual_names(
+    inspector: &Inspector<'_>,
+    names: &DeadLetterNames,
+) -> Result<Vec<DiscoveredTopic>, AdminError> {
+    let Inspector { admin, group, sources, .. } = *inspector;
+    let defaults: BTreeSet<_> = sources.iter().flat_map(|source| framework_defaults(source, group)).collect();
+    let mut topics = Vec::new();
+    for (name, lookup) in admin.topics(&(&defaults | &names.of(group, sources))).await? {
+        if lookup.found().is_none() {
+            continue;
+        }
+        let mut topic = inspect(inspector, &name, &lookup).await;
+        if let Some(Inference::Mapping(inferred)) = &mut topic.inference
+            && names_group(&name, group, sources)
+        {
+            inferred.other_readers.clear();
+        }
+        // A preset that names no owner accepts the dead letters of any application, so only its own default name counts.
+        let has_evidence = match &topic.content {
+            TopicContent::DeadLetters(format) => {
+                format.preset().is_some_and(|preset| preset.has_owner()) || names_group(&name, group, sources)
+            }
+            content => *content == TopicContent::Unknown,
+        };
+        if has_evidence || defaults.contains(&name) {
+            topics.push(topic);
+        }
+    }
+    Ok(topics)
+}
+
+async fn inspect(inspector: &Inspector<'_>, name: &str, lookup: &TopicLookup) -> DiscoveredTopic {
+    let (content, inference) = match lookup {
+        TopicLookup::Found(topic) => {
+            detect(inspector, topic).await.unwrap_or_else(|error| (TopicContent::Unreadable(error.to_string()), None))
+        }
+        TopicLookup::NotAuthorized => {
+            (TopicContent::Unreadable(format!("the Kafka user needs {}", required_acl("Read", "topic", name))), None)
+        }
+        _ => (TopicContent::Missing, None),
+    };
+    DiscoveredTopic { name: name.into(), content, inference }
+}
+
+async fn committed_offsets(
     admin: &Admin,
     groups: &mut [DiscoveredGroup],
-) -> Result<BTreeMap<String, BTreeSet<String>>, AdminError> {
+) -> Result<BTreeMap<String, Offsets>, AdminError> {
     let consumer_groups = groups.iter().filter(|group| group.kind == Some(QueueKind::ConsumerGroupDLQ));
-    let mut offsets = admin.consumer_groups_offsets(&consumer_groups.map(|group| group.id.clone()).collect()).await?;
-    let mut sources = BTreeMap::new();
+    let mut results = admin.consumer_groups_offsets(&consumer_groups.map(|group| group.id.clone()).collect()).await?;
+    let mut offsets = BTreeMap::new();
     for group in groups {
-        match offsets.remove(&group.id) {
+        match results.remove(&group.id) {
             Some(Ok(committed)) => {
-                sources.insert(group.id.clone(), committed.into_keys().map(|partition| partition.topic).collect());
+                offsets.insert(group.id.clone(), committed);
             }
             Some(Err(error)) => group.error = Some(error.to_string()),
             None => {}
         }
     }
-    Ok(sources)
+    Ok(offsets)
 }
 
-/// Returns the names that Spring Kafka, Spring Kafka before 3.3, and Spring Cloud Stream use. Connect and Streams have no
-/// default, and SmallRye's does not show which group a topic belongs to.
-fn default_names(source: &str, group: &str) -> [String; 3] {
-    [format!("{source}-dlt"), format!("{source}.DLT"), format!("error.{source}.{group}")]
-}
-
-async fn detect(admin: &Admin, settings: &Settings, group: &str, topic: &Topic) -> Result<TopicContent, ScanError> {
-    let spans = full_spans(&log_ranges(admin, topic).await?);
+async fn detect(inspector: &Inspector<'_>, topic: &Topic) -> Result<(TopicContent, Option<Inference>), ScanError> {
+    let Inspector { admin, settings, group, sources, .. } = *inspector;
+    let log = log_ranges(admin, topic).await?;
+    let spans = full_spans(&log);
+    let stable = full_spans(&readable(log, Isolation::ReadCommitted));
     let spec = |format| ConsumerGroupDLQSpec::new(Kafka::default(), group, &topic.name, format);
     // Any format serves as the first guess, because a mismatch names the right one.
     let mut format = DeadLetterFormat::Spring;
     let mut sampled = samples::read(settings, &spec(format), &spans).await?;
     match sampled.mismatch().map(|(_, writer)| writer) {
-        None if sampled.0.is_empty() => return Ok(TopicContent::Empty),
+        None if sampled.0.is_empty() => return Ok((TopicContent::Empty, None)),
         None => {}
-        Some(None) => return Ok(TopicContent::Unknown),
-        Some(Some(Writer::Broker)) => return Ok(TopicContent::BrokerDeadLetters),
+        Some(None) if sources.contains(&topic.name) => return Ok((TopicContent::Input, None)),
+        Some(None) => return Ok((TopicContent::Unknown, Some(Box::pin(inspector.infer(&topic.name, &stable)).await?))),
+        Some(Some(Writer::Broker)) => return Ok((TopicContent::BrokerDeadLetters, None)),
         Some(Some(Writer::Application(found))) => {
             format = found;
             sampled = samples::read(settings, &spec(format), &spans).await?;
         }
     }
-    Ok(if sampled.0.contains(&Sample::Own) {
-        TopicContent::DeadLetters(format)
-    } else {
-        TopicContent::OtherOwner(format)
-    })
+    if sampled.0.contains(&Sample::Own) {
+        return Ok((TopicContent::DeadLetters(format), None));
+    }
+    // The group's own may be anywhere between those of a busier one.
+    let parser = Format::of_application(&spec(format));
+    let is_own = |record: &_| parser.parse(record).is_ok_and(|dead_letter| dead_letter.group == group);
+    let content = match search(settings, &topic.name, &stable, is_own).await? {
+        (found, _) if !found.is_empty() => TopicContent::DeadLetters(format),
+        (_, true) => TopicContent::OtherOwner(format),
+        (_, false) => TopicContent::Unreadable(format!(
+            "it has too many {format} dead letters of other groups to search for this group's"
+        )),
+    };
+    Ok((content, None))
 }

@@ -178,20 +178,26 @@ impl<'a> Loader<'a> {
         let offsets = messages.iter().map(dead_letter).map(|(at, offset)| self.snapshot.coordinates(at, offset));
         let budget = FetchBudget::default();
         let resolved = scanner.resolve(&Vec::from_iter(offsets), |record| budget.copy(record)).await?;
+        // What a copy has lost, such as its key, would set it apart from the source's records.
+        let logs = self.logs;
+        let located: Vec<_> = messages.iter().filter_map(|message| logs.located(message)).collect();
+        let budget = FetchBudget::default();
+        let mut originals = self.fetcher.fetch_as(located, |record, _| budget.copy(&record)).await?;
         let mut records = Vec::new();
         for (message, resolved) in messages.iter().zip(resolved) {
-            match resolved.and_then(|resolved| resolved.record) {
+            let original = logs.located(message).and_then(|at| originals.take(at));
+            match original.or(resolved.and_then(|resolved| resolved.record)) {
                 Some(copy) => records.extend(copy.map(|record| (message, record))),
                 None => self.loaded.unreadable += 1,
             }
         }
-        let references = records.iter().map(|(message, record)| RecordRef::new(&message.main_source().topic, record));
+        let references = records.iter().map(|(message, record)| RecordRef::new(message.main_topic(), record));
         let decoder = self.snapshot.scope.payloads.decoder(references).await?;
         for (message, record) in records {
             if self.failed_bytes >= MAX_DECODED_BYTES / 2 {
                 break;
             }
-            let payload = Payload::decode(&decoder, &message.main_source().topic, record);
+            let payload = Payload::decode(&decoder, message.main_topic(), record);
             self.failed_bytes += payload.memory();
             self.loaded.failed.push(FailedMessage {
                 payload,

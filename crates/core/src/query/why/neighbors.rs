@@ -1,5 +1,6 @@
 //! Finds the offsets around failed records that the group processed without failing. Pure.
 
+use super::locate::Located;
 use crate::kafka::admin::share_groups::ShareOffsets;
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::{Coordinates, TopicPartition};
@@ -14,6 +15,7 @@ use std::ops::Range;
 pub struct SourceLogs {
     logs: Vec<SourceLog>,
     indexes: BTreeMap<LogKey, usize>,
+    located: Located,
 }
 
 /// A partition, and whether its topic has been recreated since the message failed.
@@ -36,8 +38,14 @@ pub struct Side {
 }
 
 impl SourceLogs {
-    pub fn new(messages: &[Message], rules: Rules<'_>, failed: &PositionSet, progress: &ShareOffsets) -> Self {
-        let keys: BTreeSet<_> = messages.iter().map(key).collect();
+    pub fn new(
+        messages: &[Message],
+        rules: Rules<'_>,
+        failed: &PositionSet,
+        located: Located,
+        progress: &ShareOffsets,
+    ) -> Self {
+        let keys: BTreeSet<_> = messages.iter().map(|message| key(message, &located)).collect();
         let logs = keys.iter().map(|(partition, is_replaced)| {
             let mut log = SourceLog {
                 partition: partition.clone(),
@@ -47,19 +55,29 @@ impl SourceLogs {
             };
             if !is_replaced {
                 let TopicPartition { topic, partition: number } = partition;
-                failed.of_any_id(topic, *number).for_each(|(_, offsets)| log.failed.union_with(offsets));
+                for (_, offsets) in failed.of_any_id(topic, *number).chain(located.failed.of_any_id(topic, *number)) {
+                    log.failed.union_with(offsets);
+                }
                 log.ineligible = log.failed.clone();
                 rules.past.lineage.offsets_of_any_id(topic, *number).for_each(|sent| log.ineligible.union_with(sent));
                 log.processed = processed(partition, rules, progress).unwrap_or_default();
             }
             log
         });
-        Self { logs: logs.collect(), indexes: keys.into_iter().zip(0..).collect() }
+        Self { logs: logs.collect(), indexes: keys.into_iter().zip(0..).collect(), located }
     }
 
     /// The message must be one of those that the logs were made for.
     pub fn position(&self, message: &Message) -> Position {
-        Position { partition: self.indexes[&key(message)], offset: first_failure(message).offset }
+        Position {
+            partition: self.indexes[&key(message, &self.located)],
+            offset: first_failure(message, &self.located).offset,
+        }
+    }
+
+    /// The original of a message that has no position, if it was found.
+    pub fn located(&self, message: &Message) -> Option<&Coordinates> {
+        self.located.originals.get(&(message.dead_letter.partition, message.dead_letter.offset))
     }
 
     pub fn coordinates(&self, position: Position) -> Coordinates {
@@ -91,7 +109,10 @@ impl SourceLogs {
 }
 
 /// A message that returned from a replay is compared with the neighbors of the record that failed first.
-fn first_failure(message: &Message) -> &Coordinates {
+fn first_failure<'a>(message: &'a Message, located: &'a Located) -> &'a Coordinates {
+    if let Some(original) = located.originals.get(&(message.dead_letter.partition, message.dead_letter.offset)) {
+        return original;
+    }
     let source = message.dead_letter.source.record();
     match &message.replayed {
         Some(replayed)
@@ -105,8 +126,8 @@ fn first_failure(message: &Message) -> &Coordinates {
     }
 }
 
-fn key(message: &Message) -> LogKey {
-    let at = first_failure(message);
+fn key(message: &Message, located: &Located) -> LogKey {
+    let at = first_failure(message, located);
     (TopicPartition::new(&at.topic, at.partition), message.resolution.replaced)
 }
 

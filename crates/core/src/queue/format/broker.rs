@@ -52,6 +52,7 @@ pub fn parse(record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
         deliveries: number(headers, DELIVERY_COUNT)?,
         has_payload: (record.key.is_some() || record.value.is_some()) && !copies_marker(record),
         is_exact: true,
+        has_exact_value: true,
     })
 }
 
@@ -202,6 +203,7 @@ mod tests {
             deliveries: Some(5),
             has_payload: false,
             is_exact: true,
+            has_exact_value: true,
         };
         assert_eq!(parsed, expected);
     }

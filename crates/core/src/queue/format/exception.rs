@@ -46,7 +46,7 @@ fn leading_class_name(text: &[u8]) -> Option<&str> {
     }
 }
 
-fn class_name(text: &[u8]) -> Option<&str> {
+pub fn class_name(text: &[u8]) -> Option<&str> {
     let is_legal = |byte: &u8| byte.is_ascii_alphanumeric() || b"._$:+`".contains(byte);
     let is_class = text.len() <= MAX_CLASS_BYTES && text.first()?.is_ascii_alphabetic() && text.iter().all(is_legal);
     str::from_utf8(text).ok().filter(|_| is_class)

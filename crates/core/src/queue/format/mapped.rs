@@ -1,19 +1,21 @@
-//! Parses the dead letters of an application, as its header mapping describes. Pure.
+//! Parses the dead letters of an application, as its mapping describes. Pure.
 
 #[cfg(test)]
 mod tests;
 
+use super::envelope::{self, Payload};
 use super::text_key;
 use super::{Exception, ParseDeadLetterError, check_offset};
 use crate::api::text::is_topic_name;
 use crate::api::{
     ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, HeaderMapping, NumberEncoding, NumberHeader, Pick,
-    TopicHeader,
+    ReplayTopic, TopicHeader,
 };
 use crate::evidence::Answer;
 use crate::kafka::Coordinates;
 use crate::kafka::record::{Header, Record};
 use crate::ledger::dead_letter::{Cause, DeadLetter, Source};
+use crate::queue::settlement::is_internal_topic;
 use crate::time::Millis;
 use std::collections::BTreeSet;
 
@@ -54,8 +56,11 @@ pub struct MappedFormat {
     pub name: DeadLetterFormat,
     pub mapping: HeaderMapping,
     /// The dead-letter topic.
-    topic: String,
+    pub topic: String,
     group: String,
+    /// The declared source and retry topics. If there are any, no others are the application's.
+    declared: Vec<String>,
+    replay_topic: Option<ReplayTopic>,
     timestamp_headers: Option<&'static TimestampHeaders>,
     /// The headers to strip. Those that the mapping names are included.
     context_names: Vec<String>,
@@ -64,7 +69,12 @@ pub struct MappedFormat {
 
 impl MappedFormat {
     pub fn new(spec: &ConsumerGroupDLQSpec) -> Self {
-        let mapping = spec.mapping();
+        let mut mapping = spec.mapping();
+        envelope::map_to_headers(&mut mapping);
+        let mut declared = spec.source_topics.clone();
+        if !declared.is_empty() {
+            declared.extend(spec.retry_topics.iter().map(|retry| retry.name.clone()));
+        }
         let (prefixes, names): (Vec<_>, Vec<_>) =
             mapping.strip.iter().partition(|entry| entry.ends_with(['*', '-', '_', '.']));
         let numbers = [&mapping.partition, &mapping.offset].into_iter().flatten().map(|number| &number.header);
@@ -83,6 +93,8 @@ impl MappedFormat {
             name: spec.format,
             topic: spec.topic.name.clone(),
             group: spec.group_id.clone(),
+            declared,
+            replay_topic: spec.replay_topic.clone(),
             timestamp_headers,
             context_names,
             context_prefixes: prefixes.into_iter().map(|prefix| prefix.trim_end_matches('*').to_owned()).collect(),
@@ -95,12 +107,28 @@ impl MappedFormat {
             || self.context_names.iter().any(|name| key == name.as_bytes())
     }
 
+    pub fn is_wrapped(&self, record: &Record) -> bool {
+        self.mapping.envelope.is_some() && Payload::of(record).is_none()
+    }
+
     pub fn parse(&self, record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
         let headers = self.headers(record);
+        let payload = self.mapping.envelope.as_ref().and_then(|_| Payload::of(record)).unwrap_or(Payload::Intact);
+        if payload == Payload::NotAnEnvelope {
+            return Err(ParseDeadLetterError::NotAnEnvelope);
+        }
         let source = match self.position(&headers)? {
             Some(position) => Source::Known(position),
-            None => Source::Unknown { dead_letter: Coordinates::new(&self.topic, record.partition, record.offset) },
+            None if payload == Payload::Missing => {
+                let field = self.mapping.envelope.as_ref().and_then(|envelope| envelope.value.as_ref());
+                return Err(mismatch(field.map_or(".", |field| &field.path), "is missing or has another encoding"));
+            }
+            None => Source::Unknown {
+                dead_letter: Coordinates::new(&self.topic, record.partition, record.offset),
+                topic: self.topic_alone(&headers)?.map(Into::into),
+            },
         };
+        let is_intact = payload == Payload::Intact;
         let original_timestamp = self.original_timestamp(&headers);
         // A custom writer may choose its own key. The timestamp's type shows that Spring wrote it, even if the timestamp is unusable.
         let keeps_key = self.timestamp_headers.is_some_and(|names| headers.count(names.kind) > 0)
@@ -109,7 +137,7 @@ impl MappedFormat {
             partition: record.partition,
             offset: record.offset,
             timestamp: record.timestamp,
-            group: self.owner(&headers),
+            group: self.reader_of_other_topic(&headers, &source).unwrap_or_else(|| self.owner(&headers)),
             source,
             original_timestamp,
             text_key: if keeps_key { text_key(record) } else { None },
@@ -118,7 +146,9 @@ impl MappedFormat {
             message: self.find_exception(&headers).class.to_owned().into(),
             deliveries: None,
             has_payload: record.key.is_some() || record.value.is_some(),
-            is_exact: self.mapping.copy == CopyFidelity::Exact,
+            is_exact: is_intact && self.mapping.copy.is_trusted(),
+            has_exact_value: is_intact
+                && (self.mapping.copy.is_trusted() || self.mapping.copy == CopyFidelity::ExactValue),
         })
     }
 
@@ -187,6 +217,19 @@ impl MappedFormat {
         }
     }
 
+    /// Without an owner, the source topic tells apart the applications that share a dead-letter topic.
+    fn reader_of_other_topic(&self, headers: &NewestFirst<'_>, source: &Source) -> Option<String> {
+        let topic = source.topic().filter(|_| !self.declared.is_empty())?;
+        let has_owner = self.mapping.owner.as_ref().is_some_and(|owner| headers.get(&owner.header).is_some());
+        let is_declared = |declared: &String| {
+            topic.strip_prefix(declared.as_str()).is_some_and(|rest| rest.is_empty() || rest.starts_with("-retry"))
+        };
+        let is_own = self.declared.iter().any(is_declared)
+            || is_internal_topic(topic, Some(&self.group))
+            || self.replay_topic.as_ref().is_some_and(|replay_topic| replay_topic.matches(topic));
+        (!has_owner && !is_own).then(|| super::reader_of(topic))
+    }
+
     pub fn names_owner(&self, record: &Record, group: &str) -> Answer {
         let Some(owner) = &self.mapping.owner else { return Answer::Unknown };
         let Some(name) = self.headers(record).get(&owner.header) else { return Answer::Unknown };
@@ -212,14 +255,26 @@ impl MappedFormat {
         else {
             return Ok(None);
         };
-        // Connect writes no headers by default.
-        if self.name == DeadLetterFormat::Connect && headers.get(&offset.header).is_none() {
+        if self.mapping.position_optional && headers.get(&offset.header).is_none() {
             return Ok(None);
         }
         let topic = self.source_topic(topic, headers)?;
         let number = headers.number(partition)?;
         let number = i32::try_from(number).map_err(|_| mismatch(&partition.header, "is too large for a partition"))?;
         Ok(Some(Coordinates::new(topic, number, check_offset(&offset.header, headers.number(offset)?)?)))
+    }
+
+    /// Returns the source topic of a dead letter without a position. A replay topic stands for its source.
+    fn topic_alone<'a>(&'a self, headers: &NewestFirst<'a>) -> Result<Option<&'a str>, ParseDeadLetterError> {
+        let Some(topic) = &self.mapping.topic else { return Ok(None) };
+        let is_missing = topic.header.as_ref().is_some_and(|name| headers.get(name).is_none());
+        if is_missing && (self.mapping.position_optional || topic.default.is_some()) {
+            return Ok(topic.default.as_deref());
+        }
+        let name = self.source_topic(topic, headers)?;
+        let pattern = self.replay_topic.as_ref().and_then(|replay_topic| replay_topic.name.split_once("{topic}"));
+        let source = pattern.and_then(|(prefix, suffix)| name.strip_prefix(prefix)?.strip_suffix(suffix));
+        Ok(Some(source.filter(|source| !source.is_empty()).unwrap_or(name)))
     }
 
     fn source_topic<'a>(
@@ -275,21 +330,29 @@ impl<'r> NewestFirst<'r> {
     /// The encoding is never guessed from the length, because the text `1234` has four bytes too.
     fn number(&self, NumberHeader { header, encoding }: &NumberHeader) -> Result<i64, ParseDeadLetterError> {
         let bytes = self.required(header)?;
-        let (number, problem) = match encoding {
-            NumberEncoding::Text => {
-                (str::from_utf8(bytes).ok().and_then(|text| text.parse().ok()), "is not a non-negative decimal number")
-            }
-            NumberEncoding::BigEndian => (big_endian(bytes), "is not a non-negative integer of 4 or 8 bytes"),
+        let problem = match encoding {
+            NumberEncoding::Text => "is not a non-negative decimal number",
+            _ => "is not a non-negative integer of 4 or 8 bytes",
         };
-        number.filter(|number| *number >= 0).ok_or_else(|| mismatch(header, problem))
+        number(bytes, *encoding).ok_or_else(|| mismatch(header, problem))
     }
 }
 
-fn big_endian(bytes: &[u8]) -> Option<i64> {
-    let short = || bytes.try_into().ok().map(i32::from_be_bytes).map(i64::from);
-    bytes.try_into().ok().map(i64::from_be_bytes).or_else(short)
+/// Returns `None` for a negative number.
+pub fn number(bytes: &[u8], encoding: NumberEncoding) -> Option<i64> {
+    let number = match (encoding, bytes.len()) {
+        (NumberEncoding::Text, _) => str::from_utf8(bytes).ok()?.parse().ok()?,
+        (NumberEncoding::BigEndian, 4) => i32::from_be_bytes(bytes.try_into().ok()?).into(),
+        (NumberEncoding::BigEndian, _) => i64::from_be_bytes(bytes.try_into().ok()?),
+        (NumberEncoding::LittleEndian, 4) => i32::from_le_bytes(bytes.try_into().ok()?).into(),
+        (NumberEncoding::LittleEndian, _) => i64::from_le_bytes(bytes.try_into().ok()?),
+    };
+    (number >= 0).then_some(number)
 }
 
-fn mismatch(header: &str, problem: &'static str) -> ParseDeadLetterError {
-    ParseDeadLetterError::Mismatch { header: header.into(), problem }
+fn mismatch(name: &str, problem: &'static str) -> ParseDeadLetterError {
+    if name.starts_with('.') {
+        return ParseDeadLetterError::FieldMismatch { path: name.into(), problem };
+    }
+    ParseDeadLetterError::Mismatch { header: name.into(), problem }
 }

@@ -5,7 +5,6 @@ use crate::kafka::Coordinates;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::record::{Header, Record};
-use crate::kafka::settings::Settings;
 use crate::ledger::ReplayRef;
 use crate::scan::message::Message;
 use crate::scan::prepare::{self, EDITED, TargetLimits};
@@ -72,9 +71,10 @@ pub struct EditTrial {
 }
 
 impl EditTrial {
-    pub fn new(editor: Arc<Editor>, settings: &Settings) -> Self {
+    pub fn new(editor: Arc<Editor>, scope: &Scope<'_>) -> Self {
         let result = EditResult { digest: editor.digest.clone(), ..EditResult::default() };
-        Self { editor, fetcher: Fetcher::new(settings), originals: Mutex::default(), selected: Vec::new(), result }
+        let fetcher = scope.format.fetcher(Fetcher::new(scope.settings));
+        Self { editor, fetcher, originals: Mutex::default(), selected: Vec::new(), result }
     }
 
     pub fn start_over(&mut self) {
@@ -110,7 +110,7 @@ impl EditTrial {
         let replayed = message.replayed.as_ref().filter(|_| message.is_source_current);
         self.selected.push(Selected {
             dead_letter: (message.dead_letter.partition, message.dead_letter.offset),
-            topic: message.main_source().topic.clone(),
+            topic: message.main_topic().to_owned(),
             replay: replayed.map(|replayed| replayed.replay.clone()),
             record,
         });

@@ -36,14 +36,14 @@ impl Breakdown {
         groups
     }
 
-    pub(super) fn add(&mut self, dead_letter: &DeadLetter, topic: &String) {
+    pub(super) fn add(&mut self, dead_letter: &DeadLetter, topic: &str) {
         let hour = dead_letter.timestamp - dead_letter.timestamp.rem_euclid(HOUR);
         let key = (dead_letter.cause, hour);
         if let Some(count) = self.groups.get_mut(topic).and_then(|counts| counts.get_mut(&key)) {
             *count += 1;
         } else if self.group_count < MAX_GROUPS {
             self.group_count += 1;
-            self.groups.entry(topic.clone()).or_default().insert(key, 1);
+            self.groups.entry(topic.into()).or_default().insert(key, 1);
         }
     }
 }

@@ -27,7 +27,18 @@ impl ScanResult {
     }
 
     pub fn main_topics(&self) -> BTreeSet<String> {
-        self.by_main_source().keys().map(|source| source.topic.clone()).collect()
+        self.by_main_source()
+            .keys()
+            .map(|source| source.topic.clone())
+            .chain(self.with_topic_only.keys().cloned())
+            .collect()
+    }
+
+    /// Returns the selected dead letters that do not even name a topic.
+    pub fn without_topic(&self) -> PartitionSets {
+        let mut dead_letters = self.without_source.clone();
+        self.with_topic_only.values().for_each(|named| dead_letters.subtract(named));
+        dead_letters
     }
 
     /// Omits the dead letters that have no target because they name no source.
@@ -35,6 +46,9 @@ impl ScanResult {
         let mut by_target = BTreeMap::<String, PartitionSets>::new();
         for (source, dead_letters) in self.by_main_source().iter() {
             by_target.entry(routing.target_of(&source.topic).into()).or_default().add(dead_letters);
+        }
+        for (topic, dead_letters) in &self.with_topic_only {
+            by_target.entry(routing.target_of(topic).into()).or_default().add(dead_letters);
         }
         if let Some(target) = routing.fixed_target().filter(|_| !self.without_source.is_empty()) {
             by_target.entry(target.into()).or_default().add(&self.without_source);

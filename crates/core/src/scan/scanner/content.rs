@@ -14,11 +14,12 @@ use crate::scan::resolve::PayloadSource;
 use crate::scan::scope::ScanError;
 use crate::scan::select::misses::Misses;
 use crate::scan::select::{ContentMatcher, Filter, Matcher, Verdict};
+use crate::schemas::NeededSchemas;
 use crate::schemas::{PayloadError, Payloads};
 use crate::signed;
 use parking_lot::Mutex;
 use redrive_payload::filter::{Coverage, Root};
-use redrive_payload::{DecodedMessage, Decoder, Format, Part, SchemaId};
+use redrive_payload::{DecodedMessage, Decoder, Format, Part};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Binary keys can look like any schema ID, so the IDs of earlier batches are forgotten once there are this many.
@@ -47,13 +48,13 @@ pub struct ContentScan {
     decoder: Decoder,
     /// The source topics and registry schemas that `decoder` was loaded for.
     topics: BTreeSet<String>,
-    schemas: BTreeSet<SchemaId>,
+    schemas: NeededSchemas,
     findings: Mutex<FilterFindings>,
 }
 
 #[derive(Default)]
 struct FilterFindings {
-    unloaded_schemas: BTreeSet<SchemaId>,
+    unloaded_schemas: NeededSchemas,
     coverage: Coverage,
     /// The first reason for each kind of failure.
     reasons: BTreeMap<Filter, String>,
@@ -74,7 +75,7 @@ impl ContentScan {
             parts: [Part::Key, Part::Value].into_iter().filter(|part| content.decodes(*part)).collect(),
             decoder: Decoder::default(),
             topics: BTreeSet::new(),
-            schemas: BTreeSet::new(),
+            schemas: NeededSchemas::default(),
             findings: FilterFindings { coverage: Coverage::new(matcher.filters()), ..FilterFindings::default() }.into(),
         }
     }
@@ -85,20 +86,20 @@ impl ContentScan {
 
     /// Must be called with the source topics of each batch before its records are matched.
     pub async fn prepare(&mut self, payloads: &Payloads, topics: &BTreeSet<&str>) -> Result<(), PayloadError> {
-        if self.schemas.len() <= MAX_KEPT_SCHEMAS && topics.iter().all(|topic| self.topics.contains(*topic)) {
+        if self.schemas.count() <= MAX_KEPT_SCHEMAS && topics.iter().all(|topic| self.topics.contains(*topic)) {
             return Ok(());
         }
         let topics = self.topics.iter().cloned().chain(topics.iter().map(|topic| topic.to_string())).collect();
-        self.load(payloads, topics, BTreeSet::new()).await
+        self.load(payloads, topics, NeededSchemas::default()).await
     }
 
     /// Loads the schemas that the records matched so far were lacking. If it returns true, they must be matched again.
     pub async fn load_missing(&mut self, payloads: &Payloads) -> Result<bool, PayloadError> {
         let mut schemas = std::mem::take(&mut self.findings.get_mut().unloaded_schemas);
-        if schemas.is_empty() {
+        if schemas.count() == 0 {
             return Ok(false);
         }
-        schemas.extend(&self.schemas);
+        schemas.add(&self.schemas);
         self.load(payloads, self.topics.clone(), schemas).await.map(|()| true)
     }
 
@@ -106,7 +107,7 @@ impl ContentScan {
         &mut self,
         payloads: &Payloads,
         topics: BTreeSet<String>,
-        schemas: BTreeSet<SchemaId>,
+        schemas: NeededSchemas,
     ) -> Result<(), PayloadError> {
         self.decoder = payloads.decoder_with(&topics, &self.parts, schemas.clone()).await?;
         self.topics = topics;
@@ -154,11 +155,11 @@ impl ContentScan {
     fn has_schemas(&self, topic: &str, message: &DecodedMessage<'_>) -> bool {
         let needed = self.parts.iter().filter_map(|&part| {
             let bytes = if part == Part::Key { message.raw_key() } else { message.raw_value() };
-            self.decoder.needed_schema(topic, part, bytes?, message.raw_headers())
+            Some((part, self.decoder.needed_schema(topic, part, bytes?, message.raw_headers())?))
         });
-        let unloaded: Vec<_> = needed.filter(|id| !self.schemas.contains(id)).collect();
-        if !unloaded.is_empty() {
-            self.findings.lock().unloaded_schemas.extend(&unloaded);
+        let unloaded: Vec<_> = needed.filter(|(_, id)| !self.schemas.contains(topic, *id)).collect();
+        for (part, id) in &unloaded {
+            self.findings.lock().unloaded_schemas.insert(topic, *part, *id);
         }
         unloaded.is_empty()
     }
@@ -283,7 +284,7 @@ impl Scanner<'_> {
     }
 
     pub(super) fn judge_embedded(&self, message: &Message, content: &mut Content) {
-        let topic = &message.main_source().topic;
+        let topic = message.main_topic();
         let lacks_headers = !self.classifier.scope.format.keeps_headers();
         content.verdict =
             content.embedded.as_ref().map(|embedded| self.content.verdict(topic, embedded, lacks_headers));

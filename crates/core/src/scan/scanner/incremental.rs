@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use tokio::sync::Notify;
 
-const MAX_ERROR_MESSAGE_BYTES: usize = 1000;
+pub const MAX_ERROR_MESSAGE_BYTES: usize = 1000;
 
 pub struct IncrementalScanner<'a> {
     scanner: Scanner<'a>,
@@ -94,11 +94,11 @@ impl<'a> IncrementalScanner<'a> {
         sources: &'a BTreeSet<String>,
     ) -> Result<Self, ScanError> {
         let scanner = Scanner::new(scope, matcher, past)?;
-        let fetcher = Fetcher::new(scope.settings);
-        let dead_letter_fetcher = match scope.format.isolation() {
+        let fetcher = scope.format.fetcher(Fetcher::new(scope.settings));
+        let dead_letter_fetcher = scope.format.fetcher(match scope.format.isolation() {
             Isolation::ReadCommitted => Fetcher::read_committed(scope.settings),
             Isolation::ReadUncommitted => Fetcher::new(scope.settings),
-        };
+        });
         Ok(Self { scanner, fetcher, dead_letter_fetcher, keeps_traces: false, sources, closed: PositionSet::default() })
     }
 
@@ -238,11 +238,11 @@ impl<'a> IncrementalScanner<'a> {
 
     /// A forged dead letter can name any topic that the operator may read, so topics the group does not read count as denied.
     fn deny_unless_source(&mut self, dead_letter: &DeadLetter) {
-        if let Some(Coordinates { topic, .. }) = dead_letter.source.position()
+        if let Some(topic) = dead_letter.source.topic()
             && !self.sources.contains(topic)
         {
             let denied = TopicInfo { lookup: TopicLookup::NotAuthorized, configs: None, log_ranges: BTreeMap::new() };
-            self.scanner.classifier.topics.insert(topic.clone(), denied);
+            self.scanner.classifier.topics.insert(topic.into(), denied);
         }
     }
 }

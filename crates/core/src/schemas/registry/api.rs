@@ -24,7 +24,20 @@ pub enum Location {
     Apicurio { content: String, references: String },
 }
 
+impl Location {
+    /// Returns `None` if the schema's ID is the same in every context.
+    pub fn with_subject(&self, subject: &str) -> Option<Self> {
+        let Self::Confluent(path) = self else { return None };
+        path.starts_with("schemas/ids/").then_some(Self::Confluent(format!("{path}?subject={}", segment(subject)?)))
+    }
+}
+
 impl Api {
+    /// Returns `None` for an API whose permissions do not go by subject.
+    pub fn subject_path(self, subject: &str) -> Option<String> {
+        (self == Self::Confluent).then_some(format!("subjects/{}/versions", segment(subject)?))
+    }
+
     pub fn detect(base_path: &str) -> Self {
         match base_path.trim_end_matches('/') {
             path if path.ends_with("/apis/registry/v2") => Self::Apicurio2,
@@ -98,6 +111,21 @@ pub struct Document {
     pub references: Vec<Reference>,
 }
 
+impl Document {
+    pub fn in_context_of(mut self, parent: &Reference) -> Self {
+        qualify(&mut self.references, &parent.subject);
+        self
+    }
+}
+
+/// A reference belongs to the context of its parent, whose subject then looks like `:.CONTEXT:NAME`.
+fn qualify(references: &mut [Reference], parent: &str) {
+    let Some((context, _)) = parent.strip_prefix(":.").and_then(|rest| rest.split_once(':')) else { return };
+    for reference in references.iter_mut().filter(|reference| !reference.subject.starts_with(":.")) {
+        reference.subject = format!(":.{context}:{}", reference.subject);
+    }
+}
+
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Reference {
@@ -120,6 +148,7 @@ impl Reference {
 #[serde(rename_all = "camelCase")]
 pub struct ConfluentSchema {
     schema: String,
+    subject: Option<String>,
     schema_type: Option<String>,
     references: Option<Vec<Reference>>,
 }
@@ -132,7 +161,9 @@ impl From<ConfluentSchema> for Document {
             Some("JSON") => Some(SchemaKind::Json),
             Some(_) => None,
         };
-        Self { kind, text: response.schema, references: response.references.unwrap_or_default() }
+        let mut references = response.references.unwrap_or_default();
+        qualify(&mut references, &response.subject.unwrap_or_default());
+        Self { kind, text: response.schema, references }
     }
 }
 

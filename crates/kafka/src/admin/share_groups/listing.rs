@@ -32,6 +32,8 @@ impl GroupKind {
             ("share", Self::Share),
             ("consumer", Self::Consumer),
             ("classic", Self::Classic),
+            // Brokers before 3.8 have no other type, and report none.
+            ("", Self::Classic),
             ("streams", Self::Streams),
         ];
         let matching = kinds.into_iter().find(|(kind_name, _)| kind_name.eq_ignore_ascii_case(name));
@@ -83,6 +85,7 @@ mod tests {
     fn kind_is_case_insensitive() {
         assert_eq!(GroupKind::from_name("Share"), GroupKind::Share);
         assert_eq!(GroupKind::from_name("classic"), GroupKind::Classic);
-        assert_eq!(GroupKind::from_name(""), GroupKind::Other);
+        assert_eq!(GroupKind::from_name(""), GroupKind::Classic);
+        assert_eq!(GroupKind::from_name("future"), GroupKind::Other);
     }
 }

@@ -1,8 +1,8 @@
 //! Plans the queues of a consumer group, which has one for each dead-letter topic.
 
-use super::{Names, Plan, Planner, Settings, check_group, check_group_id, full_name, new_group_warning};
+use super::{Names, NewQueue, Plan, Planner, Settings, check_group, check_group_id, full_name, new_group_warning};
 use crate::views::text::shell_quote;
-use redrive_api::dlq_query::{DiscoveredGroup, DiscoveredTopic, TopicContent};
+use redrive_api::dlq_query::{DiscoveredGroup, DiscoveredTopic, Inference, InferredMapping, TopicContent};
 use redrive_api::{DeadLetterFormat, QueueKind};
 use serde_json::json;
 
@@ -17,6 +17,7 @@ impl Planner<'_> {
         // A topic with a default name belongs to only some of the groups that read its source.
         let may_be_own = |topic: &&DiscoveredTopic| {
             is_explicit
+                || matches!(topic.inference, Some(Inference::Mapping(_)))
                 || matches!(
                     topic.content,
                     TopicContent::DeadLetters(_) | TopicContent::Empty | TopicContent::Unreadable(_)
@@ -50,15 +51,23 @@ impl Planner<'_> {
             };
             if matches!(topic.content, TopicContent::OtherOwner(_)) {
                 plan.warnings.push(format!(
-                    "The oldest and newest dead letters in {} belong to another group or connector. Unless the topic is shared, check the group.",
+                    "The dead letters in {} belong to another group or connector. Unless the topic is shared, check the group.",
                     topic.name
                 ));
             }
             plan.warnings.extend(new_group_warning(group, "consumer group"));
             let stem = if topics.len() == 1 { group.id.clone() } else { format!("{}-{}", group.id, topic.name) };
             let name = self.queue_name(group, &stem, names)?;
-            let spec = json!({"topic": {"name": topic.name}, "format": format});
-            plan.queues.push(self.new_queue(name, group, topic.name.clone(), Settings::Consumer(format), spec));
+            let mut spec = json!({"topic": {"name": topic.name}, "format": format});
+            let inferred = inferred(topic).filter(|_| format == DeadLetterFormat::Custom).cloned();
+            if let Some(inferred) = &inferred {
+                spec["custom"] = json!(inferred.mapping);
+                if !inferred.source_topics.is_empty() {
+                    spec["sourceTopics"] = json!(inferred.source_topics);
+                }
+            }
+            let queue = self.new_queue(name, group, topic.name.clone(), Settings::Consumer(format), spec);
+            plan.queues.push(NewQueue { inferred, ..queue });
         }
         Ok(())
     }
@@ -95,9 +104,10 @@ impl Planner<'_> {
                 Ok(DeadLetterFormat::Connect)
             }
             (TopicContent::Unknown, Some(DeadLetterFormat::Connect)) => Ok(DeadLetterFormat::Connect),
-            (TopicContent::Unknown, _) => Err(format!(
-                "the records in {name} have no known dead-letter headers. Check the topic, or write a manifest with format: Custom."
+            (TopicContent::Unknown, Some(given)) if inferred(topic).is_some() => Err(format!(
+                "the records in {name} do not have format {given}. Remove --format to infer their mapping."
             )),
+            (TopicContent::Unknown, _) => custom_format(topic, is_explicit),
             (_, Some(given)) => Ok(given),
             (TopicContent::Missing, None) => Err(format!(
                 "there is no topic {name}. Check the name. If the application will create it, add --format."
@@ -107,5 +117,34 @@ impl Planner<'_> {
             }
             (TopicContent::Unreadable(cause), None) => Err(format!("{name} cannot be read: {cause}. {add_format}")),
         }
+    }
+}
+
+fn inferred(topic: &DiscoveredTopic) -> Option<&InferredMapping> {
+    match &topic.inference {
+        Some(Inference::Mapping(inferred)) => Some(inferred),
+        _ => None,
+    }
+}
+
+fn custom_format(topic: &DiscoveredTopic, is_explicit: bool) -> Result<DeadLetterFormat, String> {
+    const BY_HAND: &str = "Check the topic, or write a manifest with format: Custom.";
+    let name = &topic.name;
+    match &topic.inference {
+        Some(Inference::Mapping(inferred)) if is_explicit || inferred.other_readers.is_empty() => {
+            Ok(DeadLetterFormat::Custom)
+        }
+        Some(Inference::Mapping(inferred)) => Err(format!(
+            "the dead letters in {name} name no group, and {} reads their source too. If this group writes them, name it, with --dead-letter-topic {}.",
+            inferred.other_readers[0],
+            shell_quote(name)
+        )),
+        Some(Inference::Refused(cause)) => {
+            Err(format!("the records in {name} have no known dead-letter headers, and {cause}. {BY_HAND}"))
+        }
+        Some(Inference::OtherOwner) => Err(format!(
+            "the dead letters in {name} name other groups, or topics that this group does not read. Check the group and the topic."
+        )),
+        None => Err(format!("the records in {name} have no known dead-letter headers. {BY_HAND}")),
     }
 }

@@ -1,5 +1,6 @@
 //! What `create` prints before and after it creates queues. No I/O.
 
+use super::mapping;
 use crate::api::new_queues::{Isolation, NewQueue, Plan, Settings};
 use crate::api::{Cluster, QueueView};
 use crate::args::CreateArgs;
@@ -21,6 +22,7 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
         let columns = [Name("QUEUE"), Name("GROUP"), Name("DEAD-LETTER TOPIC"), Name("SETTINGS")];
         let row = |queue: &NewQueue| [queue.name.clone(), queue.group.clone(), queue.topic.clone(), settings(queue)];
         page.table(Table::new(columns, plan.queues.iter().map(row), true)).blank_line();
+        plan.queues.iter().for_each(|queue| mapping::add(&mut page, queue));
         add_effects(&mut page, plan);
         add_replay_topic(&mut page, args, plan);
         add_histories(&mut page, plan);

@@ -7,6 +7,7 @@ use crate::schema::protobuf::{MessageId, ProtobufSchema};
 
 /// The tag of field 1 with a length, which holds the name in Apicurio's reference.
 const NAME_TAG: u64 = 0x0a;
+const FIRST_TAG: u8 = 0x08;
 
 pub struct Resolved {
     /// The messages that the record may hold, the likelier one first.
@@ -24,7 +25,13 @@ pub fn resolve(schema: &ProtobufSchema, bytes: &[u8], frame: &Frame<'_>) -> Resu
             indexes.map_or([None, None], |indexes| schema.by_indexes(&indexes))
         }
         MessageType::InBody => match read_apicurio_name(&mut cursor) {
-            Some(name) => [schema.by_apicurio_name(name), None],
+            Some(name) => {
+                // Apicurio 3 can write the indexes as well. No field's tag is this small.
+                if bytes.get(cursor.position()).is_some_and(|byte| *byte < FIRST_TAG) {
+                    read_indexes(&mut cursor)?;
+                }
+                [schema.by_apicurio_name(name), None]
+            }
             None => schema.by_indexes(&read_indexes(&mut cursor)?),
         },
     };

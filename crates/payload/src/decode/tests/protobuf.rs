@@ -64,6 +64,14 @@ fn indexes_and_names_select_the_message() {
 }
 
 #[test]
+fn apicurio_name_may_be_followed_by_indexes() {
+    for indexes in [&b""[..], b"\x04\x02\x00"] {
+        let body = [b"\x06\x0a\x04Line", indexes, b"\x0a\x01a"].concat();
+        assert_eq!(to_json(&decode_prefixed(compile(SchemaKind::Protobuf, ORDER), &body)), r#"{"sku":"a"}"#);
+    }
+}
+
+#[test]
 fn headers_select_the_message() {
     let id = 7_u64.to_be_bytes();
     let apicurio: Header<'_> = (b"apicurio.value.globalId", Some(&id));

@@ -5,6 +5,7 @@ use protox::file::{File, FileResolver, GoogleFileResolver};
 /// The types of each file, reduced to what decoding needs. The directory is the package.
 const FILES: &[(&str, &str)] = &[
     ("confluent/type/decimal.proto", "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }"),
+    ("confluent/type/variant.proto", "message Variant { bytes metadata = 1; bytes value = 2; }"),
     (
         "google/type/calendar_period.proto",
         "enum CalendarPeriod { CALENDAR_PERIOD_UNSPECIFIED = 0; DAY = 1; WEEK = 2; FORTNIGHT = 3; MONTH = 4;
@@ -82,6 +83,15 @@ pub fn open(name: &str) -> Result<File, protox::Error> {
 #[cfg(test)]
 mod tests {
     use crate::{Schema, SchemaKind};
+
+    #[test]
+    fn variant_and_extension_declarations_compile() {
+        let text = r#"syntax = "proto2"; import "confluent/type/variant.proto";
+            message A { optional confluent.type.Variant v = 1;
+              extensions 100 [declaration = {number:100 type:"int32" full_name:".e"}];
+              extensions 200 to max [verification = UNVERIFIED]; }"#;
+        Schema::compile(SchemaKind::Protobuf, text, &[]).unwrap();
+    }
 
     #[test]
     fn all_files_compile() {

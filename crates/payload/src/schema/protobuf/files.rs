@@ -1,6 +1,9 @@
 //! Parses Protobuf files and resolves their imports, in memory.
 
+use regex::{Captures, Regex};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -18,9 +21,20 @@ pub fn parse(name: &str, text: &str) -> Result<FileDescriptorProto, SchemaError>
     let file = match decode_base64(text) {
         Some(bytes) => FileDescriptorProto::decode(&bytes[..])
             .map_err(|_| SchemaError::new(format!("{name} is neither .proto text nor a descriptor")))?,
-        None => File::from_source(name, text).map_err(|error| syntax_error(name, text, &error))?.into(),
+        None => File::from_source(name, &without_range_options(text))
+            .map_err(|error| syntax_error(name, text, &error))?
+            .into(),
     };
     Ok(FileDescriptorProto { name: Some(name.into()), ..file })
+}
+
+/// Blanks the options of extension ranges, which the parser fails on and decoding does not need. Lines keep their numbers.
+fn without_range_options(text: &str) -> Cow<'_, str> {
+    static RANGE_OPTIONS: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"(?-u:\b)(extensions\s+[0-9][0-9a-fA-Fxtom,\s]*)(\[(?:"[^"]*"|[^\]"])*\])"#)
+            .expect("a valid pattern")
+    });
+    RANGE_OPTIONS.replace_all(text, |found: &Captures<'_>| found[1].to_owned() + &found[2].replace(|c| c != '\n', " "))
 }
 
 pub fn decode_base64(text: &str) -> Option<Vec<u8>> {

@@ -12,7 +12,6 @@ use crate::kafka::admin::{Admin, AdminError, LastTransaction};
 use crate::kafka::settings::Settings;
 use crate::ledger::{Completeness, Ledger, LedgerEntry, LedgerError, Loss};
 use redrive_core::cache::IdleCache;
-use redrive_core::replayable::transactional_id;
 use redrive_core::time::now;
 use std::collections::BTreeMap;
 
@@ -105,7 +104,8 @@ async fn has_unrecorded_loss(
     let topic = &context.config.ledger_topic;
     let is_accepted = object.annotation(ACCEPT_LEDGER).is_some();
     // An owner's first transaction is its claim. Kafka is asked first, so an intact ledger has that claim when it is read.
-    let last = if is_accepted { None } else { admin.last_transaction(&transactional_id(topic, dlq)).await? };
+    let last =
+        if is_accepted { None } else { admin.last_transaction(&context.config.ledger().transactional_id(dlq)).await? };
     if !is_accepted && last.is_none() {
         return Ok(false);
     }

@@ -1,12 +1,14 @@
 //! Reads what Kafka would let a queue's replays do. The queues of a connection share the checks.
 
+use crate::api::QueueResource;
 use crate::controllers::context::Context;
 use crate::kafka::TopicId;
 use crate::kafka::admin::share_groups::Reader;
 use crate::kafka::admin::{Admin, AdminError, TopicLookup, TransactionAccess};
 use crate::kafka::settings::Settings;
 use redrive_core::cache::IdleCache;
-use redrive_core::replayable::{Prerequisites, transactional_id};
+use redrive_core::queue::internal_topics::name_ledger_manager;
+use redrive_core::replayable::Prerequisites;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::Mutex;
@@ -48,7 +50,13 @@ impl AccessCache {
     }
 
     /// Returns `None` until the checks have succeeded once. `topic` is the dead-letter topic.
-    pub async fn get(&self, context: &Context, settings: &Settings, topic: &TopicLookup) -> Option<Arc<Prerequisites>> {
+    pub async fn get(
+        &self,
+        context: &Context,
+        object: &dyn QueueResource,
+        settings: &Settings,
+        topic: &TopicLookup,
+    ) -> Option<Arc<Prerequisites>> {
         let admin = context.clusters.admin(settings);
         let ledger = context.config.ledger();
         let slot = self.connections.get_or_insert_with(settings.clone(), Slot::default);
@@ -60,12 +68,17 @@ impl AccessCache {
             && let Some(topic) = topic.found()
         {
             let slot = self.queues.get_or_insert_with((settings.clone(), topic.id), Slot::default);
-            let id = transactional_id(&ledger.topic, topic.id);
+            let id = ledger.transactional_id(topic.id);
             if let Some(access) =
                 refresh(&slot, QUEUE_TTL, Box::pin(admin.transaction_access(&id, &ledger.topic))).await
             {
                 Arc::make_mut(&mut prerequisites).transactions = access;
             }
+        }
+        if !prerequisites.uncreatable_topics.is_empty() {
+            let topics = &mut Arc::make_mut(&mut prerequisites).uncreatable_topics;
+            let queue = (object.queue_namespace(), object.kafka());
+            Box::pin(name_ledger_manager(topics, &*context.services().resolver, queue, &ledger.topic)).await;
         }
         Some(prerequisites)
     }

@@ -5,6 +5,7 @@ use crate::api::{ConsumerGroupDLQ, QueueResource, ShareGroupDLQ};
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::Store;
 use redrive_core::backlog::OtherOwners;
+use redrive_core::queue::format::reader_of;
 
 /// The watched queues of both kinds.
 #[derive(Clone)]
@@ -29,9 +30,14 @@ impl AllQueues {
         for queue in self.consumer.iter().flat_map(Store::state) {
             if let Ok(queue) = &queue.0
                 && reads_topic(queue, kafka)
-                && let Some(owner) = queue.spec.mapping().owner
             {
-                owners.remove(owner.value.as_ref().unwrap_or(&queue.spec.group_id));
+                let mapping = queue.spec.mapping();
+                if mapping.has_owner() {
+                    let alias = mapping.owner.and_then(|owner| owner.value);
+                    owners.remove(alias.as_ref().unwrap_or(&queue.spec.group_id));
+                }
+                let recorded = queue.status.iter().flat_map(|status| &status.sources).map(|source| &source.topic);
+                queue.spec.source_topics.iter().chain(recorded).for_each(|topic| owners.remove(&reader_of(topic)));
             }
         }
     }

@@ -15,7 +15,8 @@ pub fn is_pending(reason: Reason) -> bool {
 pub fn reason_for(error: &AdminError) -> Reason {
     match error {
         AdminError::Unreachable { .. } | AdminError::Connection(_) => Reason::KafkaUnreachable,
-        AdminError::AuthenticationFailed { .. } | AdminError::Token(TokenError::ClientRejected { .. }) => {
+        AdminError::AuthenticationFailed { .. }
+        | AdminError::Token(TokenError::ClientRejected { .. } | TokenError::IdentityRejected(_)) => {
             Reason::KafkaAuthFailed
         }
         AdminError::UntrustedBroker { .. } | AdminError::Token(TokenError::UntrustedEndpoint { .. }) => {
@@ -52,6 +53,7 @@ fn token_remedy(error: &TokenError) -> &'static str {
         TokenError::ClientRejected { .. } => {
             " Check that spec.kafka.sasl.secret holds the client ID and secret, and that the client may use the client credentials grant with spec.kafka.sasl.oauth.scope and audience, if set."
         }
+        TokenError::IdentityUnavailable(_) | TokenError::IdentityRejected(_) => "",
         TokenError::InvalidResponse { .. } => {
             " Check that spec.kafka.sasl.oauth.tokenEndpoint is the authorization server's token endpoint."
         }
@@ -107,6 +109,7 @@ impl Check {
         let reason = match error {
             ConnectError::SecretNotFound { .. } | ConnectError::KeyNotFound { .. } => Reason::SecretMissing,
             ConnectError::Forbidden { .. } => Reason::NotAuthorized,
+            ConnectError::InvalidLogin { .. } => Reason::KafkaAuthFailed,
             ConnectError::ApiServerUnavailable { .. } => Reason::ApiServerUnavailable,
             ConnectError::InvalidValue { .. } | ConnectError::InvalidTls { .. } => Reason::SecretInvalid,
             ConnectError::ClusterNotFound { .. }

@@ -10,7 +10,7 @@ use crate::controllers::queue::common::replay_topic::Inputs;
 use crate::kafka::admin::TransactionAccess;
 use redrive_core::evidence::{Answer, readers};
 use redrive_core::queue::internal_topics::RequiredTopic;
-use redrive_core::replayable::{Prerequisites, VERIFICATION};
+use redrive_core::replayable::{Prerequisites, TOO_OLD, VERIFICATION};
 
 /// Keeps the message within the length of a condition's.
 const MAX_TOPICS: usize = 4;
@@ -93,6 +93,9 @@ fn cluster_obstacles(prerequisites: &Prerequisites) -> Vec<Warning> {
         let message = "replays need transactions, which this Kafka service does not offer".into();
         obstacles.push(Warning { reason, message });
     }
+    if prerequisites.predates_verification {
+        obstacles.push(Warning { reason, message: TOO_OLD.into() });
+    }
     if prerequisites.lacks_verification {
         let message =
             format!("a replay could duplicate messages, because {VERIFICATION} is off. Turn it on for all brokers");
@@ -103,9 +106,11 @@ fn cluster_obstacles(prerequisites: &Prerequisites) -> Vec<Warning> {
 
 fn missing_acls(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Vec<String> {
     let mut acls = Vec::new();
-    if let Some(Prerequisites { ledger_topic, ledger_denials, transactions, .. }) = kafka.prerequisites {
+    if let Some(Prerequisites { ledger_topic, ledger_denials, transactions, transactional_id_prefix, .. }) =
+        kafka.prerequisites
+    {
         if *transactions == TransactionAccess::IdDenied {
-            acls.push("Describe, Write on transactional IDs with the prefix \"redrive.\"".into());
+            acls.push(format!("Describe, Write on transactional IDs with the prefix {transactional_id_prefix:?}"));
         }
         if !ledger_denials.is_empty() && kafka.hidden_ledger.is_none() {
             acls.push(format!("{} on topic {ledger_topic}", ledger_denials.join(", ")));

@@ -38,9 +38,10 @@ pub fn unavailable(object: &dyn QueueResource, health: &SchemaHealth) -> Option<
 
 pub fn cleartext_credentials(object: &dyn QueueResource) -> Option<Warning> {
     let registry = object.payload()?.schema_registry.as_ref()?;
-    (registry.secret.is_some() && registry.url.starts_with("http://")).then(|| Warning {
+    let mut urls = registry.oauth.iter().map(|oauth| &oauth.token_endpoint).chain([&registry.url]);
+    (registry.secret.is_some() && urls.any(|url| url.starts_with("http://"))).then(|| Warning {
         reason: Reason::CredentialsInClearText,
-        message: "the schema registry's credentials are sent unencrypted. Use an https URL in spec.payload.schemaRegistry.url"
+        message: "the schema registry's credentials are sent unencrypted. Use an https URL in spec.payload.schemaRegistry.url, and in any oauth.tokenEndpoint there"
             .into(),
     })
 }

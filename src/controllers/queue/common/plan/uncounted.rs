@@ -5,6 +5,7 @@
 use super::{Reason, Warning};
 use crate::api::{Backlog, DeadLetterFormat, QueueResource};
 use crate::controllers::queue::common::observe::snapshot::QueueState;
+use redrive_core::queue::format::is_reader_of_topic;
 
 pub fn expired(kafka: &QueueState<'_>, backlog: &Backlog) -> Option<Warning> {
     let message = format!(
@@ -35,6 +36,14 @@ pub fn unowned(
     let owners = &kafka.summary()?.other_owners;
     if owners.count() == 0 {
         return None;
+    }
+    if owners.iter().all(|(owner, _)| is_reader_of_topic(owner)) {
+        let message = format!(
+            "no queue counts or replays some dead letters in {}, because they come from outside spec.sourceTopics. If the \
+             application reads that topic too, add it there. Otherwise create a queue for the application that does",
+            kafka.topic_name
+        );
+        return Some(Warning { reason: Reason::OtherOwner, message });
     }
     let names = owners.iter().map(|(owner, _)| owner.trim_matches('"'));
     let listed = names.flat_map(|name| [name.to_owned(), format!("connect-{name}")]).find(|group| is_listed(group));

@@ -95,7 +95,8 @@ impl SentContents {
     pub fn find(&self, record: &Record, copy: Option<CopyFidelity>) -> Copies {
         let digest = Digest::new(record);
         let same_value = self.by_value.get(&digest.value).map(Vec::as_slice).unwrap_or_default();
-        let may_lack_key = record.key.is_none() && copy != Some(CopyFidelity::Exact);
+        let may_lack_key = copy == Some(CopyFidelity::ExactValue)
+            || (record.key.is_none() && !copy.is_some_and(CopyFidelity::is_trusted));
         let equal: Vec<_> =
             same_value.iter().filter(|(_, key)| may_lack_key || *key == digest.key).map(|(at, _)| at.clone()).collect();
         let may_differ = copy.is_some_and(|copy| copy == CopyFidelity::Reserialized || !self.is_complete);

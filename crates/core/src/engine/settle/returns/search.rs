@@ -47,8 +47,12 @@ pub struct TopicSearch<'s, 'a> {
 impl Visitor for TopicSearch<'_, '_> {
     async fn visit(&mut self, records: Vec<Record>) -> Result<(), WatchError> {
         let topic = self.describe();
-        for record in &records {
-            self.search.inspect(&topic, record).await?;
+        for record in records {
+            let record = match topic.declared_format() {
+                Some(format) => format.unwrap(record),
+                None => record,
+            };
+            self.search.inspect(&topic, &record).await?;
         }
         Ok(())
     }

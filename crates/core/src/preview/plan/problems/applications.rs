@@ -11,10 +11,18 @@ pub(super) fn no_coordinates(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if input.request.routing.fixed_target().is_some() && !input.request.is_automatic {
         return Vec::new();
     }
+    let scan = &input.observed.scan;
+    let has_other_sources =
+        input.observed.application.as_ref().is_some_and(|application| application.reads_unassumed_topic);
+    let dead_letters = if input.request.is_automatic || has_other_sources {
+        scan.without_source.clone()
+    } else {
+        scan.without_topic()
+    };
     let sources = input.observed.application.iter().flat_map(|application| &application.sources);
     let example = sources.take(3).map(String::as_str).collect::<Vec<_>>().join(", ");
     let example = if example.is_empty() { example } else { format!(" (the group reads {example})") };
-    let found = MessageProblem::new(ProblemType::TargetMissing, &input.observed.scan.without_source, |count| {
+    let found = MessageProblem::new(ProblemType::TargetMissing, &dead_letters, |count| {
         format!(
             "{count} dead <letter does|letters do> not say which topic <its message|their messages> came from{example}"
         )
@@ -62,11 +70,16 @@ pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     )
 }
 
-/// The warning for copies that would be sent. Unlike a broker's, they have their headers.
+/// The warning for copies that would be sent. Unlike a broker's, most have their headers.
 pub(super) fn copies_sent(input: &RuleInput<'_>) -> Vec<Problem> {
     let scan = &input.observed.scan;
     let (subtype, count, message) = match scan.payloads.inexact.count() {
         _ if input.observed.application.is_none() => return Vec::new(),
+        0 if input.observed.format.loses_headers() => (
+            ProblemSubtype::ExactCopy,
+            scan.payloads.embedded_only + scan.without_source.count(),
+            "<message|messages> would be sent from the dead letter's copy of the key and value, which can lack the original's headers",
+        ),
         0 => (
             ProblemSubtype::ExactCopy,
             scan.payloads.embedded_only,

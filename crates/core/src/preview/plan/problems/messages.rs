@@ -205,6 +205,15 @@ pub(super) fn unknown_source(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         dead_letters.add(offsets);
         partitions.extend((partitions.len() < 10).then(|| source.to_string()));
     }
+    // Without a position, the topic only chooses the target.
+    for (topic, offsets) in
+        observed.scan.with_topic_only.iter().filter(|_| input.request.routing.fixed_target().is_none())
+    {
+        if is_unknown(&TopicPartition::new(topic, 0)) {
+            dead_letters.add(offsets);
+            partitions.extend((partitions.len() < 10).then(|| topic.clone()));
+        }
+    }
     let partitions = partitions.join(", ");
     let found = MessageProblem::new(ProblemType::UnknownSource, &dead_letters, |count| {
         if are_sources_declared {

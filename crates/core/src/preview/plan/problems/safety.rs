@@ -6,6 +6,7 @@ use crate::api::{Problem, ProblemType};
 use crate::ledger::Ledger;
 use crate::preview::plan::input::target_topic;
 use crate::queue::internal_topics::UncreatableTopic;
+use crate::replayable::{TOO_OLD, Verification};
 use crate::scan::newer_records::MAX_MESSAGES;
 
 /// Consumers of a dead-letter topic would mistake replayed records for dead letters written by the broker.
@@ -52,17 +53,23 @@ pub(super) fn cluster_not_ready(input: &RuleInput<'_>) -> Vec<Problem> {
 
 pub(super) fn not_fenceable(input: &RuleInput<'_>) -> Vec<Problem> {
     let brokers = |state| {
-        let matching = input.observed.verification.iter().filter(|(_, is_enabled)| **is_enabled == state);
+        let matching = input.observed.verification.iter().filter(|(_, other)| **other == state);
         let ids: Vec<_> = matching.map(|(id, _)| id.to_string()).collect();
         (!ids.is_empty()).then(|| ids.join(", "))
     };
     let to_problem = |message| problem(ProblemType::NotFenceable, input.observed.scan.messages, message);
-    if let Some(disabled) = brokers(Some(false)) {
+    if brokers(Verification::Unsupported).is_some() {
+        return vec![to_problem(TOO_OLD.into())];
+    }
+    if let Some(conflict) = &input.observed.prefix_conflict {
+        return vec![to_problem(conflict.clone())];
+    }
+    if let Some(disabled) = brokers(Verification::Off) {
         return vec![to_problem(format!(
             "transaction.partition.verification.enable is off on broker {disabled}, so a delayed write from a stopped operator could duplicate messages; set it to true"
         ))];
     }
-    let Some(hidden) = brokers(None) else { return Vec::new() };
+    let Some(hidden) = brokers(Verification::Hidden) else { return Vec::new() };
     let warning = to_problem(format!(
         "broker {hidden} does not reveal transaction.partition.verification.enable, which is on by default; if it was turned off, a delayed write from a stopped operator could duplicate messages"
     ));

@@ -4,6 +4,7 @@ import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.Reader;
+import java.lang.ProcessBuilder.Redirect;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -28,7 +29,7 @@ final class Broker {
 
     private Broker() {}
 
-    public static void main(String[] arguments) throws IOException {
+    public static void main(String[] arguments) throws IOException, InterruptedException {
         Path file = Path.of(arguments[0]);
         Properties properties = new Properties();
         try (Reader reader = Files.newBufferedReader(file)) {
@@ -45,12 +46,17 @@ final class Broker {
         Runtime.getRuntime().halt(0);
     }
 
-    private static void format(Path file, String shareVersion, String clusterId) {
+    private static void format(Path file, String shareVersion, String clusterId) throws IOException, InterruptedException {
         List<String> command = new ArrayList<>(List.of("format", "--cluster-id", clusterId, "--config", file.toString()));
-        if (!shareVersion.equals("none")) {
+        int status;
+        if (shareVersion.equals("none")) {
+            // Older versions of the tool always end their process.
+            command.addAll(0, List.of("java", "-XX:TieredStopAtLevel=1", "-cp", System.getProperty("java.class.path"), "kafka.tools.StorageTool"));
+            status = new ProcessBuilder(command).redirectOutput(Redirect.INHERIT).redirectError(Redirect.INHERIT).start().waitFor();
+        } else {
             command.addAll(List.of("--feature", "share.version=" + shareVersion));
+            status = StorageTool.execute(command.toArray(String[]::new), System.err);
         }
-        int status = StorageTool.execute(command.toArray(String[]::new), System.err);
         if (status != 0) {
             System.err.println("failed to format the log directory");
             Runtime.getRuntime().halt(status);

@@ -1,0 +1,181 @@
+//! Samples a topic of home-made dead letters, and looks for their originals. The rules are in [`infer`].
+
+use crate::api::dlq_query::Inference;
+use crate::kafka::admin::Admin;
+use crate::kafka::reader::{Fetcher, Order, Reader};
+use crate::kafka::record::Record;
+use crate::kafka::settings::Settings;
+use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
+use crate::queue::format::infer::{self, Group, Located, Original, Sample};
+use crate::scan::originals::OriginalSearch;
+use crate::scan::scope::ScanError;
+use crate::scan::topics::{LogRange, look_up};
+use bytes::BytesMut;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::ControlFlow;
+use tokio::time::{Duration, Instant, timeout_at};
+
+const MAX_SAMPLES: usize = 24;
+const MAX_PARTITIONS: usize = 6;
+/// Limits each search of a topic.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
+
+pub struct Inspector<'a> {
+    pub admin: &'a Admin,
+    pub settings: &'a Settings,
+    pub group: &'a str,
+    pub all_groups: &'a BTreeSet<String>,
+    pub sources: &'a BTreeSet<String>,
+    pub committed: &'a BTreeMap<TopicPartition, i64>,
+}
+
+type Logs = BTreeMap<String, BTreeMap<i32, LogRange>>;
+
+impl Inspector<'_> {
+    pub async fn infer(&self, topic: &str, spans: &[Span]) -> Result<Inference, ScanError> {
+        let topics = look_up(self.admin, self.sources).await?;
+        let readable = topics.into_iter().filter(|(_, info)| info.is_readable());
+        let logs: Logs = readable.map(|(name, info)| (name, info.log_ranges)).collect();
+        if logs.is_empty() {
+            let cause = match self.sources.first() {
+                Some(source) => {
+                    format!("they cannot be compared with their originals. Grant the Kafka user Read on topic {source}")
+                }
+                None => {
+                    "the group has no offsets and no members, so their source is unknown. Start its consumers".into()
+                }
+            };
+            return Ok(Inference::Refused(cause));
+        }
+        let group = Group { id: self.group, sources: &logs, all: self.all_groups };
+        let mut inference = infer::infer(&group, &self.locate(self.newest(topic, spans).await?, &logs).await?);
+        if inference == Inference::OtherOwner {
+            // The group's own may be anywhere between those of a busier one.
+            let names_group = |record: &Record| Sample::new(record.clone()).mentions(self.group);
+            let names_source = |record: &Record| logs.keys().any(|source| Sample::new(record.clone()).mentions(source));
+            let mut own = search(self.settings, topic, spans, names_group).await?.0;
+            if own.is_empty() {
+                own = search(self.settings, topic, spans, names_source).await?.0;
+            }
+            own.extend(self.newest(topic, spans).await?);
+            inference = infer::infer(&group, &self.locate(own, &logs).await?);
+        }
+        if let Inference::Mapping(inferred) = &mut inference
+            && !inferred.mapping.has_owner()
+        {
+            let readers = self.admin.readers(self.sources).await?.into_iter().map(|reader| reader.group);
+            inferred.other_readers = readers.filter(|reader| reader != self.group).take(3).collect();
+        }
+        Ok(inference)
+    }
+
+    /// The newest records show today's format, and are the likeliest to still have their originals.
+    async fn newest(&self, topic: &str, spans: &[Span]) -> Result<Vec<Record>, ScanError> {
+        let mut spans: Vec<_> = spans.iter().filter(|span| span.from < span.until).collect();
+        spans.sort_by_key(|span| Reverse(span.until - span.from));
+        spans.truncate(MAX_PARTITIONS);
+        let per_partition = (MAX_SAMPLES / spans.len().max(1)) as i64;
+        let mut wanted = Vec::new();
+        for span in spans {
+            let offsets = span.from.max(span.until - per_partition)..span.until;
+            wanted.extend(offsets.map(|offset| Coordinates::new(topic, span.partition, offset)));
+        }
+        let mut fetched = Fetcher::read_committed(self.settings).fetch(&wanted).await?;
+        Ok(wanted.iter().filter_map(|at| fetched.take(at)).collect())
+    }
+
+    /// Prefers a position with the same content, then the same content anywhere, then a position with the same key.
+    async fn locate(&self, records: Vec<Record>, logs: &Logs) -> Result<Vec<Located>, ScanError> {
+        let fetcher = Fetcher::read_committed(self.settings);
+        let mut located = Vec::new();
+        let mut similar = Vec::new();
+        for sample in records.into_iter().map(Sample::new) {
+            let mut claims = sample.claims(&sample.likely_sources(logs.keys()));
+            claims.retain(|at| {
+                logs[&at.topic].get(&at.partition).is_some_and(|log| (log.start..log.stable).contains(&at.offset))
+            });
+            let fetched = fetcher.fetch(&claims).await?;
+            let find = |is_original: &dyn Fn(&Record) -> bool| {
+                let (at, record) = fetched.iter().find(|(_, record)| is_original(record))?;
+                Some(Original { topic: at.topic, record: record.clone() })
+            };
+            similar.push(find(&|record| sample.resembles(record)));
+            let original = find(&|record| sample.carriers(record).next().is_some());
+            located.push((sample, original));
+        }
+        let timeout = SEARCH_TIMEOUT / logs.len() as u32;
+        for (topic, log) in logs {
+            self.find_by_content(&mut located, topic, log, timeout).await?;
+        }
+        let with_similar = |((sample, original), similar): (Located, _)| (sample, original.or(similar));
+        Ok(located.into_iter().zip(similar).map(with_similar).collect())
+    }
+
+    async fn find_by_content(
+        &self,
+        located: &mut [Located],
+        topic: &str,
+        log: &BTreeMap<i32, LogRange>,
+        timeout: Duration,
+    ) -> Result<(), ScanError> {
+        let mut wanted = HashMap::<u64, Vec<usize>>::new();
+        let mut missing = BTreeSet::new();
+        for (index, (sample, original)) in located.iter().enumerate() {
+            if original.is_none() && sample.likely_sources(self.sources.iter()).iter().any(|source| *source == topic) {
+                sample.hashes().for_each(|hash| wanted.entry(hash).or_default().push(index));
+                missing.insert(index);
+            }
+        }
+        if missing.is_empty() {
+            return Ok(());
+        }
+        let committed = self.committed.iter().filter(|(at, _)| at.topic == topic);
+        let search = OriginalSearch {
+            admin: self.admin,
+            settings: self.settings,
+            topic,
+            log,
+            committed: committed.map(|(at, offset)| (at.partition, *offset)).collect(),
+            deadline: Instant::now() + timeout,
+        };
+        let times = missing.iter().map(|index| located[*index].0.record.timestamp).collect();
+        let visit = |record: Record| {
+            for index in wanted.get(&infer::content(&record)).into_iter().flatten() {
+                let (sample, original) = &mut located[*index];
+                // Many records can have one value, so one that also has the key is the better match.
+                if missing.remove(index)
+                    || (sample.record.key == record.key
+                        && original.as_ref().is_some_and(|other| other.record.key != record.key))
+                {
+                    *original =
+                        Some(Original { topic: topic.into(), record: record.clone().detached(&mut BytesMut::new()) });
+                }
+            }
+            if missing.is_empty() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        };
+        search.run(&times, visit).await
+    }
+}
+
+/// Reads a whole topic until a few records are wanted. Also returns whether it got that far in time.
+pub async fn search(
+    settings: &Settings,
+    topic: &str,
+    spans: &[Span],
+    is_wanted: impl Fn(&Record) -> bool,
+) -> Result<(Vec<Record>, bool), ScanError> {
+    let deadline = Instant::now() + SEARCH_TIMEOUT;
+    let mut reader = Reader::open(settings, topic, spans.to_vec(), Isolation::ReadCommitted, Order::ByPartition);
+    let mut found = Vec::new();
+    while found.len() < MAX_SAMPLES {
+        let Ok(batch) = timeout_at(deadline, reader.next_batch()).await else { return Ok((found, false)) };
+        let Some(batch) = batch else { break };
+        let wanted = batch?.into_iter().filter(&is_wanted).take(MAX_SAMPLES - found.len());
+        found.extend(wanted.map(|record| record.detached(&mut BytesMut::new())));
+        if Instant::now() >= deadline {
+            return Ok((found, false));
+        }
+    }
+    Ok((found, true))
+}

@@ -1,0 +1,116 @@
+//! Shows an inferred mapping, and what a replay would send with it. No I/O.
+
+use crate::api::new_queues::NewQueue;
+use crate::terminal::Column::*;
+use crate::terminal::{Page, Table, Tone};
+use redrive_api::dlq_query::InferredMapping;
+use redrive_api::{CopyFidelity, EnvelopeField, FieldEncoding, HeaderMapping, NumberEncoding, NumberHeader};
+
+pub fn add(page: &mut Page, queue: &NewQueue) {
+    let Some(inferred) = &queue.inferred else { return };
+    let rows = rows(&inferred.mapping).into_iter().filter_map(|(meaning, place)| Some([meaning.into(), place?]));
+    page.text(format!("The dead letters in {} are read like this:", queue.topic));
+    page.table(Table::new([Name("WHAT"), Text("WHERE")], rows, false));
+    let (tone, effect) = effect(inferred);
+    match tone {
+        Some(tone) => page.colored(tone, effect),
+        None => page.text(effect),
+    };
+    let mapping = &inferred.mapping;
+    if mapping.topic.is_none() && mapping.envelope.as_ref().is_none_or(|envelope| envelope.topic.is_none()) {
+        page.colored(Tone::Warning, "They name no topic, and the group reads several. Each replay needs --to.");
+    }
+    if !inferred.source_topics.is_empty() {
+        page.text(format!(
+            "The topic is shared. Only the dead letters from {} count.",
+            inferred.source_topics.join(", ")
+        ));
+    }
+    if let Some(reader) = inferred.other_readers.first() {
+        page.colored(
+            Tone::Warning,
+            format!(
+                "They name no group, and {reader} reads their source too. Check that only {} writes them.",
+                queue.group
+            ),
+        );
+    }
+    page.blank_line();
+}
+
+fn rows(mapping: &HeaderMapping) -> [(&'static str, Option<String>); 11] {
+    let envelope = mapping.envelope.as_deref().cloned().unwrap_or_default();
+    let place = |path: Option<String>, header: Option<&String>| {
+        path.map(|path| format!("field {path}")).or(header.map(|name| format!("header {name}")))
+    };
+    let number = |path, header: &Option<NumberHeader>| {
+        let encoding = match header.as_ref().map(|header| header.encoding) {
+            Some(NumberEncoding::BigEndian) => ", big-endian",
+            Some(NumberEncoding::LittleEndian) => ", little-endian",
+            _ => "",
+        };
+        place(path, header.as_ref().map(|header| &header.header)).map(|place| place + encoding)
+    };
+    let topic = mapping.topic.clone().unwrap_or_default();
+    let default = topic.default.map(|name| format!(", or else {name}")).unwrap_or_default();
+    let is_bare = mapping.envelope.is_none();
+    [
+        (
+            "topic",
+            place(envelope.topic, topic.header.as_ref())
+                .map(|place| place + &default)
+                .or(topic.value.map(|name| format!("always {name}"))),
+        ),
+        ("partition", number(envelope.partition, &mapping.partition)),
+        ("offset", number(envelope.offset, &mapping.offset)),
+        ("group", place(envelope.owner, mapping.owner.as_ref().map(|owner| &owner.header))),
+        ("key", envelope.key.as_ref().map(field)),
+        ("value", envelope.value.as_ref().map(field).or(is_bare.then(|| "the dead letter's own".into()))),
+        ("headers", place(envelope.headers, None)),
+        ("exception", place(envelope.error_class, mapping.error.class.first())),
+        ("error", place(envelope.error_message, mapping.error.message.first())),
+        ("stack trace", place(envelope.error_trace, mapping.error.trace.first())),
+        ("not replayed", (!mapping.strip.is_empty()).then(|| format!("also the headers {}", mapping.strip.join(", ")))),
+    ]
+}
+
+fn field(EnvelopeField { path, encoding }: &EnvelopeField) -> String {
+    match encoding {
+        FieldEncoding::String => format!("field {path}, as text"),
+        FieldEncoding::Base64 => format!("field {path}, in base64"),
+        FieldEncoding::Inline => format!("field {path}, as JSON"),
+        FieldEncoding::Surrounding => format!("everything but field {path}"),
+    }
+}
+
+fn effect(InferredMapping { mapping, sampled, found, .. }: &InferredMapping) -> (Option<Tone>, String) {
+    let evidence = match found {
+        0 => format!("Not verified: none of {sampled} sampled messages is in the source anymore."),
+        _ => format!("Found {found} of {sampled} sampled messages in the source."),
+    };
+    let copies = match mapping.copy {
+        CopyFidelity::Exact => "The copies match byte for byte, so the queue trusts them",
+        CopyFidelity::ExactPayload => {
+            "The copies' keys and values match byte for byte, so the queue trusts them, although they lack headers"
+        }
+        CopyFidelity::ExactValue => "The copies lack the key",
+        CopyFidelity::PayloadOnly | CopyFidelity::Reserialized => "The copies may differ from the originals",
+    };
+    match (mapping.has_position(), mapping.copy.is_trusted()) {
+        (true, true) => (
+            None,
+            format!("{evidence} A replay sends the original. {copies}, and sends one once its original has expired."),
+        ),
+        (true, false) => (
+            (*found == 0).then_some(Tone::Warning),
+            format!("{evidence} A replay sends the original, for as long as that exists."),
+        ),
+        (false, true) => (None, format!("{evidence} They name no position, so a replay sends the copy. {copies}.")),
+        (false, false) => (
+            Some(Tone::Warning),
+            format!(
+                "{evidence} They name no position, so a replay can send only the copy. {copies}, so each replay needs --allow-inexact-copies."
+            ),
+        ),
+    }
+}
