@@ -187,6 +187,7 @@ impl TokenProvider {
     async fn fetch(&self, credentials: Option<&str>, proof: Vec<(&str, &str)>) -> Result<Token, TokenError> {
         let Request { endpoint, tls, scope, audience, .. } = &*self.request;
         let mut form = vec![("grant_type", "client_credentials")];
+        let assertion = proof.iter().find(|(name, _)| *name == "client_assertion").map(|(_, token)| *token);
         form.extend(proof);
         form.extend(scope.as_deref().map(|scope| ("scope", scope)));
         form.extend(audience.as_deref().map(|audience| ("audience", audience)));
@@ -197,7 +198,7 @@ impl TokenProvider {
         match status.as_u16() {
             200 => parse_token(&body, Instant::now()).map_err(|reason| self.invalid_response(reason)),
             429 | 500.. => Err(self.endpoint_failed(EndpointError::Unreachable(format!("it responded with {status}")))),
-            400..500 => Err(self.rejected(format!("{status}{}", error_details(&body)))),
+            400..500 => Err(self.rejected(format!("{status}{}", error_details(&body, assertion.or(credentials))))),
             _ => Err(self.invalid_response(format!("it responded with the unexpected status {status}"))),
         }
     }
@@ -280,8 +281,8 @@ fn parse_token(body: &[u8], now: Instant) -> Result<Token, String> {
     })
 }
 
-/// Formats and truncates the server's error response (RFC 6749, section 5.2).
-fn error_details(body: &[u8]) -> String {
+/// Formats and truncates the server's error response (RFC 6749, section 5.2), which may echo the client's proof.
+fn error_details(body: &[u8], proof: Option<&str>) -> String {
     #[derive(Deserialize)]
     struct ErrorResponse {
         error: String,
@@ -290,6 +291,7 @@ fn error_details(body: &[u8]) -> String {
     let Ok(error) = serde_json::from_slice::<ErrorResponse>(body) else { return String::new() };
     let description = error.error_description.map(|text| format!(" ({text})")).unwrap_or_default();
     let text = format!(": {}{description}", error.error);
+    let text = proof.map_or_else(|| text.clone(), |proof| text.replace(proof, "[redacted]"));
     text.chars().filter(|c| !c.is_control()).take(MAX_ERROR_CHARS).collect()
 }
 
@@ -343,9 +345,10 @@ mod tests {
     #[test]
     fn error_details_are_sanitized_and_truncated() {
         let body = r#"{"error": "invalid_client", "error_description": "unknown\n client"}"#;
-        assert_eq!(error_details(body.as_bytes()), ": invalid_client (unknown client)");
-        assert_eq!(error_details(b"<html>"), "");
+        assert_eq!(error_details(body.as_bytes(), None), ": invalid_client (unknown client)");
+        assert_eq!(error_details(br#"{"error": "bad a.b.c"}"#, Some("a.b.c")), ": bad [redacted]");
+        assert_eq!(error_details(b"<html>", None), "");
         let long = format!(r#"{{"error": "{}"}}"#, "x".repeat(10_000));
-        assert_eq!(error_details(long.as_bytes()).chars().count(), MAX_ERROR_CHARS);
+        assert_eq!(error_details(long.as_bytes(), None).chars().count(), MAX_ERROR_CHARS);
     }
 }

@@ -54,6 +54,11 @@ pub enum Source {
 }
 
 impl Source {
+    /// Returns the source topic of a dead letter that names no position in it.
+    pub fn topic_alone(&self) -> Option<&str> {
+        self.topic().filter(|_| !self.is_known())
+    }
+
     /// The inverse of [`Self::record`].
     pub fn from_record(record: Coordinates, dead_letter: &Coordinates) -> Self {
         if record == *dead_letter { Self::Unknown { dead_letter: record, topic: None } } else { Self::Known(record) }

@@ -125,8 +125,11 @@ impl Secrets<'_> {
     async fn annotated_role(&self, name: &str) -> Result<String, ConnectError> {
         let invalid = |reason| ConnectError::InvalidLogin { field: ACCOUNT, reason };
         let account = match object::get(&self.accounts(), name).await {
-            Err(object::GetError::Forbidden(_)) => {
-                return Err(ConnectError::Forbidden { field: ACCOUNT, reason: not_granted(self.namespace, name) });
+            Err(object::GetError::Forbidden(refusal)) => {
+                return Err(ConnectError::Forbidden {
+                    field: ACCOUNT,
+                    reason: not_granted(self.namespace, name, &refusal),
+                });
             }
             account => account
                 .map_err(|error| ConnectError::from_get_error(ACCOUNT, format!("ServiceAccount {name}"), error))?,
@@ -170,7 +173,7 @@ async fn issue_token(
             .map(|status| Redacted::new(status.token))
             .ok_or_else(|| unavailable("its response has no status".into())),
         Err(kube::Error::Api(status)) if status.code == 403 => {
-            Err(TokenError::IdentityRejected(not_granted(&namespace, &name)))
+            Err(TokenError::IdentityRejected(not_granted(&namespace, &name, &status.message)))
         }
         Err(kube::Error::Api(status)) if status.code == 404 => Err(TokenError::IdentityRejected(no_account(&name))),
         Err(error) => Err(unavailable(error.to_string())),
@@ -181,10 +184,14 @@ fn no_account(name: &str) -> String {
     format!("there is no ServiceAccount {name} in this namespace. Create it, or name another one")
 }
 
-fn not_granted(namespace: &str, name: &str) -> String {
+/// The API server's refusal is the only place that names the operator's own user.
+fn not_granted(namespace: &str, name: &str, refusal: &str) -> String {
+    let user = refusal.split('"').find_map(|part| part.strip_prefix("system:serviceaccount:"));
+    let (operator, role) = (user.unwrap_or("redrive-system:redrive"), format!("redrive-login-{name}"));
     format!(
-        "the operator may not use ServiceAccount {name}. Bind this Role to the operator's own ServiceAccount: kubectl -n {namespace} \
-         create role redrive-login-{name} --verb=get,create --resource=serviceaccounts,serviceaccounts/token --resource-name={name}"
+        "the operator may not use ServiceAccount {name}. Check that it exists, and run: kubectl -n {namespace} create role {role} \
+         --verb=get,create --resource=serviceaccounts,serviceaccounts/token --resource-name={name} && kubectl -n {namespace} create \
+         rolebinding {role} --role={role} --serviceaccount={operator}"
     )
 }
 

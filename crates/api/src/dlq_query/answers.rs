@@ -71,6 +71,9 @@ pub struct Message {
     pub original_timestamp: bool,
     /// The location of the record that failed. If the dead letter does not say, it is that of the dead letter itself.
     pub source: RecordLocation,
+    /// The source topic, if the dead letter names no position in it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_topic: Option<String>,
     /// The record that a producer first wrote, if `source` is a replayed record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_source: Option<RecordLocation>,

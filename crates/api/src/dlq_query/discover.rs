@@ -115,6 +115,8 @@ pub struct InferredMapping {
     pub sampled: usize,
     /// How many of their originals were found.
     pub found: usize,
+    /// The position of a sampled dead letter whose original was not found, as `PARTITION@OFFSET`.
+    pub unmatched: Option<String>,
     /// The group's topics, if only those tell its dead letters from another application's.
     pub source_topics: Vec<String>,
     /// Other groups that read the same source, and may have written the dead letters instead.

@@ -412,7 +412,7 @@ None => format!("New dead letters are in {topic}"), });
     /// Nothing links these messages to the replay, so neither `rest` nor `--returned` selects them.
     fn returned_as_new(&mut self) {
         let count = self.left.returned_as_new;
-        self.note(count, "The returned <message is|messages are> open as <a new one|new ones>, because <its dead letter does|their dead letters do> not name a source");
+        self.note(count, "The returned <message is|messages are> open as <a new one|new ones>, because <its dead letter does|their dead letters do> not name a source position");
         let listed = status::returned_addresses(self.replay);
         if let Some(first) = listed.first() {
             self.step(NextStepType::InspectNew, "Inspect <it|one>", count, format!("message {} {first}", self.queue));

@@ -38,7 +38,9 @@ impl fmt::Display for BlindSpot {
         match self {
             Self::CommitsEarly => f.write_str("the application can commit a failed message without a dead letter"),
             Self::Unrecognizable => f.write_str("the dead letters have neither a position nor an exact copy"),
-            Self::UnknownRoute => f.write_str("no dead letter shows where the group's failures on this target go"),
+            Self::UnknownRoute => {
+                f.write_str("no dead letter shows where the group puts messages that fail on the target topic")
+            }
             Self::Unread(topic) => write!(f, "Redrive could not read {topic}, where failures may land too"),
         }
     }

@@ -234,7 +234,9 @@ fn sample_message(request: &PreviewRequest<'_>, sample: &Message) -> api::Sample
     api::SampleMessage {
         partition: dead_letter.partition,
         offset: dead_letter.offset,
-        source: Some(dead_letter.source.record().to_string()),
+        source: Some(
+            dead_letter.source.topic_alone().map_or_else(|| dead_letter.source.record().to_string(), Into::into),
+        ),
         origin: sample.replayed.as_ref().map(|replayed| replayed.origin.at.to_string()),
         target: api::clip(&request.routing.target_of(sample.main_topic()), MAX_TOPIC_NAME_BYTES),
         cause: select::cause(dead_letter.cause),

@@ -55,7 +55,8 @@ impl View {
         resolved: &ResolvedMessage<Record>,
         decoding: &Decoding,
     ) -> Result<MessageAnswer, QueryError> {
-        let is_original = resolved.message.resolution.payload == PayloadSource::Original;
+        let is_original = resolved.message.resolution.payload == PayloadSource::Original
+            && resolved.message.dead_letter.source.is_known();
         let original = if is_original { resolved.record.as_ref() } else { None };
         let header = |header: Header<'_>| MessageHeader {
             name: String::from_utf8_lossy(header.key).into(),
@@ -149,6 +150,7 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
         offset: dead_letter.offset,
         dead_lettered_at: time(dead_letter.timestamp),
         source: record_location(dead_letter.source.record()),
+        source_topic: dead_letter.source.topic_alone().map(Into::into),
         first_source: replayed.map(|replayed| record_location(&replayed.origin.at)),
         first_failed_at: replayed.and_then(|replayed| replayed.first_failed_at).map(time),
         cause: cause(dead_letter.cause),

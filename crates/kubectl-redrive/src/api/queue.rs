@@ -135,6 +135,15 @@ impl QueueView {
         Some(self.object.resource().application()?.mapping().copy)
     }
 
+    /// Whether the dead letters describe their errors, but name no class.
+    pub fn has_only_error_texts(&self) -> bool {
+        self.object.resource().application().map(|spec| spec.mapping()).is_some_and(|mapping| {
+            let envelope = mapping.envelope.unwrap_or_default();
+            let has_class = envelope.error_class.is_some() || !mapping.error.class.is_empty();
+            !has_class && (envelope.error_message.is_some() || !mapping.error.message.is_empty())
+        })
+    }
+
     /// Whether the times of dead letters say when their messages were produced, instead of when they failed.
     pub fn has_original_timestamps(&self) -> bool {
         self.object.resource().application().is_some_and(|spec| spec.mapping().timestamp == DeadLetterTime::Original)

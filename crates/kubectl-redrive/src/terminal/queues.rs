@@ -204,7 +204,7 @@ impl QueriedRow<'_> {
         let (queue, summary) = (self.queue(), &self.view.summary);
         let mark = if self.view.is_provisional() { "~" } else { "" };
         let cause = match &self.cause {
-            Some(group) => causes::keyword(queue.id().is_consumer_group(), group.cause, &group.error),
+            Some(group) => causes::group_keyword(queue, group),
             None if self.has_cause() => "?",
             None => "-",
         };

@@ -125,7 +125,7 @@ fn left_out_of_rest(cluster: &Cluster, earlier: &DLQReplay, filters: &Filters) -
         let status = cluster.command(&format!("status {name}"));
         page.colored(
             Tone::Warning,
-            format!("Messages without a known source returned from {name} as new ones. This command does NOT send those. For them, see:\n  {status}"),
+            format!("Messages without a source position returned from {name} as new ones. This command does NOT send those. For them, see:\n  {status}"),
         );
     }
     let selection = earlier.spec.selection.clone().unwrap_or_default();

@@ -5,6 +5,7 @@ use crate::api::{Cluster, status};
 use crate::args::{OffsetRange, by_partition};
 use crate::failure::{Failure, unless_forbidden};
 use crate::terminal::{Column::*, Page, Stream, Table};
+use crate::views::application;
 use crate::views::causes;
 use crate::views::payload::Part;
 use crate::views::text::number;
@@ -68,7 +69,10 @@ pub fn add(page: &mut Page, preview: &Preview, operation: Operation, messages: &
         [
             format!("{}@{}", sample.partition, sample.offset),
             or_dash(sample.origin.as_ref().or(sample.source.as_ref())),
-            causes::keyword(preview.format.is_some(), sample.cause, &sample.message).into(),
+            match message.filter(|message| message.error.is_empty() && message.error_message.is_some()) {
+                Some(_) => application::NO_CLASS.into(),
+                None => causes::keyword(preview.format.is_some(), sample.cause, &sample.message).into(),
+            },
             or_dash(message.map(|message| Part::key(message).line())),
             or_dash(message.map(|message| Part::value(message).line())),
         ]

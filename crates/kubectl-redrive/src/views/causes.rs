@@ -66,7 +66,7 @@ impl<'a> CauseRow<'a> {
             filters.push(("error-contains", term));
             details.push(term);
         }
-        let keyword = keyword(has_exceptions, group.cause, &group.error);
+        let keyword = group_keyword(queue, group);
         Self {
             group,
             keyword,
@@ -78,6 +78,13 @@ impl<'a> CauseRow<'a> {
             filters,
         }
     }
+}
+
+pub fn group_keyword<'a>(queue: &QueueView, group: &'a Group) -> &'a str {
+    if group.error.is_empty() && queue.has_only_error_texts() {
+        return application::NO_CLASS;
+    }
+    keyword(queue.id().is_consumer_group(), group.cause, &group.error)
 }
 
 /// Names a failure in a table cell.

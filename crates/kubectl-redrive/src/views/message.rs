@@ -36,7 +36,8 @@ impl MessageDetails {
         let message = &answer.message;
         let has_exception = kind == QueueKind::ConsumerGroupDLQ;
         let source = message.first_source.as_ref().unwrap_or(&message.source);
-        let is_source_known = !queue.is_some_and(|queue| queue.is_unknown_source(&source.topic));
+        let topic = message.source_topic.as_ref().unwrap_or(&source.topic);
+        let is_source_known = !queue.is_some_and(|queue| queue.is_unknown_source(topic));
         let fidelity = queue.and_then(QueueView::copy_fidelity);
         let is_copy = message.origin == Origin::Copy;
         Self {
@@ -51,13 +52,14 @@ impl MessageDetails {
             unconfirmed: (message.state == MessageState::Uncertain).then(|| uncertain::cause(message, kind)),
             origin: if is_copy && has_exception { application::copy_note(fidelity) } else { origin(message.origin) },
             is_original: message.origin == Origin::Source || (is_copy && fidelity == Some(CopyFidelity::Exact)),
-            history: history::events(answer, kind, is_source_known.then_some(&source.topic)),
+            history: history::events(answer, kind, is_source_known.then_some(topic)),
         }
     }
 }
 
 fn cause(message: &Message, has_exception: bool) -> String {
     match (has_exception, message.error.as_str()) {
+        (true, "") if message.error_message.is_some() => format!("({})", application::NO_CLASS),
         (true, "") => format!("({})", application::NO_EXCEPTION),
         (true, class) => class.into(),
         (false, error) if message.cause == Cause::Other && !error.is_empty() => {

@@ -61,7 +61,8 @@ impl MessageLabel {
             MessageState::Uncertain if message.unconfirmed.is_some() => Some("unconfirmed"),
             MessageState::Uncertain => Some("possibly sent"),
         };
-        let source = message.first_source.as_ref().unwrap_or(&message.source).to_string();
+        let origin = message.first_source.as_ref().unwrap_or(&message.source);
+        let source = message.source_topic.clone().unwrap_or_else(|| origin.to_string());
         Self { position: position(message), source, key: Part::key(message).line(), state }
     }
 }

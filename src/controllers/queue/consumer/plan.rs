@@ -194,7 +194,13 @@ fn check_format(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Check {
         }
         Some(Writer::Application(found)) => format!("They have format {found}. Set spec.format: {found}"),
         Some(Writer::Broker) => "Brokers wrote them for a share group. Use a ShareGroupDLQ instead".into(),
-        None => "They have no other known format either. Check spec.topic.name. To infer a mapping for format: Custom, delete the queue and run kubectl redrive create with --dead-letter-topic".into(),
+        None => {
+            let fields =
+                if object.spec.custom.is_some() { "spec.custom and spec.topic.name" } else { "spec.topic.name" };
+            format!(
+                "They have no other known format either. Check {fields}. To infer a mapping for format: Custom, delete the queue and run kubectl redrive create with --dead-letter-topic"
+            )
+        }
     };
     Check::stalled(
         Reason::FormatMismatch,

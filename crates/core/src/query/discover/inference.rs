@@ -49,7 +49,8 @@ impl Inspector<'_> {
             return Ok(Inference::Refused(cause));
         }
         let group = Group { id: self.group, sources: &logs, all: self.all_groups };
-        let mut inference = infer::infer(&group, &self.locate(self.newest(topic, spans).await?, &logs).await?);
+        let samples = self.sample(topic, spans).await?;
+        let mut inference = infer::infer(&group, &self.locate(samples.clone(), &logs).await?);
         if inference == Inference::OtherOwner {
             // The group's own may be anywhere between those of a busier one.
             let names_group = |record: &Record| Sample::new(record.clone()).mentions(self.group);
@@ -58,7 +59,7 @@ impl Inspector<'_> {
             if own.is_empty() {
                 own = search(self.settings, topic, spans, names_source).await?.0;
             }
-            own.extend(self.newest(topic, spans).await?);
+            let own = own.into_iter().map(Sample::new).chain(samples).collect();
             inference = infer::infer(&group, &self.locate(own, &logs).await?);
         }
         if let Inference::Mapping(inferred) = &mut inference
@@ -70,38 +71,48 @@ impl Inspector<'_> {
         Ok(inference)
     }
 
-    /// The newest records show today's format, and are the likeliest to still have their originals.
-    async fn newest(&self, topic: &str, spans: &[Span]) -> Result<Vec<Record>, ScanError> {
+    /// The newest records show today's format, and are the likeliest to still have their originals. The mapping applies
+    /// to the oldest too, so those count if they look different.
+    async fn sample(&self, topic: &str, spans: &[Span]) -> Result<Vec<Sample>, ScanError> {
         let mut spans: Vec<_> = spans.iter().filter(|span| span.from < span.until).collect();
         spans.sort_by_key(|span| Reverse(span.until - span.from));
         spans.truncate(MAX_PARTITIONS);
         let per_partition = (MAX_SAMPLES / spans.len().max(1)) as i64;
-        let mut wanted = Vec::new();
+        let (mut newest, mut oldest) = (Vec::new(), Vec::new());
         for span in spans {
-            let offsets = span.from.max(span.until - per_partition)..span.until;
-            wanted.extend(offsets.map(|offset| Coordinates::new(topic, span.partition, offset)));
+            let at = |offset| Coordinates::new(topic, span.partition, offset);
+            let recent = span.from.max(span.until - per_partition);
+            newest.extend((recent..span.until).map(at));
+            oldest.extend((span.from..recent).take(per_partition as usize).map(at));
         }
-        let mut fetched = Fetcher::read_committed(self.settings).fetch(&wanted).await?;
-        Ok(wanted.iter().filter_map(|at| fetched.take(at)).collect())
+        let mut fetched = Fetcher::read_committed(self.settings).fetch(&[&oldest[..], &newest].concat()).await?;
+        let mut samples: Vec<_> = newest.iter().filter_map(|at| fetched.take(at)).map(Sample::new).collect();
+        for older in oldest.iter().filter_map(|at| fetched.take(at)).map(Sample::new) {
+            if infer::has_other_shape(&older, &samples) {
+                samples.push(older);
+            }
+        }
+        Ok(samples)
     }
 
     /// Prefers a position with the same content, then the same content anywhere, then a position with the same key.
-    async fn locate(&self, records: Vec<Record>, logs: &Logs) -> Result<Vec<Located>, ScanError> {
+    async fn locate(&self, samples: Vec<Sample>, logs: &Logs) -> Result<Vec<Located>, ScanError> {
         let fetcher = Fetcher::read_committed(self.settings);
         let mut located = Vec::new();
         let mut similar = Vec::new();
-        for sample in records.into_iter().map(Sample::new) {
-            let mut claims = sample.claims(&sample.likely_sources(logs.keys()));
-            claims.retain(|at| {
-                logs[&at.topic].get(&at.partition).is_some_and(|log| (log.start..log.stable).contains(&at.offset))
+        let is_in_log = |at: &Coordinates| {
+            logs[&at.topic].get(&at.partition).is_some_and(|log| (log.start..log.stable).contains(&at.offset))
+        };
+        for sample in samples {
+            let claims = sample.claims(&sample.likely_sources(logs.keys()));
+            let wanted = BTreeSet::from_iter(claims.iter().flat_map(infer::neighbors).chain(claims.iter().cloned()));
+            let fetched = fetcher.fetch(&Vec::from_iter(wanted.into_iter().filter(is_in_log))).await?;
+            let records: BTreeMap<_, _> = fetched.iter().collect();
+            similar.push(sample.confirmed(&claims, |at| records.get(at).copied()));
+            let original = claims.iter().find_map(|at| {
+                let record = records.get(at).filter(|record| sample.carriers(record).next().is_some())?;
+                Some(Original { topic: at.topic.clone(), record: (*record).clone() })
             });
-            let fetched = fetcher.fetch(&claims).await?;
-            let find = |is_original: &dyn Fn(&Record) -> bool| {
-                let (at, record) = fetched.iter().find(|(_, record)| is_original(record))?;
-                Some(Original { topic: at.topic, record: record.clone() })
-            };
-            similar.push(find(&|record| sample.resembles(record)));
-            let original = find(&|record| sample.carriers(record).next().is_some());
             located.push((sample, original));
         }
         let timeout = SEARCH_TIMEOUT / logs.len() as u32;

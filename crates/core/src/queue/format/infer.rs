@@ -9,7 +9,7 @@ mod sample;
 mod tests;
 
 use self::sample::{Carrier, OFFSET, PARTITION, Place, TOPIC};
-pub use self::sample::{Original, Sample, content};
+pub use self::sample::{Original, Sample, content, neighbors};
 use super::json::{self, Object};
 use super::mapped::number;
 use crate::api::dlq_query::{Inference, InferredMapping};
@@ -17,6 +17,7 @@ use crate::api::{
     CopyFidelity, DeadLetterTime, Envelope, EnvelopeField, FieldEncoding, HeaderMapping, NumberEncoding, NumberHeader,
     OwnerHeader, Pick, TopicHeader,
 };
+use crate::kafka::Coordinates;
 use crate::kafka::record::{Header, Record};
 use crate::scan::prepare::REDRIVE_PREFIX;
 use crate::scan::topics::LogRange;
@@ -39,7 +40,8 @@ pub type Located = (Sample, Option<Original>);
 type Pair<'a> = (&'a Sample, &'a Original);
 
 pub fn infer(group: &Group<'_>, located: &[Located]) -> Inference {
-    let own: Vec<_> = located.iter().filter(|located| !is_foreign(group, located)).collect();
+    let owner_places = owner_places(group, located);
+    let own: Vec<_> = located.iter().filter(|located| !is_foreign(group, &owner_places, located)).collect();
     if own.is_empty() {
         return Inference::OtherOwner;
     }
@@ -50,11 +52,12 @@ pub fn infer(group: &Group<'_>, located: &[Located]) -> Inference {
         Ok((mapping, found)) => {
             let is_shared = own.len() < located.len() && !mapping.has_owner();
             let source_topics = if is_shared { group.sources.keys().cloned().collect() } else { Vec::new() };
-            let sampled = samples.len();
+            let unmatched = samples.iter().find(|sample| !found.iter().any(|other| std::ptr::eq(**sample, *other)));
             Inference::Mapping(Box::new(InferredMapping {
                 mapping,
-                sampled,
-                found,
+                sampled: samples.len(),
+                found: found.len(),
+                unmatched: unmatched.map(|sample| format!("{}@{}", sample.record.partition, sample.record.offset)),
                 source_topics,
                 other_readers: Vec::new(),
             }))
@@ -63,13 +66,39 @@ pub fn infer(group: &Group<'_>, located: &[Located]) -> Inference {
     }
 }
 
-/// Whether it names another group, or a topic that the group does not read. The message's own fields do not count.
-fn is_foreign(group: &Group<'_>, (sample, original): &Located) -> bool {
+/// Whether an older dead letter describes its failure in other places than all the newer ones, as after a change of format.
+pub fn has_other_shape(older: &Sample, newer: &[Sample]) -> bool {
+    fn shape(sample: &Sample) -> BTreeSet<&Place> {
+        sample.places().filter(|place| errors::is_error(place) || place.says(TOPIC) || place.says(OFFSET)).collect()
+    }
+    newer.iter().all(|sample| shape(sample) != shape(older))
+}
+
+/// Returns the places in which the writer of some dead letter named the group.
+fn owner_places<'l>(group: &Group<'_>, located: &'l [Located]) -> BTreeSet<&'l Place> {
+    let mut places = BTreeSet::new();
+    for (sample, original) in located {
+        let Some(original) = original else { continue };
+        let carrier = sample.carriers(&original.record).next();
+        places.extend(sample.places().filter(|place| {
+            place.says(OWNER)
+                && sample.text(place) == Some(group.id)
+                && is_context(place, carrier, &[(sample, original)])
+        }));
+    }
+    places
+}
+
+/// Whether it names another owner, or a topic that the group does not read. The message's own fields do not count.
+fn is_foreign(group: &Group<'_>, owner_places: &BTreeSet<&Place>, (sample, original): &Located) -> bool {
     let carrier = original.as_ref().and_then(|original| sample.carriers(&original.record).next());
     let originals = Vec::from_iter(original.as_ref().map(|original| (sample, original)));
     let mut places = sample.places().filter(|place| is_context(place, carrier, &originals));
     let names_other_group = |place: &Place| {
-        place.says(&["group"]) && sample.text(place).is_some_and(|name| name != group.id && group.all.contains(name))
+        sample
+            .text(place)
+            .filter(|name| *name != group.id)
+            .is_some_and(|name| owner_places.contains(place) || (place.says(&["group"]) && group.all.contains(name)))
     };
     // Without the original, a JSON field may be the message's own, so it counts only beside an error.
     let may_be_context = |place: &Place| matches!(place, Place::Header(_)) || sample.places().any(errors::is_error);
@@ -108,12 +137,10 @@ fn is_context(place: &Place, carrier: Option<&Carrier>, pairs: &[Pair<'_>]) -> b
     }
 }
 
-/// Returns the mapping, and the number of samples whose originals bear it out.
-fn verified(
-    group: &Group<'_>,
-    samples: &[&Sample],
-    mut pairs: Vec<Pair<'_>>,
-) -> Result<(HeaderMapping, usize), String> {
+/// A mapping, and the samples whose originals bear it out.
+type Inferred<'s> = (HeaderMapping, Vec<&'s Sample>);
+
+fn verified<'s>(group: &Group<'_>, samples: &[&Sample], mut pairs: Vec<Pair<'s>>) -> Result<Inferred<'s>, String> {
     let carrier = carrier(&pairs);
     let context = context(samples, carrier.as_ref(), &pairs);
     let mut draft = Draft::default();
@@ -151,11 +178,11 @@ fn verified(
     if pairs.len() == samples.len() && !(is_rewritten && position.is_some()) {
         draft.mapping.copy = fidelity(&draft.envelope, &pairs);
     }
-    Ok((draft.finish(), pairs.len()))
+    Ok((draft.finish(), pairs.into_iter().map(|(sample, _)| sample).collect()))
 }
 
 /// Maps the headers of dead letters whose originals have expired. Nothing is trusted, so no copy is sent without consent.
-fn unverified(group: &Group<'_>, samples: &[&Sample]) -> Result<(HeaderMapping, usize), String> {
+fn unverified(group: &Group<'_>, samples: &[&Sample]) -> Result<Inferred<'static>, String> {
     let names_source = |place: &Place| {
         samples.iter().all(|sample| sample.text(place).is_some_and(|name| group.sources.contains_key(name)))
     };
@@ -179,22 +206,32 @@ fn unverified(group: &Group<'_>, samples: &[&Sample]) -> Result<(HeaderMapping, 
     }
     draft.set_owner(&headers, samples, group.id);
     errors::add(&mut draft, &headers, samples);
-    Ok((draft.finish(), 0))
+    Ok((draft.finish(), Vec::new()))
 }
 
 fn nothing_to_replay(group: &Group<'_>, samples: &[&Sample]) -> String {
     let find = |words| samples.iter().flat_map(|sample| sample.places()).find(|place| place.says(words));
     let is_binary = |sample: &&Sample| sample.record.value.as_deref().is_some_and(|value| value.contains(&0));
+    let is_in_log = |at: &Coordinates| {
+        group.sources[&at.topic].get(&at.partition).is_some_and(|log| (log.start..log.stable).contains(&at.offset))
+    };
+    let names_record =
+        |sample: &&Sample| sample.claims(&sample.likely_sources(group.sources.keys())).iter().any(is_in_log);
     let cause = match (find(PARTITION), find(OFFSET)) {
+        (Some(_), Some(offset)) if samples.iter().any(names_record) => format!(
+            "They have an offset in {}, but no copy or key that tells the record there from its neighbors",
+            offset.name()
+        ),
         (None, Some(offset)) => format!("They have an offset in {}, but no partition", offset.name()),
         _ if samples.iter().all(is_binary) => {
             "Their values are binary, and only JSON envelopes can be unwrapped".into()
         }
-        _ => "Their originals may have expired, or another application may write them".into(),
+        _ => "Their originals may have expired, the application may change its copies, or another one may write them"
+            .into(),
     };
     let sources: Vec<_> = group.sources.keys().take(3).map(String::as_str).collect();
     format!(
-        "none of {} sampled records has a copy or the position of a record in {}. {cause}",
+        "none of {} sampled records has a copy or a verifiable position of a record in {}. {cause}",
         samples.len(),
         sources.join(" or ")
     )

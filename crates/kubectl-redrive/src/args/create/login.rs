@@ -17,13 +17,13 @@ pub struct LoginFlags {
     #[arg(long, value_name = "MECHANISM", value_parser = mechanism)]
     sasl_mechanism: Option<SaslMechanism>,
     /// The MSK cluster's region [default: from the broker's name]
-    #[arg(long, value_name = "REGION", conflicts_with = "token_endpoint")]
+    #[arg(long, value_name = "REGION", conflicts_with = "token_endpoint", value_parser = region)]
     aws_region: Option<String>,
     /// The role that the ServiceAccount assumes [default: from its annotation]
-    #[arg(long, value_name = "ARN", requires = "service_account", conflicts_with = "token_endpoint")]
+    #[arg(long, value_name = "ARN", requires = "service_account", conflicts_with_all = ["token_endpoint", "sasl_secret"], value_parser = role)]
     aws_role_arn: Option<String>,
     /// Where to get OAuth tokens
-    #[arg(long, value_name = "URL")]
+    #[arg(long, value_name = "URL", value_parser = url)]
     token_endpoint: Option<String>,
     /// The CA certificates for it [default: the system's]
     #[arg(long, value_name = "SECRET", requires = "token_endpoint", value_parser = secret)]
@@ -66,7 +66,9 @@ impl LoginFlags {
             return Err("OAUTHBEARER needs --token-endpoint. For Amazon MSK, use --sasl-mechanism AWS_MSK_IAM.");
         }
         if implied.is_some_and(|implied| implied != mechanism) {
-            return Err("--sasl-mechanism contradicts the other flags of the login. Remove it.");
+            return Err(
+                "--token-endpoint implies OAUTHBEARER. Without it, --service-account and the --aws flags imply AWS_MSK_IAM. Remove --sasl-mechanism.",
+            );
         }
         let secret = |name| SaslSecret { name, username_key: "username".into(), password_key: "password".into() };
         let account = |name| ServiceAccountLogin { name, audience: trimmed(&self.assertion_audience) };
@@ -91,6 +93,21 @@ impl LoginFlags {
 fn account(text: &str) -> Result<String, &'static str> {
     let name = text.trim().trim_start_matches("serviceaccount/").trim_start_matches("sa/");
     secret(name).map_err(|_| "expected the name of a ServiceAccount in the queues' namespace")
+}
+
+fn region(text: &str) -> Result<String, &'static str> {
+    let is_region = text.trim().bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
+    is_region.then(|| text.into()).ok_or("expected a region such as eu-west-1")
+}
+
+fn role(text: &str) -> Result<String, &'static str> {
+    let is_role = text.trim().starts_with("arn:aws") && text.contains(":role/");
+    is_role.then(|| text.into()).ok_or("expected an ARN such as arn:aws:iam::123456789012:role/redrive")
+}
+
+fn url(text: &str) -> Result<String, &'static str> {
+    let has_scheme = ["https://", "http://"].iter().any(|scheme| text.trim().starts_with(scheme));
+    has_scheme.then(|| text.into()).ok_or("expected a URL that starts with https://")
 }
 
 fn mechanism(text: &str) -> Result<SaslMechanism, &'static str> {

@@ -16,6 +16,13 @@ pub fn add(page: &mut Page, queue: &NewQueue) {
         Some(tone) => page.colored(tone, effect),
         None => page.text(effect),
     };
+    if let Some(position) = inferred.unmatched.as_ref().filter(|_| inferred.found > 0) {
+        let causes = "They may have expired, have another format, or be another application's";
+        page.colored(
+            Tone::Warning,
+            format!("Look at the others before you replay them, such as {position}. {causes}."),
+        );
+    }
     let mapping = &inferred.mapping;
     if mapping.topic.is_none() && mapping.envelope.as_ref().is_none_or(|envelope| envelope.topic.is_none()) {
         page.colored(Tone::Warning, "They name no topic, and the group reads several. Each replay needs --to.");
@@ -30,7 +37,7 @@ pub fn add(page: &mut Page, queue: &NewQueue) {
         page.colored(
             Tone::Warning,
             format!(
-                "They name no group, and {reader} reads their source too. Check that only {} writes them.",
+                "They name no group, and {reader} reads their source too. Check that only {} writes them. A replay that only it receives needs a replay topic.",
                 queue.group
             ),
         );
@@ -105,11 +112,13 @@ fn effect(InferredMapping { mapping, sampled, found, .. }: &InferredMapping) -> 
             (*found == 0).then_some(Tone::Warning),
             format!("{evidence} A replay sends the original, for as long as that exists."),
         ),
-        (false, true) => (None, format!("{evidence} They name no position, so a replay sends the copy. {copies}.")),
+        (false, true) => {
+            (None, format!("{evidence} They have no position that matches it, so a replay sends the copy. {copies}."))
+        }
         (false, false) => (
             Some(Tone::Warning),
             format!(
-                "{evidence} They name no position, so a replay can send only the copy. {copies}, so each replay needs --allow-inexact-copies."
+                "{evidence} They have no position that matches it, so a replay can send only the copy. {copies}, so each replay needs --allow-inexact-copies."
             ),
         ),
     }

@@ -92,6 +92,10 @@ pub fn content(record: &Record) -> u64 {
     }
 }
 
+pub fn neighbors(at: &Coordinates) -> [Coordinates; 2] {
+    [-1, 1].map(|step| Coordinates { offset: at.offset.saturating_add(step), ..at.clone() })
+}
+
 impl Sample {
     pub fn new(record: Record) -> Self {
         let mut sample =
@@ -115,6 +119,9 @@ impl Sample {
         for (name, json) in members {
             let path = format!("{parent}.{name}");
             let encodings: &[_] = match json.as_bytes()[0] {
+                b'"' if depth == 1 && super::errors::is_error(&Place::Path(path.clone())) => {
+                    &[FieldEncoding::String, FieldEncoding::Base64, FieldEncoding::Surrounding]
+                }
                 b'"' => &[FieldEncoding::String, FieldEncoding::Base64],
                 b'{' if depth == 1 => &[FieldEncoding::Inline, FieldEncoding::Surrounding],
                 b'{' | b'[' => &[FieldEncoding::Inline],
@@ -171,7 +178,7 @@ impl Sample {
     }
 
     /// Whether it has the original's key, or quotes its value. That confirms a position, but is too weak to find one.
-    pub fn resembles(&self, original: &Record) -> bool {
+    fn resembles(&self, original: &Record) -> bool {
         let quoted = original.value.as_deref().filter(|value| value.len() >= MIN_QUOTED_BYTES);
         let has_key = |key: &[u8]| {
             self.record.key.as_deref() == Some(key)
@@ -181,6 +188,17 @@ impl Sample {
             || quoted.is_some_and(|quoted| {
                 self.fields.iter().any(|(_, value)| memchr::memmem::find(value, quoted).is_some())
             })
+    }
+
+    /// Returns the claimed record that it resembles. An offset that is off by one names a neighbor, which must therefore differ.
+    pub fn confirmed<'r>(
+        &self,
+        claims: &[Coordinates],
+        record_at: impl Fn(&Coordinates) -> Option<&'r Record>,
+    ) -> Option<Original> {
+        let resembles = |at: &Coordinates| record_at(at).is_some_and(|record| self.resembles(record));
+        let at = claims.iter().find(|at| resembles(at) && !neighbors(at).iter().any(resembles))?;
+        Some(Original { topic: at.topic.clone(), record: record_at(at)?.clone() })
     }
 
     /// Returns the sources that it names, or else all of them.

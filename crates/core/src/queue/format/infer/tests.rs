@@ -124,6 +124,64 @@ fn dead_letters_of_other_applications_are_left_out() {
 }
 
 #[test]
+fn place_that_names_the_group_tells_other_owners_apart() {
+    let of_app = |app: &'static str| move |original: &Record| bare(original, &[("app", app.into())]);
+    let inferred = mapping(infer_with(&["orders"], &[located(of_app("mailer")), located(of_app("billing"))].concat()));
+    assert_eq!((inferred.sampled, inferred.mapping.owner.unwrap().header), (3, "app".into()));
+}
+
+#[test]
+fn key_that_a_neighbor_shares_confirms_no_position() {
+    let sample = Sample::new(record(0, 0, Some("a"), r#"{"partition": 0, "offset": 4}"#, &[]));
+    let confirmed = |keys: [&str; 3]| {
+        let log: Vec<_> = (3..).zip(keys).map(|(offset, key)| record(0, offset, Some(key), "v", &[])).collect();
+        let claims = sample.claims(&[&"orders".into()]);
+        let original = sample.confirmed(&claims, |at| log.iter().find(|record| record.offset == at.offset));
+        original.map(|original| original.record.offset)
+    };
+    assert_eq!([["b", "a", "b"], ["a", "a", "b"], ["a", "b", "b"]].map(confirmed), [Some(4), None, None]);
+    let Inference::Refused(cause) = infer_with(&["orders"], &[(sample, None)]) else { panic!() };
+    assert!(cause.ends_with("tells the record there from its neighbors"), "{cause}");
+}
+
+#[test]
+fn older_format_ends_the_trust() {
+    let mut samples = located(|original| bare(original, &[("error", b"boom".into())]));
+    let newer: Vec<_> = samples.iter().map(|(sample, _)| sample.clone()).collect();
+    let original = samples[0].1.clone().unwrap();
+    let older = Sample::new(wrapped(&json!({"payload": value(&original.record), "error": "boom"})));
+    assert!(has_other_shape(&older, &newer) && !has_other_shape(&newer[0], &newer[1..]));
+    samples.push((older, Some(original)));
+    let inferred = mapping(infer_with(&["orders"], &samples));
+    assert_eq!((inferred.unmatched.as_deref(), inferred.mapping.copy), (Some("0@0"), CopyFidelity::Reserialized));
+}
+
+#[test]
+fn values_tell_a_trace_and_a_class_from_data() {
+    let envelope = |class: fn(i64) -> String| {
+        let write = |original: &Record| {
+            let trace = "Traceback (most recent call last):";
+            wrapped(&json!({"body": value(original), "errorType": class(original.offset), "tb": trace}))
+        };
+        mapping(infer_with(&["orders"], &located(write))).mapping.envelope.unwrap()
+    };
+    let repeated = envelope(|_| "Timeout".into());
+    assert_eq!((repeated.error_class, repeated.error_trace), (Some(".errorType".into()), Some(".tb".into())));
+    assert_eq!(envelope(|offset| format!("jane.doe{offset}")).error_class, None);
+}
+
+#[test]
+fn error_added_to_the_message_is_taken_off() {
+    let write = |original: &Record| {
+        let value = value(original).replace('}', r#","error":"boom"}"#);
+        Record { value: Some(value.into()), ..bare(original, &[]) }
+    };
+    let inferred = mapping(infer_with(&["orders"], &located(write))).mapping;
+    let expected = json!({"value": {"path": ".error", "encoding": "Surrounding"}, "errorMessage": ".error"});
+    assert_eq!(json!(inferred.envelope), expected);
+}
+
+#[test]
 fn expired_originals_leave_a_position_but_no_trust() {
     let at = |offset: &str| {
         let headers = [("dlq_topic", b"orders".into()), ("dlq_partition", b"0".into()), ("dlq_offset", offset.into())];
