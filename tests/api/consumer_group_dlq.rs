@@ -61,7 +61,13 @@ async fn invalid_spec_is_rejected_with_a_message() {
         ),
         ("a negative interval", json!({"commitIntervalSeconds": -1}), "spec.commitIntervalSeconds"),
         ("a long grace period", json!({"gracePeriodSeconds": 21601}), "spec.gracePeriodSeconds"),
-        ("partial coordinates", custom(json!({"topic": {"header": "t"}})), "topic, partition and offset together"),
+        (
+            "partial coordinates",
+            custom(
+                json!({"partition": {"header": "p", "encoding": "Text"}, "offset": {"header": "o", "encoding": "Text"}}),
+            ),
+            "topic, partition and offset together",
+        ),
         ("a topic without a name", coordinates(json!({})), one_topic),
         ("a topic with two names", coordinates(json!({"header": "t", "value": "orders"})), one_topic),
         ("stripping every header", custom(json!({"strip": ["*"]})), "write a name or a prefix"),

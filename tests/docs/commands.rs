@@ -5,7 +5,9 @@ use super::{install, kafka, on_call, pem};
 use crate::plugin::manual::PAGES;
 
 /// Patterns for the commands that no test runs, each with the reason.
-const EXEMPT: [(&str, &str); 9] = [
+const EXEMPT: [(&str, &str); 11] = [
+    ("kubectl redrive create .*amazonaws.com", "needs Amazon MSK; kafka::connections::cloud logs in with a local STS"),
+    ("text: kubectl -n shop create role .role. ", "needs an operator with the chart's limited permissions"),
     ("([A-Z_]+=[^ ]+ )*(make|cargo|git) ", "fetches or builds Redrive, or runs these tests"),
     ("docker ", "needs a daemon and a registry; tests/install/image.rs builds the image"),
     ("kubectl krew ", "needs krew; plugin::install checks the manifest against the archive"),

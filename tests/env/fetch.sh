@@ -112,6 +112,8 @@ provide() { # TOOL
   case $1 in
     node_modules) node_modules; return ;;
     jmx-exporter) jmx_exporter; return ;;
+    # Distributions have older versions, whose functions differ in details.
+    jq) from_conda_forge "$1" 'jq>=1.8' && return ;;
     # grpcio-tools provides protoc.
     confluent-kafka) from_pypi "$1" 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2' grpcio-tools==1.86.0; return ;;
     # moto serves STS through Flask.

@@ -1,4 +1,4 @@
-//! Replaces the value of one message, in an editor and from a file.
+//! Edits messages in an editor, from a file and with rules.
 
 use super::user::{User, assert_contains, suggested_command};
 use crate::query::confidentiality::is_in_etcd;
@@ -8,15 +8,19 @@ use serde_json::json;
 
 const TRUNCATED: &str = r#"{"order": 7, "iban": "CH93"#;
 
-/// A queue with `count` truncated messages. Its short lease makes a change of leader quick.
 async fn truncated_messages(name: &str, count: usize) -> (Scenario, User) {
+    failed_messages(name, TRUNCATED, count).await
+}
+
+/// A queue with `count` messages. Its short lease makes a change of leader quick.
+async fn failed_messages(name: &str, value: &str, count: usize) -> (Scenario, User) {
     let kafka = Kafka::shared().await;
     kafka.clients().create_topic(name, 1, json!({})).await;
     Cluster::shared().await.create_namespace(name).await;
     let scenario = Scenario::start_with_operator(kafka, name, 1, start_operator(name).await).await;
     scenario.apply_dlq(json!({})).await;
     scenario.until_dlq("Ready", "True").await;
-    let records = vec![json!({"key": base64("o-7"), "value": base64(TRUNCATED)}); count];
+    let records = vec![json!({"key": base64("o-7"), "value": base64(value)}); count];
     scenario.clients.request("produce", json!({"topic": name, "records": records})).await;
     scenario.reject_until(count).await;
     (scenario, User::in_namespace(name).await)
@@ -78,6 +82,28 @@ async fn truncated_message_is_repaired_without_exposing_its_value() {
     assert!(ledger.contains(r#"{"v":2,"kind":"start""#), "an older operator must refuse the entry: {ledger}");
     assert!(is_in_etcd("sealedValue").await);
     assert!(!is_in_etcd(SECRET).await && !ledger.contains(SECRET) && !scenario.operator.log().contains(SECRET));
+}
+
+#[tokio::test]
+async fn mistyped_rule_is_stopped_and_a_wrong_one_can_be_corrected() {
+    let payment = r#"{"amount":19.90,"currency":"CHF","ts":"2026-01-01T00:00:00Z"}"#;
+    let (scenario, user) = failed_messages("kr-edit-rules", payment, 1).await;
+    scenario.start_consumer(accept()).await;
+    let replay = |flags: &str| format!("kubectl redrive replay kr-edit-rules --yes {flags}");
+
+    let blocked = user.shell(&replay("--edit '.amount = .amuont'"), 4).await;
+    assert_contains(&blocked, &["message has .amuont (the nearest path is .amount)"]);
+    let preview = "kubectl redrive preview kr-edit-rules --where '.ts > 1790000000000' --edit '.curency = 1'";
+    let warned = user.shell(preview, 0).await;
+    assert_contains(&warned, &["the nearest path is .currency", "(.ts | fromdateiso8601)"]);
+    assert!(!suggested_command(&warned, "start").contains("--token"), "{warned}");
+
+    let logged = user.shell(&replay("--edit '.amount *= 10'"), 0).await;
+    assert!(logged.contains("the edit changes .amount") && !logged.contains("19.90"), "{logged}");
+    let mut corrected = user.run_on_terminal("replay kr-edit-rules --yes --include-replayed --edit .amount*=100");
+    assert_contains(&corrected.wait_for_exit(0).await, &["sent before with another edit", "+ .amount: 1990"]);
+    let sent = ["199", "1990"].map(|amount| (payment.replace("19.90", amount), true));
+    assert_eq!(replayed(&scenario, "read_uncommitted").await, sent);
 }
 
 #[tokio::test]

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 pub const MAX_ENTRY_BYTES: usize = 8 << 20;
 pub const DEFAULT_TRANSACTIONAL_ID_PREFIX: &str = "redrive.";
 /// Ends the message about an unsafe config.
-pub const CONFIG_REMEDY: &str = "Set it with kafka-configs.sh or, if a tool manages the topic, there";
+pub const CONFIG_REMEDY: &str = "Change that config of the topic, in the tool that manages it if there is one";
 const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 

@@ -1,6 +1,7 @@
 //! Decides, record by record, which format a key or value has, and decodes it.
 
 pub(crate) mod avro;
+mod content;
 pub(crate) mod cursor;
 mod decoded;
 mod error;
@@ -20,7 +21,7 @@ pub(crate) use decoded::Body;
 pub use decoded::{Decoded, Format, Note};
 pub use error::{DecodeError, Defect, Limit};
 use framing::Frame;
-pub(crate) use json::{Comparison, parse as parse_json, plain_length};
+pub(crate) use json::{Comparison, line_and_column, parse as parse_json, plain_length};
 pub use limits::{MAX_BYTES, MAX_DEPTH, MAX_ITEMS, MAX_TEXT_BYTES};
 pub use message::{DecodedMessage, to_hex};
 pub use text::Encoding;
@@ -68,6 +69,8 @@ impl Decoder {
     /// Returns the registry schema that [`Self::decode`] uses for this payload, whether or not it has been loaded.
     pub fn needed_schema(&self, topic: &str, part: Part, bytes: &[u8], headers: &[Header<'_>]) -> Option<SchemaId> {
         self.settings.registry?;
+        let unpacked = unpack(part, bytes, headers).transpose().ok()?;
+        let bytes = unpacked.as_deref().unwrap_or(bytes);
         let frame = self.frame(part, bytes, headers)?;
         if bytes.len() > MAX_BYTES || self.decode_local(topic, part, bytes, Some(&frame)).is_some() {
             return None;
@@ -76,6 +79,16 @@ impl Decoder {
     }
 
     pub fn decode(&self, topic: &str, part: Part, bytes: &[u8], headers: &[Header<'_>]) -> Decoded {
+        let mut decoded = match unpack(part, bytes, headers) {
+            None => return self.decode_unpacked(topic, part, bytes, headers),
+            Some(Ok(unpacked)) => self.decode_unpacked(topic, part, &unpacked, headers),
+            Some(Err(error)) => Decoded::binary(error),
+        };
+        decoded.notes.push(Note::Gzip);
+        decoded
+    }
+
+    fn decode_unpacked(&self, topic: &str, part: Part, bytes: &[u8], headers: &[Header<'_>]) -> Decoded {
         let frame = self.frame(part, bytes, headers);
         if bytes.len() > MAX_BYTES {
             let schema_id = frame.map(|frame| frame.id);
@@ -139,6 +152,10 @@ impl Decoder {
     }
 }
 
+fn unpack(part: Part, bytes: &[u8], headers: &[Header<'_>]) -> Option<Result<Vec<u8>, DecodeError>> {
+    if part == Part::Value { content::unpack(bytes, headers) } else { None }
+}
+
 /// Whether the payload decoded and nothing was left over.
 fn is_exact(decoded: &Decoded) -> bool {
     decoded.value.is_ok() && !decoded.notes.iter().any(|note| matches!(note, Note::TrailingBytes(_)))
@@ -183,10 +200,17 @@ fn decode_unframed(part: Part, bytes: &[u8], headers: &[Header<'_>]) -> Decoded 
     }
     let policy = match part {
         Part::Key => JsonPolicy::IfStructured,
-        Part::Value if has_json_content_type(headers) => JsonPolicy::Always,
+        Part::Value if content::is_json(headers) => JsonPolicy::Always,
         Part::Value => JsonPolicy::IfIntended,
     };
     let decoded = text::decode(bytes, policy);
+    // A producer that writes JSON despite its header is a cause of failures, so that stays visible.
+    if part == Part::Value
+        && let Some(format) = content::unsupported(headers)
+        && !(decoded.value.is_ok() && json::is_intended(bytes))
+    {
+        return Decoded::binary(DecodeError::Unsupported(format));
+    }
     if decoded.value.is_err()
         && !json::is_intended(bytes)
         && let Some(framing) = framing::unsupported(part, bytes, headers)
@@ -210,13 +234,4 @@ fn decode_json_body(bytes: &[u8], start: usize) -> Option<Decoded> {
     }
     let fields = body.trim_ascii_start().strip_prefix(b"{")?;
     fields.trim_ascii_start().starts_with(b"\"").then(|| decode_json(bytes, start))
-}
-
-/// Recognizes `application/json` and types such as `application/cloudevents+json; charset=utf-8`.
-fn has_json_content_type(headers: &[Header<'_>]) -> bool {
-    let header = headers.iter().rev().find(|(name, _)| name.eq_ignore_ascii_case(b"content-type"));
-    let Some((_, Some(content_type))) = header else { return false };
-    let media_type = content_type.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii();
-    let suffix = media_type.rsplit(|byte| matches!(byte, b'/' | b'+')).next().unwrap_or_default();
-    suffix.eq_ignore_ascii_case(b"json")
 }

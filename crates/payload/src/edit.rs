@@ -10,38 +10,39 @@ mod diff;
 mod document;
 mod draft;
 mod failure;
-mod function;
 mod json;
-mod lint;
 mod protobuf;
 mod rule;
 #[cfg(test)]
 mod tests;
 mod text;
+mod typos;
 mod verify;
 
 use std::fmt;
 use std::sync::Arc;
 
-pub use diff::{Change, Diff, MAX_DIFF_CHARS, diff};
+pub(crate) use apply::change;
+pub use diff::{Change, Diff, MAX_DIFF_CHARS, diff, diff_text};
 pub use document::{document, replace};
 pub use failure::{Cause, Failure};
+pub use typos::{Typo, TypoCheck, TypoEffect};
 
+use crate::filter::expr::Expr;
 use crate::filter::with_suggestion;
 use crate::schema::Compiled;
-use crate::{DecodedMessage, FilterError, Format, MAX_BYTES};
+use crate::{DecodedMessage, FilterError, Format, MAX_BYTES, Note};
 use draft::Draft;
-use rule::Operation;
 
 pub const MAX_RULES: usize = 32;
 /// How much larger than the original the rules may make a value.
 pub const MAX_GROWTH_BYTES: usize = 1 << 20;
-/// Each assignment, function or deleted path may visit every item of a message, so their number bounds the time.
+/// Each assigned or deleted path may visit every item of a message, so their number bounds the time.
 const MAX_CHANGES: usize = 100;
 
 /// Rules in a subset of jq, applied in order. It is cheap to clone.
 #[derive(Clone)]
-pub struct Edit(Arc<[Operation]>);
+pub struct Edit(Arc<[Expr]>);
 
 /// A rule that is not valid jq or is outside the subset.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -70,6 +71,8 @@ pub enum Outcome {
 pub struct Edited {
     /// The record's whole new value, including any prefix.
     pub bytes: Vec<u8>,
+    /// Whether a rule has turned some value into null.
+    erases: bool,
 }
 
 impl Edit {
@@ -77,8 +80,8 @@ impl Edit {
         let mut operations = Vec::new();
         for (index, text) in rules.iter().enumerate() {
             let parsed = with_suggestion(text.as_ref(), |text| rule::parse(text, rules.len().min(MAX_RULES)));
-            operations.extend(parsed.map_err(|error| EditError { rule: index, error })?);
-            if index >= MAX_RULES || operations.iter().map(Operation::change_count).sum::<usize>() > MAX_CHANGES {
+            operations.push(parsed.map_err(|error| EditError { rule: index, error })?);
+            if index >= MAX_RULES || operations.iter().map(Expr::change_count).sum::<usize>() > MAX_CHANGES {
                 let cause = format!("an edit has at most {MAX_RULES} rules, with at most {MAX_CHANGES} changes in all");
                 let error = FilterError::new(cause, "use [] for every item, or assign a whole object");
                 return Err(EditError { rule: index, error });
@@ -96,7 +99,7 @@ impl Edit {
     }
 
     fn try_apply(&self, message: &DecodedMessage<'_>) -> Result<Outcome, Failure> {
-        message.raw_value().ok_or(Cause::Tombstone)?;
+        editable_bytes(message)?;
         let original = message.value().value.as_ref().map_err(Clone::clone)?;
         let draft = apply::run(&self.0, original, message)?;
         encode(message, &draft, MAX_BYTES.min(message.size() + MAX_GROWTH_BYTES))
@@ -108,13 +111,18 @@ pub fn normalize(rules: &[impl AsRef<str>]) -> String {
     rules.iter().map(|text| rule::normalize(text.as_ref())).collect::<Vec<_>>().join(" | ")
 }
 
+fn editable_bytes<'a>(message: &DecodedMessage<'a>) -> Result<&'a [u8], Cause> {
+    let bytes = message.raw_value().ok_or(Cause::Tombstone)?;
+    if message.value().notes.contains(&Note::Gzip) { Err(Cause::Compressed) } else { Ok(bytes) }
+}
+
 /// Writes the draft in the message's format, and verifies the result.
 fn encode(message: &DecodedMessage<'_>, draft: &Draft<'_>, max_bytes: usize) -> Result<Outcome, Failure> {
     let decoded = message.value();
     if decoded.value.as_ref().is_ok_and(|original| draft.is_identical_to(original)) {
         return Ok(Outcome::Unchanged);
     }
-    let payload = message.raw_value().ok_or(Cause::Tombstone)?;
+    let payload = editable_bytes(message)?;
     let (prefix, body) = payload.split_at(decoded.body.start);
     let mut bytes = Vec::with_capacity(payload.len());
     bytes.extend(prefix);
@@ -133,7 +141,8 @@ fn encode(message: &DecodedMessage<'_>, draft: &Draft<'_>, max_bytes: usize) -> 
         return Err(Cause::TooLarge.into());
     }
     verify::read_back(message, &bytes, draft)?;
-    Ok(if bytes == payload { Outcome::Unchanged } else { Outcome::Changed(Edited { bytes }) })
+    let erases = decoded.value.as_ref().is_ok_and(|original| draft.erases(original));
+    Ok(if bytes == payload { Outcome::Unchanged } else { Outcome::Changed(Edited { bytes, erases }) })
 }
 
 /// Hides the rules, because their constants can be payload data.

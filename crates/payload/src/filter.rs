@@ -1,29 +1,38 @@
-//! Filters and columns: expressions in a subset of jq that runs in bounded time and memory.
+//! Filters, columns and the expressions in rules: a subset of jq that runs in bounded time and memory.
 
+mod arithmetic;
+pub(crate) mod budget;
 mod column;
+mod comparisons;
 pub(crate) mod compile;
 mod coverage;
 mod error;
 pub(crate) mod eval;
+pub(crate) mod expr;
+mod function;
 #[cfg(test)]
 pub(crate) mod jq_tests;
 pub(crate) mod lint;
 mod order;
 mod path;
+pub(crate) mod syntax;
 #[cfg(test)]
 mod tests;
+pub(crate) mod usage;
 
 pub use column::Column;
-pub use compile::MAX_EXPRESSION_CHARS;
+pub use comparisons::Comparisons;
 pub use coverage::{Coverage, MissingPath};
 pub use error::{EvalError, FilterError};
 pub use path::{Path, Root, Step};
+pub use syntax::MAX_EXPRESSION_CHARS;
 
 use crate::DecodedMessage;
-use compile::Expr;
 use eval::Stop;
+use expr::Expr;
 use std::fmt;
 use std::sync::Arc;
+use usage::Usage;
 
 /// How many mistakes a suggestion corrects at most.
 const MAX_FIXES: usize = 16;
@@ -82,7 +91,7 @@ impl Filter {
 
     /// The paths that the filter reads, in order and without duplicates.
     pub fn paths(&self) -> &[Path] {
-        &self.0.paths
+        &self.0.usage.read
     }
 
     pub fn reads(&self) -> Reads {
@@ -106,21 +115,21 @@ impl fmt::Debug for Filter {
 struct Program {
     text: String,
     expr: Expr,
-    paths: Vec<Path>,
+    usage: Usage,
 }
 
 impl Program {
     fn new(text: &str, expr: Expr) -> Result<Self, FilterError> {
-        let paths = path::used_by(&expr);
-        if paths.is_empty() {
+        let usage = Usage::of_filter(&expr);
+        if usage.read.is_empty() {
             let remedy = "start with a field, as in .total.currency";
             return Err(FilterError::new("the expression reads nothing of the message", remedy));
         }
-        Ok(Self { text: text.trim().to_owned(), expr, paths })
+        Ok(Self { text: text.trim().to_owned(), expr, usage })
     }
 
     fn reads(&self) -> Reads {
-        let reads_any = |roots: &[Root]| self.paths.iter().any(|path| roots.contains(&path.root));
+        let reads_any = |roots: &[Root]| self.usage.read.iter().any(|path| roots.contains(&path.root));
         Reads {
             key: reads_any(&[Root::Key]),
             value: reads_any(&[Root::Value, Root::SchemaId, Root::Malformed]),

@@ -1,5 +1,6 @@
 //! The tree that every format decodes to.
 
+mod decimal;
 mod number;
 mod render;
 #[cfg(test)]
@@ -9,6 +10,7 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 use std::fmt;
 
+pub(crate) use decimal::Decimal;
 pub use number::Number;
 pub use render::{quote, visible};
 

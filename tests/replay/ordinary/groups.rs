@@ -61,7 +61,9 @@ async fn live_consumer_group_without_commits_only_warns() {
     let topic = "groups-new-to";
     scenario.clients.create_topic(topic, 3, json!({})).await;
     scenario.clients.request("startConsumer", json!({"name": topic, "group": topic, "topics": [topic]})).await;
-    until_topic_has_consumer(&scenario, topic).await;
+    let admin = Admin::connect(&scenario.kafka.settings());
+    let owners = async || admin.partition_owners(topic).await.expect("the members");
+    until("the assignment", owners, |owners| owners.len() == 3).await;
     let plan = preview(&scenario, "plan", json!({"target": {"topic": topic}})).await;
     assert!(!problem(&plan, ProblemType::GroupNotInitialised).blocking);
     replay_expecting(&scenario, "plan", "AllSettled").await;

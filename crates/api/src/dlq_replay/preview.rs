@@ -179,6 +179,11 @@ pub struct Preview {
 }
 
 impl Preview {
+    /// Returns the flag for a printed `start` command. An edit gets none, so that whoever pastes it sees the changes and is asked.
+    pub fn token_flag(&self) -> String {
+        if self.edit.is_some() { String::new() } else { format!(" --token {}", self.token) }
+    }
+
     /// Whether messages were still failing when the preview was taken.
     pub fn is_failing_now(&self) -> bool {
         const RECENT_SECONDS: i64 = 30;

@@ -67,23 +67,16 @@ fn value_diff(old: &Editable, new: &Editable, decoder: &Decoder) -> EditDiff {
         (Ok(before), Ok(after)) => Some(edit::diff(before, after, MAX_CHANGES)),
         _ => None,
     };
-    let Some(edit::Diff { changes, omitted }) = fields.filter(|diff| !diff.changes.is_empty()) else {
-        let old = old.record.value.as_deref().unwrap_or_default();
-        let new = new.record.value.as_deref().unwrap_or_default();
-        let common = old.iter().zip(new).take_while(|(old, new)| old == new).count();
-        let start = common.saturating_sub(MAX_DIFF_CHARS / 4);
-        let change = Change { path: ".".into(), before: Some(excerpt(old, start)), after: Some(excerpt(new, start)) };
-        return EditDiff { changes: vec![change], ..EditDiff::default() };
-    };
+    let edit::Diff { changes, omitted } = fields.filter(|diff| !diff.changes.is_empty()).unwrap_or_else(|| {
+        let [before, after] = [old, new].map(|editable| visible(editable.record.value.as_deref().unwrap_or_default()));
+        edit::diff_text(".", &before, &after, MAX_CHANGES)
+    });
     let change = |edit::Change { path, before, after }| Change { path, before, after };
     EditDiff { changes: changes.into_iter().map(change).collect(), omitted, error: None }
 }
 
-fn excerpt(bytes: &[u8], start: usize) -> String {
-    let end = bytes.len().min(start + 4 * MAX_DIFF_CHARS + 1);
-    let text = clip(&String::from_utf8_lossy(&bytes[start..end]), MAX_DIFF_CHARS);
-    let visible = text.replace('\u{feff}', "\\ufeff").replace('\n', "\\n");
-    if start > 0 { format!("…{visible}") } else { visible }
+fn visible(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).replace('\u{feff}', "\\ufeff").replace('\n', "\\n")
 }
 
 fn header_changes(old: &Record, new: &Record) -> Vec<Change> {
@@ -92,7 +85,7 @@ fn header_changes(old: &Record, new: &Record) -> Vec<Change> {
     let names: BTreeSet<_> = before.symmetric_difference(&after).map(|(name, _)| *name).collect();
     let last_value = |record: &Record, name: &[u8]| {
         let header = record.headers.iter().filter(|header| header.key == name).last()?;
-        Some(header.value.map_or("null".into(), |value| quote(&excerpt(value, 0))))
+        Some(header.value.map_or("null".into(), |value| quote(&clip(&visible(value), MAX_DIFF_CHARS))))
     };
     let change = |name: &[u8]| Change {
         path: format!("$headers[{}]", quote(&String::from_utf8_lossy(name))),

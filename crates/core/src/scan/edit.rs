@@ -105,6 +105,8 @@ pub enum Applied {
     Changed(Record),
 }
 
+type SharedTypoCheck = Arc<parking_lot::Mutex<edit::TypoCheck>>;
+
 enum ValueChange {
     Keep,
     Rules(edit::Edit),
@@ -154,12 +156,34 @@ impl Editor {
     }
 
     pub fn apply(&self, decoder: &Decoder, editable: &Editable) -> Result<Applied, EditFailure> {
+        self.apply_and_check(decoder, editable, None)
+    }
+
+    /// Returns `None` unless the edit has rules.
+    fn typo_check(&self) -> Option<SharedTypoCheck> {
+        let ValueChange::Rules(rules) = &self.value else { return None };
+        Some(Arc::new(edit::TypoCheck::new(rules).into()))
+    }
+
+    fn apply_and_check(
+        &self,
+        decoder: &Decoder,
+        editable: &Editable,
+        typos: Option<&SharedTypoCheck>,
+    ) -> Result<Applied, EditFailure> {
         if self.has_edited(editable) {
             return Ok(Applied::AlreadyEdited);
         }
         let outcome = match &self.value {
             ValueChange::Keep => Outcome::Unchanged,
-            ValueChange::Rules(rules) => rules.apply(&editable.decode(decoder)),
+            ValueChange::Rules(rules) => {
+                let message = editable.decode(decoder);
+                let outcome = rules.apply(&message);
+                if let Some(typos) = typos {
+                    typos.lock().observe(&message, &outcome);
+                }
+                outcome
+            }
             ValueChange::Replace(new) if (new.partition, new.offset) == editable.dead_letter => {
                 edit::replace(&editable.decode(decoder), &new.document)
             }
@@ -191,19 +215,20 @@ impl Editor {
         self: &Arc<Self>,
         payloads: &Payloads,
         editables: Vec<Editable>,
+        typos: Option<SharedTypoCheck>,
         extract: impl Fn(Editable, Result<Applied, EditFailure>) -> T + Clone + Send + Sync + 'static,
     ) -> Result<BoxStream<'static, T>, PayloadError> {
         let decoder = self.decoder(payloads, &editables).await?;
         let editor = self.clone();
         let spawn = move |editables: Vec<Editable>| {
-            let (editor, decoder, extract) = (editor.clone(), decoder.clone(), extract.clone());
+            let (editor, decoder, typos, extract) = (editor.clone(), decoder.clone(), typos.clone(), extract.clone());
             crate::task::spawn(async move {
                 let mut results = Vec::with_capacity(editables.len());
                 for editable in editables {
                     if editable.record.size() > LARGE_RECORD_BYTES {
                         tokio::task::yield_now().await;
                     }
-                    let applied = editor.apply(&decoder, &editable);
+                    let applied = editor.apply_and_check(&decoder, &editable, typos.as_ref());
                     results.push(extract(editable, applied));
                 }
                 results

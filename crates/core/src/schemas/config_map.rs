@@ -72,7 +72,10 @@ impl Source {
 
     pub fn compile(&self) -> Result<Schema, SchemaError> {
         match self {
-            Self::Avro { main, others } => Schema::compile(SchemaKind::Avro, &main.text, others),
+            Self::Avro { main, others } => Schema::compile(SchemaKind::Avro, &main.text, others).map_err(|error| {
+                let names_file = others.iter().any(|other| error.to_string().starts_with(&format!("{}:", other.name)));
+                if names_file { error } else { SchemaError::new(format!("{}: {error}", main.name)) }
+            }),
             Self::Proto { files, message_type } => Schema::from_proto_files(files, message_type.as_deref()),
             Self::DescriptorSet { bytes, message_type } => Schema::from_descriptor_set(bytes, message_type.as_deref()),
         }

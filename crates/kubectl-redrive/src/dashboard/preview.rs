@@ -158,7 +158,7 @@ fn start_command(name: &str, preview: &Preview, problems: &[ProblemPanel], inten
         Operation::Reopen => " --reopen".into(),
         Operation::Preview | Operation::Replay => problems::as_flags(problems),
     };
-    format!("start {name} --token {}{flags}", preview.token)
+    format!("start {name}{}{flags}", preview.token_flag())
 }
 
 fn received(replay: &DLQReplay, preview: &Preview, denial: Option<String>) -> Option<Received> {

@@ -7,6 +7,8 @@ use crate::views::edit::{self, ChangedMessage, EditSamples};
 use crate::views::text::{counted, number, sanitize};
 use redrive_api::dlq_query::Message;
 use redrive_api::{DLQReplaySpec, Preview};
+use redrive_payload::Column;
+use std::collections::BTreeSet;
 
 /// Keeps the prompt that follows on the screen.
 const MAX_FAILURES: usize = 3;
@@ -35,6 +37,21 @@ pub fn add(page: &mut Page, cluster: &Cluster, spec: &DLQReplaySpec, preview: &P
         let words = format!("edit {} {}", cluster.queue_id(&spec.dlq_ref), message.label.position);
         hints::add(page, cluster, &[("Replace its value", words)]);
     }
+}
+
+/// Says where the samples change, but not how.
+pub fn add_paths(page: &mut Page, samples: &[Message]) {
+    let changes = samples.iter().filter_map(|message| message.edit.as_ref()).flat_map(|diff| &diff.changes);
+    let paths = BTreeSet::from_iter(changes.map(|change| without_data(&change.path)));
+    if !paths.is_empty() {
+        page.text(sanitize(&format!("In the first messages, the edit changes {}", Vec::from_iter(paths).join(", "))));
+    }
+}
+
+/// The names in an object that is keyed by customer are payload data.
+fn without_data(path: &str) -> String {
+    let column = Column::parse(path).ok();
+    column.and_then(|column| Some(column.paths().first()?.redacted())).unwrap_or_else(|| "…".into())
 }
 
 fn add_diff(page: &mut Page, ChangedMessage { label, diff }: &ChangedMessage<'_>) {

@@ -39,7 +39,14 @@ pub async fn edit(session: &Session, args: &EditArgs) -> Result<Exit, Failure> {
         EditSession { session, args, queue: queue.id(), at: cluster.locate(&queue, &args.address).await?, headers };
     let message = editing.read_open_message().await?;
     match &args.file {
-        Some(path) => editing.send(&file::read(path)?).await?.map_err(Failure::new),
+        Some(path) => {
+            let document = file::read(path)?;
+            if file::is_exported_line(&document) {
+                let warning = "Warning: the file looks like a whole line of an export, and all of it becomes the new value. To use only its value, pass it through jq .value first.";
+                Stream::Err.show(Page::new().colored(Tone::Warning, warning))?;
+            }
+            editing.send(&document).await?.map_err(Failure::new)
+        }
         None => editing.in_editor(&message).await,
     }
 }

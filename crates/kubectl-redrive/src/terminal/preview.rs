@@ -35,7 +35,7 @@ pub fn with_start_command(cluster: &Cluster, replay: &DLQReplay, listed: &[Messa
         } else {
             "To send exactly these messages"
         };
-        let start = cluster.command(&format!("start {} --token {}", replay.name_any(), preview.token));
+        let start = cluster.command(&format!("start {}{}", replay.name_any(), preview.token_flag()));
         page.text(format!("{label}:\n  {start}"));
     }
     page

@@ -1,6 +1,6 @@
 //! The commands that start a replay or dismissal: preview, confirm, then run exactly what was shown.
 
-use super::{Exit, Session, control, filter_notes, follow, preview, sample};
+use super::{Exit, Session, control, diffs, filter_notes, follow, preview, sample};
 use crate::api::{Cluster, OPERATOR_TIMEOUT, narrow_remainder, status};
 use crate::args::{
     DismissArgs, Filters, Overrides, ReopenArgs, ReplayArgs, RestArgs, ScriptFlags, StartArgs, TypedName,
@@ -278,11 +278,17 @@ impl Launch<'_> {
             preview::add_others(&mut page, cluster, &ready);
             return printer.print_object(&page, earlier).map(|()| Confirmation::NotStartable(Exit::Success));
         }
-        // Keys are payload data, so they stay out of the logs of unattended runs.
-        let listed = if self.script.yes { Vec::new() } else { sample::read(cluster, &ready, self.operation).await? };
+        let is_needed = !self.script.yes || ready.spec.edit.is_some();
+        let listed = if is_needed { sample::read(cluster, &ready, self.operation).await? } else { Vec::new() };
+        // Payload data stays out of the logs of unattended runs.
+        let shows_payloads = !self.script.yes || printer.stream().is_terminal();
         let described =
             if self.script.yes { ready.clone() } else { filter_notes::with_nearest_paths(cluster, &ready).await? };
-        let mut page = preview::describe(cluster, &described, self.operation, &listed);
+        let mut page =
+            preview::describe(cluster, &described, self.operation, if shows_payloads { &listed } else { &[] });
+        if !shows_payloads {
+            diffs::add_paths(&mut page, &listed);
+        }
         let Some(shown) = preview::startable(&ready).filter(|shown| !(stop_if_blocked && status::is_blocked(shown)))
         else {
             return printer.print_object(&page, &ready).map(|()| Confirmation::NotStartable(Exit::for_replay(&ready)));

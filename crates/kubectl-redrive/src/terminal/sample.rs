@@ -9,6 +9,7 @@ use crate::views::application;
 use crate::views::causes;
 use crate::views::payload::Part;
 use crate::views::text::number;
+use redrive_api::DeadLetterFormat;
 use redrive_api::dlq_query::{Message, MessagesQuestion};
 use redrive_api::{DLQReplay, Operation, Preview, SampleMessage, Selection};
 
@@ -69,9 +70,9 @@ pub fn add(page: &mut Page, preview: &Preview, operation: Operation, messages: &
         [
             format!("{}@{}", sample.partition, sample.offset),
             or_dash(sample.origin.as_ref().or(sample.source.as_ref())),
-            match message.filter(|message| message.error.is_empty() && message.error_message.is_some()) {
-                Some(_) => application::NO_CLASS.into(),
-                None => causes::keyword(preview.format.is_some(), sample.cause, &sample.message).into(),
+            match preview.format {
+                Some(DeadLetterFormat::Custom) if sample.message.is_empty() => application::NO_CLASS.into(),
+                format => causes::keyword(format.is_some(), sample.cause, &sample.message).into(),
             },
             or_dash(message.map(|message| Part::key(message).line())),
             or_dash(message.map(|message| Part::value(message).line())),

@@ -105,6 +105,8 @@ pub enum Note {
     /// The text is not in UTF-8.
     Encoding(Encoding),
     ByteOrderMark,
+    /// Positions in an error refer to the unpacked bytes.
+    Gzip,
     LeadingWhitespace,
     TrailingWhitespace,
     /// A string holds invalid UTF-8, which is shown as U+FFFD.
@@ -122,6 +124,7 @@ impl fmt::Display for Note {
         match self {
             Self::Encoding(encoding) => write!(f, "encoded as {encoding}, not UTF-8"),
             Self::ByteOrderMark => f.write_str("starts with a byte-order mark"),
+            Self::Gzip => f.write_str("compressed with gzip"),
             Self::LeadingWhitespace => f.write_str("starts with whitespace"),
             Self::TrailingWhitespace => f.write_str("ends with whitespace"),
             Self::InvalidUtf8 => f.write_str("a string holds invalid UTF-8"),

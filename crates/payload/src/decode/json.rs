@@ -24,6 +24,8 @@ pub fn parse(text: &str) -> Result<Value, DecodeError> {
 /// or `[2026-01-01] started` was not.
 pub fn is_intended(text: &[u8]) -> bool {
     match text.trim_ascii_start() {
+        // The basic header block of a SWIFT message.
+        [b'{', b'1', b':', b'A'..=b'Z', ..] => false,
         [b'{', ..] | [b'"', b'{', ..] => true,
         [b'[', rest @ ..] => {
             let rest = rest.trim_ascii_start();
@@ -33,6 +35,12 @@ pub fn is_intended(text: &[u8]) -> bool {
         }
         _ => false,
     }
+}
+
+/// Locates a byte as an editor does.
+pub fn line_and_column(text: &str, position: usize) -> (usize, usize) {
+    let before = String::from_utf8_lossy(&text.as_bytes()[..position.min(text.len())]);
+    (before.matches('\n').count() + 1, before.chars().rev().take_while(|character| *character != '\n').count() + 1)
 }
 
 struct Parser<'a> {

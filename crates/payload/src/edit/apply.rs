@@ -1,139 +1,110 @@
-//! Applies operations to a draft as jq does.
+//! Applies rules to a draft as jq does.
 
 use std::collections::HashSet;
 
 use super::draft::{Draft, Member};
-use super::rule::{Operation, Source};
 use super::{Cause, Failure};
-use crate::filter::compile::Access;
-use crate::filter::{Root, Step, eval};
-use crate::{DecodedMessage, MAX_DEPTH, MAX_TEXT_BYTES, Value};
+use crate::filter::Step;
+use crate::filter::budget::{Budget, MEMBER_BYTES};
+use crate::filter::eval::{Evaluator, Flow, is_true};
+use crate::filter::expr::{Access, Expr, Hop};
+use crate::{DecodedMessage, Value};
 
-/// Rules such as `.items[].copy = .` multiply a message, so what they write in total is limited by its size.
-const BASE_WRITTEN_BYTES: usize = 4 << 20;
-const WRITTEN_BYTES_PER_BYTE: usize = 32;
-/// What a field or item counts as, besides its text.
-const MEMBER_BYTES: usize = 32;
-const MAX_SCANNED_BYTES: usize = 1 << 30;
-
-/// What the rules may still do to one message.
-pub struct Budget {
-    written_bytes: usize,
-    scanned_bytes: usize,
-}
-
-impl Budget {
-    pub fn write(&mut self, bytes: usize) -> Result<(), Cause> {
-        self.written_bytes = self.written_bytes.checked_sub(bytes).ok_or(Cause::TooLarge)?;
-        Ok(())
-    }
-
-    pub fn scan(&mut self, bytes: usize) -> Result<(), Cause> {
-        self.scanned_bytes = self.scanned_bytes.checked_sub(bytes).ok_or(Cause::TooManyMatches)?;
-        Ok(())
-    }
-
-    /// Charges for a value that is stored inside `depth` containers.
-    fn store(&mut self, value: &Value, depth: usize) -> Result<(), Cause> {
-        self.write(MEMBER_BYTES)?;
-        match value {
-            Value::Null | Value::Bool(_) => Ok(()),
-            Value::Number(number) => self.write(number.as_str().len()),
-            Value::String(text) => self.write(text.len()),
-            _ if depth >= MAX_DEPTH => Err(Cause::TooLarge),
-            Value::Array(items) => items.iter().try_for_each(|item| self.store(item, depth + 1)),
-            Value::Object(object) => object.iter().try_for_each(|(name, value)| {
-                self.write(name.len())?;
-                self.store(value, depth + 1)
-            }),
-        }
-    }
-}
-
-pub fn run<'a>(
-    operations: &[Operation],
-    original: &'a Value,
-    message: &DecodedMessage<'_>,
-) -> Result<Draft<'a>, Failure> {
-    let written_bytes = MAX_TEXT_BYTES.min(BASE_WRITTEN_BYTES + WRITTEN_BYTES_PER_BYTE * message.size());
-    let mut budget = Budget { written_bytes, scanned_bytes: MAX_SCANNED_BYTES };
+pub fn run<'a>(rules: &[Expr], original: &'a Value, message: &DecodedMessage<'_>) -> Result<Draft<'a>, Failure> {
+    let budget = Budget::new(message.size());
+    let evaluator = Evaluator::new(message, &budget);
     let mut draft = Draft::Original(original);
-    for operation in operations {
-        match operation {
-            Operation::Assign(path, Source::Literal(value)) => assign(&mut draft, path, value, &mut budget)?,
-            Operation::Assign(path, Source::Path(Root::Value, source)) => {
-                let value = read(&draft, source)?;
-                assign(&mut draft, path, &value, &mut budget)?;
-            }
-            Operation::Assign(path, Source::Path(variable, source)) => {
-                let root = eval::root(*variable, message).map_err(|_| Failure::undecodable(message.value()))?;
-                let value = read(&Draft::Original(&root), source)?;
-                assign(&mut draft, path, &value, &mut budget)?;
-            }
-            Operation::Update(path, functions) => visit(&mut draft, path, &mut budget, &mut |target, budget| {
-                let mut value = target.to_value();
-                for function in functions {
-                    value = function.call(&value, budget)?;
-                    budget.store(&value, path.len())?;
-                }
-                target.assign(&value);
-                Ok(())
-            })?,
-            Operation::Delete(paths) => delete(&mut draft, &paths.iter().map(Vec::as_slice).collect::<Vec<_>>())?,
-        }
-    }
+    rules.iter().try_for_each(|rule| apply(rule, &mut draft, 0, &evaluator))?;
     Ok(draft)
 }
 
-fn assign(draft: &mut Draft<'_>, path: &[Access], value: &Value, budget: &mut Budget) -> Result<(), Failure> {
-    visit(draft, path, budget, &mut |target, budget| {
-        budget.store(value, path.len())?;
-        target.assign(value);
-        Ok(())
-    })
+/// Evaluates an assignment or `del` inside another expression, such as `map`.
+pub fn change(expr: &Expr, input: &Value, evaluator: &Evaluator<'_>) -> Flow<Value> {
+    let mut draft = Draft::Original(input);
+    evaluator.budget.store(input, 0)?;
+    apply(expr, &mut draft, 0, evaluator).map_err(|failure| failure.cause.into_eval_error())?;
+    Ok(draft.to_value())
 }
 
-/// Returns the value at a path without `[]`, which is null if it is missing.
-fn read(draft: &Draft<'_>, path: &[Access]) -> Result<Value, Failure> {
-    let Some((Access { step, .. }, rest)) = path.split_first() else { return Ok(draft.to_value()) };
-    let members = if matches!(step, Step::Field(_)) { draft.fields() } else { draft.items() };
-    let Some(members) = members else {
-        return if draft.is_null() { Ok(Value::Null) } else { Err(wrong_type(step, draft)) };
+/// Replaces a draft that is inside `depth` containers with the expression's result. It changes the draft in place where it can,
+/// because a computed value does not say which of its parts are the original's.
+fn apply(expr: &Expr, draft: &mut Draft<'_>, depth: usize, evaluator: &Evaluator<'_>) -> Result<(), Failure> {
+    evaluator.budget.spend(0)?;
+    match expr {
+        Expr::Identity => Ok(()),
+        Expr::Pipe(left, right) if left.change_count() > 0 && !left.iterates() => {
+            apply(left, draft, depth, evaluator)?;
+            apply(right, draft, depth, evaluator)
+        }
+        Expr::Bind(source, body) => {
+            let value = evaluator.single(source, &draft.value(), 0)?;
+            apply(body, draft, depth, &evaluator.bind(&value))
+        }
+        Expr::If { condition, then, otherwise } => {
+            let holds = is_true(&evaluator.single(condition, &draft.value(), 0)?);
+            apply(if holds { then } else { otherwise }, draft, depth, evaluator)
+        }
+        Expr::Update(targets, change) => targets.iter().try_for_each(|target| {
+            let depth = depth + target.iter().filter(|hop| matches!(hop, Hop::Access(_))).count();
+            visit(draft, target, evaluator, &mut |found| apply(change, found, depth, evaluator)).map(drop)
+        }),
+        Expr::Delete(targets) => {
+            let paths = selected(targets.iter().map(Vec::as_slice), draft, evaluator)?;
+            delete(draft, &paths, evaluator)
+        }
+        _ => {
+            let is_constant = matches!(expr, Expr::Literal(_) | Expr::Local(_));
+            let input = if is_constant { Default::default() } else { draft.value() };
+            let value = evaluator.single(expr, &input, depth)?;
+            draft.assign(&value);
+            Ok(())
+        }
+    }
+}
+
+type Change<'c> = &'c mut dyn FnMut(&mut Draft<'_>) -> Result<(), Failure>;
+
+/// Calls `change` for each value at the path, creating what is missing. Returns whether there was any.
+fn visit(draft: &mut Draft<'_>, path: &[Hop], evaluator: &Evaluator<'_>, change: Change<'_>) -> Result<bool, Failure> {
+    let access = match path.first() {
+        None => return change(draft).map(|()| true),
+        Some(Hop::Select(condition)) => {
+            return Ok(evaluator.selects(condition, &draft.value())? && visit(draft, &path[1..], evaluator, change)?);
+        }
+        Some(Hop::Access(access)) => access,
     };
-    match (0..members.len()).rfind(|index| selects(step, &members, *index)) {
-        Some(index) => read(&members[index].value, rest).map_err(|failure| failure.within(step.clone())),
-        None => Ok(Value::Null),
+    if !draft.is_null() || access.step == Step::Each {
+        return visit_members(draft, access, &path[1..], evaluator, change);
     }
+    // Null becomes a container only if something is put into it.
+    let mut created =
+        if let Step::Field(_) = access.step { Draft::Object(Vec::new()) } else { Draft::Array(Vec::new()) };
+    let is_changed = visit_members(&mut created, access, &path[1..], evaluator, change)?;
+    if is_changed {
+        *draft = created;
+    }
+    Ok(is_changed)
 }
 
-type Change<'c> = &'c mut dyn FnMut(&mut Draft<'_>, &mut Budget) -> Result<(), Cause>;
-
-/// Calls `change` for each value at the path, creating what is missing.
-fn visit(draft: &mut Draft<'_>, path: &[Access], budget: &mut Budget, change: Change<'_>) -> Result<(), Failure> {
-    let Some((access, rest)) = path.split_first() else { return Ok(change(draft, budget)?) };
-    if draft.is_null() {
-        // jq creates nothing if an optional `[]` further on finds no array.
-        if path.iter().find(|access| access.step == Step::Each).is_some_and(|each| each.is_optional) {
-            return Ok(());
-        }
-        match access.step {
-            Step::Field(_) => *draft = Draft::Object(Vec::new()),
-            Step::Index(_) => *draft = Draft::Array(Vec::new()),
-            Step::Each => {}
-        }
-    }
+fn visit_members(
+    draft: &mut Draft<'_>,
+    access: &Access,
+    rest: &[Hop],
+    evaluator: &Evaluator<'_>,
+    change: Change<'_>,
+) -> Result<bool, Failure> {
     draft.expand();
     let (members, index) = match (&access.step, &mut *draft) {
         (Step::Each, Draft::Array(items)) => {
-            let mut items = items.iter_mut().enumerate();
-            return items.try_for_each(|(index, item)| {
-                visit(&mut item.value, rest, budget, change).map_err(|failure| failure.in_item(index))
+            return items.iter_mut().enumerate().try_fold(false, |any, (index, item)| {
+                Ok(visit(&mut item.value, rest, evaluator, change).map_err(|failure| failure.in_item(index))? || any)
             });
         }
         (Step::Each, Draft::Object(fields)) => {
             drop_shadowed(fields, |_| true);
-            return fields.iter_mut().try_for_each(|field| {
-                visit(&mut field.value, rest, budget, change).map_err(|failure| failure.in_field(&field.name))
+            return fields.iter_mut().try_fold(false, |any, field| {
+                let found = visit(&mut field.value, rest, evaluator, change);
+                Ok(found.map_err(|failure| failure.in_field(&field.name))? || any)
             });
         }
         (Step::Field(name), Draft::Object(fields)) => {
@@ -147,36 +118,36 @@ fn visit(draft: &mut Draft<'_>, path: &[Access], budget: &mut Budget, change: Ch
             let index = resolve(*index, items.len()).filter(|index| *index <= items.len());
             (items, index)
         }
-        _ if access.is_optional => return Ok(()),
+        _ if access.is_optional => return Ok(false),
         (step, other) => return Err(wrong_type(step, other)),
     };
-    visit_member(members, index, path, budget, change).map_err(|failure| failure.within(access.step.clone()))
+    visit_member(members, index, &access.step, rest, evaluator, change)
+        .map_err(|failure| failure.within(access.step.clone()))
 }
 
-/// Follows the first step of the path to the member at `index`, which is added if it is just past the end.
+/// Follows the step to the member at `index`, which is added if it is just past the end.
 fn visit_member(
     members: &mut Vec<Member<'_>>,
     index: Option<usize>,
-    path: &[Access],
-    budget: &mut Budget,
+    step: &Step,
+    rest: &[Hop],
+    evaluator: &Evaluator<'_>,
     change: Change<'_>,
-) -> Result<(), Failure> {
-    let rest = &path[1..];
+) -> Result<bool, Failure> {
     if let Some(member) = index.and_then(|index| members.get_mut(index)) {
-        return visit(&mut member.value, rest, budget, change);
+        return visit(&mut member.value, rest, evaluator, change);
     }
     let mut value = Draft::NULL;
-    visit(&mut value, rest, budget, change)?;
-    if value.is_null() && !rest.is_empty() {
-        return Ok(());
+    if !visit(&mut value, rest, evaluator, change)? {
+        return Ok(false);
     }
     index.ok_or(Cause::IndexOutOfRange)?;
-    let name = if let Step::Field(name) = &path[0].step { name } else { "" };
-    budget.write(MEMBER_BYTES + name.len())?;
+    let name = if let Step::Field(name) = step { name } else { "" };
+    evaluator.budget.write(MEMBER_BYTES + name.len())?;
     // A new container usually gets one member, for which a vector would reserve four.
     members.reserve_exact(1);
     members.push(Member::new(name, value));
-    Ok(())
+    Ok(true)
 }
 
 /// Keeps only the last of the fields with the same name, if the rule names them, so that no parser sees a stale one.
@@ -187,8 +158,36 @@ fn drop_shadowed(fields: &mut Vec<Member<'_>>, is_named: impl Fn(&str) -> bool) 
     fields.reverse();
 }
 
+/// What is left of a path: its next step and the rest, or `None` at its end.
+type Remainder<'p> = Option<(&'p Access, &'p [Hop])>;
+
+/// Returns what is left of the paths whose leading conditions hold for the draft.
+fn selected<'p>(
+    paths: impl Iterator<Item = &'p [Hop]>,
+    draft: &Draft<'_>,
+    evaluator: &Evaluator<'_>,
+) -> Result<Vec<Remainder<'p>>, Failure> {
+    let mut remainders = Vec::new();
+    'paths: for path in paths {
+        for (index, hop) in path.iter().enumerate() {
+            match hop {
+                Hop::Select(condition) if evaluator.selects(condition, &draft.value())? => continue,
+                Hop::Select(_) => {}
+                Hop::Access(access) => remainders.push(Some((access, &path[index + 1..]))),
+            }
+            continue 'paths;
+        }
+        remainders.push(None);
+    }
+    Ok(remainders)
+}
+
 /// Deletes all paths at once, so that each index refers to the array as it was.
-fn delete(draft: &mut Draft<'_>, paths: &[&[Access]]) -> Result<(), Failure> {
+fn delete(draft: &mut Draft<'_>, paths: &[Remainder<'_>], evaluator: &Evaluator<'_>) -> Result<(), Failure> {
+    let paths = || paths.iter().flatten();
+    if paths().next().is_none() {
+        return Ok(());
+    }
     draft.expand();
     let is_array = matches!(draft, Draft::Array(_));
     let is_object = matches!(draft, Draft::Object(_));
@@ -197,7 +196,7 @@ fn delete(draft: &mut Draft<'_>, paths: &[&[Access]]) -> Result<(), Failure> {
         Step::Index(_) => is_array,
         Step::Each => is_object || is_array,
     };
-    for Access { step, is_optional } in paths.iter().map(|path| &path[0]) {
+    for (Access { step, is_optional }, _) in paths() {
         if !(applies(step) || *is_optional || draft.is_null()) {
             return Err(wrong_type(step, draft));
         }
@@ -205,21 +204,20 @@ fn delete(draft: &mut Draft<'_>, paths: &[&[Access]]) -> Result<(), Failure> {
     let (Draft::Array(members) | Draft::Object(members)) = draft else { return Ok(()) };
     if is_object {
         drop_shadowed(members, |name| {
-            paths
-                .iter()
-                .any(|path| path[0].step == Step::Each || matches!(&path[0].step, Step::Field(named) if named == name))
+            paths().any(|(Access { step, .. }, _)| {
+                *step == Step::Each || matches!(step, Step::Field(named) if named == name)
+            })
         });
     }
     let mut is_deleted = Vec::with_capacity(members.len());
     for index in 0..members.len() {
-        let selecting = paths.iter().filter(|path| applies(&path[0].step) && selects(&path[0].step, members, index));
-        let (ending, continuing): (Vec<_>, Vec<_>) = selecting.map(|path| &path[1..]).partition(|rest| rest.is_empty());
-        is_deleted.push(!ending.is_empty());
-        if !continuing.is_empty() {
-            let member = &mut members[index];
-            delete(&mut member.value, &continuing)
-                .map_err(|failure| if is_array { failure.in_item(index) } else { failure.in_field(&member.name) })?;
-        }
+        let leading = paths().filter(|(access, _)| applies(&access.step) && selects(&access.step, members, index));
+        let rests: Vec<_> = leading.map(|(_, rest)| *rest).collect();
+        let Member { name, value, .. } = &mut members[index];
+        let locate = |failure: Failure| if is_array { failure.in_item(index) } else { failure.in_field(name) };
+        let remainders = selected(rests.into_iter(), value, evaluator).map_err(locate)?;
+        is_deleted.push(remainders.iter().any(Option::is_none));
+        delete(value, &remainders, evaluator).map_err(locate)?;
     }
     let mut is_deleted = is_deleted.into_iter();
     members.retain(|_| is_deleted.next() == Some(false));

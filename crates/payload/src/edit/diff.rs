@@ -1,6 +1,10 @@
 //! Lists the differences between two values, for a preview.
 
 use std::fmt;
+use std::ops::Range;
+use std::time::{Duration, Instant};
+
+use similar::{Algorithm, DiffOp};
 
 use super::draft::{Draft, Member};
 use crate::Value;
@@ -8,8 +12,11 @@ use crate::filter::{Path, Root, Step};
 
 /// The most characters of a path or a value that a change shows.
 pub const MAX_DIFF_CHARS: usize = 200;
-/// How much of a long value is shown before its first difference.
-const CONTEXT_CHARS: usize = 40;
+/// How much of a long value is shown on each side of a difference.
+const CONTEXT_WORDS: usize = 6;
+const MAX_WORD_CHARS: usize = 12;
+/// After this, the rest of two texts counts as one difference.
+const TEXT_DIFF_TIMEOUT: Duration = Duration::from_millis(200);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Diff {
@@ -18,7 +25,7 @@ pub struct Diff {
     pub omitted: usize,
 }
 
-/// The values are JSON, and long ones are cut around their first difference.
+/// The values are JSON, and a long one has a change for each place in which it differs.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Change {
     /// A jq path. The index of a removed item is the one that it had.
@@ -97,25 +104,58 @@ impl Differ {
     }
 
     fn record(&mut self, before: Option<String>, after: Option<String>) {
-        let common_chars = match (&before, &after) {
-            (Some(before), Some(after)) => {
-                before.chars().zip(after.chars()).take_while(|(left, right)| left == right).count()
+        let path = excerpt(&self.path.to_string());
+        match (before, after) {
+            (Some(before), Some(after)) if before.chars().count().max(after.chars().count()) > MAX_DIFF_CHARS => {
+                let parts = diff_text(&path, &before, &after, self.max_changes - self.diff.changes.len());
+                self.diff.changes.extend(parts.changes);
+                self.diff.omitted += parts.omitted;
             }
-            _ => 0,
-        };
-        let is_long = [&before, &after].into_iter().flatten().any(|json| json.chars().count() > MAX_DIFF_CHARS);
-        let skipped = if is_long { common_chars.saturating_sub(CONTEXT_CHARS) } else { 0 };
-        let cut = |json: String| excerpt(&json, skipped);
-        self.diff.changes.push(Change {
-            path: excerpt(&self.path.to_string(), 0),
-            before: before.map(cut),
-            after: after.map(cut),
-        });
+            (before, after) => {
+                let [before, after] = [before, after].map(|json| json.as_deref().map(excerpt));
+                self.diff.changes.push(Change { path, before, after });
+            }
+        }
     }
 }
 
-fn excerpt(text: &str, skipped: usize) -> String {
-    let mut chars = text.chars().skip(skipped);
+/// Lists each place in which two texts differ, with some text around it.
+pub fn diff_text(path: &str, before: &str, after: &str, max_changes: usize) -> Diff {
+    let [old, new] = [before, after].map(words);
+    let deadline = Instant::now() + TEXT_DIFF_TIMEOUT;
+    let operations = similar::capture_diff_slices_deadline(Algorithm::Myers, &old, &new, Some(deadline));
+    let places = similar::group_diff_ops(operations, CONTEXT_WORDS);
+    let change = |place: &Vec<DiffOp>| {
+        let (first, last) = (place[0], place[place.len() - 1]);
+        let part = |words: &[&str], range: Range<usize>| {
+            let mark = |is_cut| if is_cut { "…" } else { "" };
+            let text = words[range.clone()].concat();
+            Some(excerpt(&format!("{}{text}{}", mark(range.start > 0), mark(range.end < words.len()))))
+        };
+        Change {
+            path: path.into(),
+            before: part(&old, first.old_range().start..last.old_range().end),
+            after: part(&new, first.new_range().start..last.new_range().end),
+        }
+    };
+    Diff {
+        changes: places.iter().take(max_changes).map(change).collect(),
+        omitted: places.len().saturating_sub(max_changes),
+    }
+}
+
+/// Splits after each character that is no letter or digit, and within long words.
+fn words(text: &str) -> Vec<&str> {
+    let mut length = 0;
+    let ends_word = |character: char| {
+        length = if character.is_alphanumeric() { (length + 1) % MAX_WORD_CHARS } else { 0 };
+        length == 0
+    };
+    text.split_inclusive(ends_word).collect()
+}
+
+fn excerpt(text: &str) -> String {
+    let mut chars = text.chars();
     let shown: String = chars.by_ref().take(MAX_DIFF_CHARS).collect();
-    format!("{}{shown}{}", if skipped > 0 { "…" } else { "" }, if chars.next().is_some() { "…" } else { "" })
+    format!("{shown}{}", if chars.next().is_some() { "…" } else { "" })
 }

@@ -2,11 +2,11 @@
 
 use super::draft::Draft;
 use super::text::{self, BYTE_ORDER_MARK};
-use super::{Cause, Edited, Failure, Outcome, encode};
+use super::{Cause, Edited, Failure, Outcome, editable_bytes, encode};
 use crate::decode::cursor::Cursor;
 use crate::decode::limits::Budget;
 use crate::decode::protobuf::wire;
-use crate::decode::{avro, protobuf};
+use crate::decode::{avro, line_and_column, protobuf};
 use crate::schema::Compiled;
 use crate::{DecodeError, DecodedMessage, Format, MAX_BYTES, Value};
 
@@ -16,7 +16,7 @@ const PADDING_BYTES: usize = 64 << 10;
 /// Returns the text to open in an editor. JSON and text are as they were written, even if they are malformed. Avro and
 /// Protobuf are indented JSON, in which the fields from a defect on are empty.
 pub fn document(message: &DecodedMessage<'_>) -> Result<String, Failure> {
-    let payload = message.raw_value().ok_or(Cause::Tombstone)?;
+    let payload = editable_bytes(message)?;
     let decoded = message.value();
     match (decoded.format, &decoded.value) {
         (Format::Json | Format::Text, _) => {
@@ -64,7 +64,7 @@ pub fn replace(message: &DecodedMessage<'_>, document: &str) -> Outcome {
 }
 
 fn try_replace(message: &DecodedMessage<'_>, document: &str) -> Result<Outcome, Failure> {
-    let payload = message.raw_value().ok_or(Cause::Tombstone)?;
+    let payload = editable_bytes(message)?;
     if document.len() > MAX_BYTES {
         return Err(Cause::TooLarge.into());
     }
@@ -84,9 +84,7 @@ fn try_replace(message: &DecodedMessage<'_>, document: &str) -> Result<Outcome, 
 fn parse_json(document: &str) -> Result<Value, Cause> {
     Value::parse_json(document).map_err(|error| {
         let DecodeError::Malformed { defect, position, .. } = error else { return Cause::InvalidResult(error) };
-        let before = String::from_utf8_lossy(&document.as_bytes()[..position.min(document.len())]);
-        let line = before.matches('\n').count() + 1;
-        let column = before.chars().rev().take_while(|character| *character != '\n').count() + 1;
+        let (line, column) = line_and_column(document, position);
         Cause::InvalidJson { defect, line, column }
     })
 }
@@ -107,5 +105,5 @@ fn replace_text(message: &DecodedMessage<'_>, payload: &[u8], mut document: &str
     if after.schema_id != before.schema_id {
         return Err(Cause::ReadsBackDifferently.into());
     }
-    Ok(if bytes == payload { Outcome::Unchanged } else { Outcome::Changed(Edited { bytes }) })
+    Ok(if bytes == payload { Outcome::Unchanged } else { Outcome::Changed(Edited { bytes, erases: false }) })
 }

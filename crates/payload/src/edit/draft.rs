@@ -90,6 +90,29 @@ impl<'a> Draft<'a> {
         }
     }
 
+    pub fn value(&self) -> Cow<'_, Value> {
+        match self {
+            Self::Original(value) => Cow::Borrowed(value),
+            Self::Scalar(value) => Cow::Borrowed(value),
+            _ => Cow::Owned(self.to_value()),
+        }
+    }
+
+    /// Whether null has taken the place of some value of the original.
+    pub fn erases(&self, original: &Value) -> bool {
+        let in_members = |members: &[Member<'_>], originals: &[&Value]| {
+            members.iter().any(|member| member.find_in(originals).is_some_and(|original| member.value.erases(original)))
+        };
+        match (self, original) {
+            (Self::Scalar(Value::Null), _) => *original != Value::Null,
+            (Self::Array(items), Value::Array(old)) => in_members(items, &Vec::from_iter(old)),
+            (Self::Object(fields), Value::Object(old)) => {
+                in_members(fields, &Vec::from_iter(old.iter().map(|(_, value)| value)))
+            }
+            _ => false,
+        }
+    }
+
     pub fn to_value(&self) -> Value {
         match self {
             Self::Original(value) => (*value).clone(),

@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use crate::filter::{Path, Root, Step};
+use crate::filter::eval::Stop;
+use crate::filter::{EvalError, Path, Root, Step};
 use crate::{DecodeError, Decoded, Defect};
 
 /// Displays only its cause, because the names in its path can be payload data.
@@ -21,10 +22,14 @@ pub enum Cause {
     Undecodable(DecodeError),
     #[error("the message is a tombstone, which has no value to edit")]
     Tombstone,
+    #[error("the value is compressed, so it can only be replayed as it is")]
+    Compressed,
     #[error("{operation} cannot be applied to {found}")]
     WrongType { operation: &'static str, found: &'static str },
     #[error("tonumber cannot be applied to text that is not a number")]
     NotANumber,
+    #[error(transparent)]
+    Expression(EvalError),
     #[error("the index is outside the array")]
     IndexOutOfRange,
     #[error("the schema expects {0}")]
@@ -93,6 +98,17 @@ impl Failure {
 }
 
 impl Cause {
+    pub(super) fn into_eval_error(self) -> EvalError {
+        match self {
+            Self::WrongType { operation, found } => EvalError::WrongType { operation, found },
+            Self::NotANumber => EvalError::NotANumber,
+            Self::Expression(error) => error,
+            Self::IndexOutOfRange => EvalError::Refused("the index is outside the array"),
+            Self::TooManyMatches => EvalError::TooManyMatches,
+            _ => EvalError::TooLarge,
+        }
+    }
+
     pub(super) fn in_field(self, name: &str) -> Failure {
         Failure::from(self).in_field(name)
     }
@@ -101,6 +117,19 @@ impl Cause {
 impl From<Cause> for Failure {
     fn from(cause: Cause) -> Self {
         Self { cause, path: None }
+    }
+}
+
+impl From<Stop> for Failure {
+    fn from(stop: Stop) -> Self {
+        let Stop::Error(error) = stop else { unreachable!("a rule has a decoded value, and takes all results") };
+        Self::from(match error {
+            EvalError::WrongType { operation, found } => Cause::WrongType { operation, found },
+            EvalError::NotANumber => Cause::NotANumber,
+            EvalError::TooLarge => Cause::TooLarge,
+            EvalError::TooManyMatches => Cause::TooManyMatches,
+            other => Cause::Expression(other),
+        })
     }
 }
 

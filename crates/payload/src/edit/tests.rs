@@ -64,7 +64,7 @@ fn diff_lists_changes_in_order() {
 fn diff_shows_where_long_text_differs() {
     let text = |middle: &str| Value::from(format!("{0}{middle}{0}", "ü".repeat(1000)));
     let after = diff(&text("old"), &text("new"), 1).changes.remove(0).after.unwrap();
-    assert!(after.contains("new") && after.chars().count() == MAX_DIFF_CHARS + 2);
+    assert!(after.starts_with('…') && after.contains("new") && after.chars().count() <= MAX_DIFF_CHARS);
 }
 
 #[test]

@@ -79,7 +79,7 @@ impl Column {
     }
 
     pub fn paths(&self) -> &[Path] {
-        &self.0.paths
+        &self.0.usage.read
     }
 
     pub fn reads(&self) -> Reads {

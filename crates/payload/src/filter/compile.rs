@@ -1,207 +1,119 @@
-//! Turns text into an expression of the supported subset, using jaq's parser.
+//! Turns the parser's terms into an expression of the supported subset.
+
+mod calls;
+mod conditions;
+mod literal;
+mod targets;
+
+pub(super) use calls::is_function;
+pub(crate) use literal::literal;
 
 use super::error::FilterError;
-use super::lint::{self, FUNCTIONS, Interpolation};
+use super::expr::{Access, Expr};
+use super::lint::{self, Purpose};
 use super::path::{Root, Step};
+use super::syntax::{self, Term};
 use crate::Value;
-use jaq_core::load::lex::{self, Lexer, StrPart, Token};
-use jaq_core::load::parse::{self, BinaryOp, Parser};
+use jaq_core::load::lex::{StrPart, Token};
+use jaq_core::load::parse::{BinaryOp, Pattern};
 use jaq_core::load::span;
-use jaq_core::ops::Cmp;
+use jaq_core::ops::Math;
 use jaq_core::path::{Opt, Part};
-use regex::{Regex, RegexBuilder};
 
-pub const MAX_EXPRESSION_CHARS: usize = 4096;
 /// The compiled patterns of one expression share this much memory.
 pub(crate) const MAX_REGEX_BYTES: usize = 4 << 20;
-const TYPES: [&str; 6] = ["null", "boolean", "number", "string", "array", "object"];
 
-pub(crate) type Term<'a> = parse::Term<&'a str>;
+type Compiled = Result<Expr, FilterError>;
 
-#[derive(Clone)]
-pub(super) enum Expr {
-    Identity,
-    Literal(Value),
-    Variable(Root),
-    Path(Box<Expr>, Vec<Access>),
-    Pipe(Box<Expr>, Box<Expr>),
-    Compare(Box<Expr>, Cmp, Box<Expr>),
-    And(Box<Expr>, Box<Expr>),
-    Or(Box<Expr>, Box<Expr>),
-    Call(Function),
+/// Compiles a filter or a column.
+pub(super) fn compile(text: &str) -> Compiled {
+    compile_tokens(text, &syntax::tokenize(text)?, Purpose::Filter, MAX_REGEX_BYTES)
 }
 
-#[derive(Clone)]
-pub(crate) struct Access {
-    pub step: Step,
-    /// Set by `?`: a value of the wrong type gives no result instead of an error.
-    pub is_optional: bool,
-}
-
-/// Arguments are constants, so that each call has exactly one result.
-#[derive(Clone)]
-pub(super) enum Function {
-    Not,
-    Type,
-    Length,
-    Has(Step),
-    Test(Regex),
-    StartsWith(String),
-    EndsWith(String),
-    Contains(Value),
-}
-
-impl Expr {
-    /// The last stage of a pipeline, which produces the results.
-    pub fn output(&self) -> &Self {
-        match self {
-            Self::Pipe(_, right) => right.output(),
-            _ => self,
-        }
-    }
-
-    fn first_stage(&self) -> &Self {
-        match self {
-            Self::Pipe(left, _) | Self::Path(left, _) => left.first_stage(),
-            _ => self,
-        }
-    }
-
-    fn is_boolean(&self) -> bool {
-        match self.output() {
-            Self::Compare(..) | Self::And(..) | Self::Or(..) => true,
-            Self::Call(function) => !matches!(function, Function::Type | Function::Length),
-            _ => false,
-        }
-    }
-
-    /// Whether `not` is applied to a whole condition on `[]`. That negates the result of each item, and not their summary.
-    pub fn negates_items(&self) -> bool {
-        match self {
-            Self::Pipe(left, right)
-                if left.is_boolean() && left.iterates() && matches!(right.first_stage(), Self::Call(Function::Not)) =>
-            {
-                true
-            }
-            _ => self.operands().any(Self::negates_items),
-        }
-    }
-
-    pub fn iterates(&self) -> bool {
-        matches!(self, Self::Path(_, steps) if steps.iter().any(|access| access.step == Step::Each))
-            || self.operands().any(Self::iterates)
-    }
-
-    fn operands(&self) -> impl Iterator<Item = &Self> {
-        let operands = match self {
-            Self::Path(base, _) => [Some(base), None],
-            Self::Pipe(left, right)
-            | Self::Compare(left, _, right)
-            | Self::And(left, right)
-            | Self::Or(left, right) => [Some(left), Some(right)],
-            Self::Identity | Self::Literal(_) | Self::Variable(_) | Self::Call(_) => [None, None],
-        };
-        operands.into_iter().flatten().map(AsRef::as_ref)
-    }
-
-    /// Refuses a condition that jq would find true for every message, which in a dismissal would be costly.
-    pub fn into_condition(self) -> Result<Self, FilterError> {
-        let (subject, remedy) = match self.output() {
-            Self::Literal(Value::Null | Value::Bool(_)) => return Ok(self),
-            Self::Literal(_) => ("a constant", r#"compare a field in each condition, as in .c == "a" or .c == "b""#),
-            Self::Call(Function::Length) => ("length, even of 0,", "compare it, as in (.items | length) > 0"),
-            Self::Call(Function::Type) => ("type", r#"compare it, as in (.total | type) == "string""#),
-            Self::Variable(Root::Size) => ("$size", "compare it, as in $size > 1000"),
-            Self::Variable(Root::Headers) => ("$headers", r#"compare one, as in $headers.tenant == "acme""#),
-            _ => return Ok(self),
-        };
-        Err(FilterError::new(format!("{subject} on its own is always true"), remedy))
-    }
-}
-
-pub(super) fn compile(text: &str) -> Result<Expr, FilterError> {
-    let tokens = tokenize(text, Interpolation::Refused)?;
-    lint::check_tokens(text, &tokens)?;
-    let term = parse_term(text, &tokens, "an operator such as ==, and, or or | belongs there")?;
-    let patterns = lint::count(&tokens, &|token| token == "test");
-    Compiler { text, max_regex_bytes: MAX_REGEX_BYTES / patterns.max(1) }.expr(&term)
-}
-
-pub(crate) fn tokenize(text: &str, interpolation: Interpolation) -> Result<Vec<Token<&str>>, FilterError> {
-    if text.trim().is_empty() {
-        let remedy = "in a shell, put single quotes around it, so that $key and the other variables are not expanded";
-        return Err(FilterError::new("the expression is empty", remedy));
-    }
-    if text.chars().count() > MAX_EXPRESSION_CHARS {
-        let cause = format!("the expression is longer than {MAX_EXPRESSION_CHARS} characters");
-        return Err(FilterError::new(cause, "shorten it"));
-    }
-    lint::check_text(text, interpolation)?;
-    Lexer::new(text).lex().map_err(|errors| lex_error(text, errors.first()))
-}
-
-/// `operator_remedy` is the remedy if two terms follow each other.
-pub(crate) fn parse_term<'a>(
-    text: &str,
-    tokens: &[Token<&'a str>],
-    operator_remedy: &str,
-) -> Result<Term<'a>, FilterError> {
-    Parser::new(tokens).parse(Parser::term).map_err(|errors| parse_error(text, errors.first(), operator_remedy))
-}
-
-fn lex_error(text: &str, error: Option<&lex::Error<&str>>) -> FilterError {
-    let Some((expected, rest)) = error else { return syntax_error(text, None, "check the syntax") };
-    let remedy = match expected {
-        lex::Expect::Token => "remove it, or put text in double quotes".to_owned(),
-        lex::Expect::Unicode => r"write four hex digits after \u, or the character itself".to_owned(),
-        _ => format!("add the missing {}", expected.as_str()),
+pub(crate) fn compile_tokens(text: &str, tokens: &[Token<&str>], purpose: Purpose, max_regex_bytes: usize) -> Compiled {
+    lint::check_tokens(text, tokens, purpose)?;
+    let remedy = match purpose {
+        Purpose::Filter => "an operator such as ==, and, or or | belongs there",
+        Purpose::Rule => "join changes with |, and separate arguments with a semicolon",
     };
-    syntax_error(text, Some(rest).filter(|rest| !rest.is_empty()).copied(), &remedy)
-}
-
-fn parse_error(text: &str, error: Option<&parse::TError<'_, &str>>, operator_remedy: &str) -> FilterError {
-    let remedy = match error.map(|(expected, _)| expected) {
-        Some(parse::Expect::Term) => "a path or a value belongs there",
-        Some(parse::Expect::Key) => "a field name belongs after the dot",
-        _ => operator_remedy,
-    };
-    syntax_error(text, error.and_then(|(_, token)| Some(token.as_ref()?.0)), remedy)
-}
-
-fn syntax_error(text: &str, found: Option<&str>, remedy: &str) -> FilterError {
-    let cause = match found {
-        Some(found) => format!("syntax error at character {}", text[..span(text, found).start].chars().count() + 1),
-        None => "the expression ends early".to_owned(),
-    };
-    FilterError::new(cause, remedy)
+    let term = syntax::parse_term(text, tokens, remedy)?;
+    let patterns = lint::count(tokens, &|token| matches!(token, "test" | "capture" | "sub" | "gsub"));
+    Compiler { text, max_regex_bytes: max_regex_bytes / patterns.max(1), locals: Vec::new() }.expr(&term)
 }
 
 struct Compiler<'a> {
     text: &'a str,
     max_regex_bytes: usize,
+    /// The variables of `as` that are in scope, outermost first.
+    locals: Vec<&'a str>,
 }
 
-impl Compiler<'_> {
-    fn expr(&self, term: &Term<'_>) -> Result<Expr, FilterError> {
+impl<'a> Compiler<'a> {
+    fn expr(&mut self, term: &Term<'a>) -> Compiled {
         match term {
             Term::Id => Ok(Expr::Identity),
-            Term::Var(name) => self.variable(name).map(Expr::Variable),
-            Term::Path(base, path) => {
-                let steps = path.0.iter().map(|(part, opt)| access(part, *opt)).collect::<Result<_, _>>()?;
-                Ok(Expr::Path(self.expr(base)?.into(), steps))
-            }
-            Term::BinOp(left, operator, right) => binary(self.expr(left)?, operator, self.expr(right)?),
-            Term::Call(name, arguments) if !matches!(*name, "null" | "true" | "false") => {
-                self.function(name, arguments).map(Expr::Call)
-            }
-            Term::TryCatch(..) => Err(FilterError::unsupported("? after anything but a field or []", "remove it")),
-            _ => literal(term).map(Expr::Literal),
+            Term::Recurse => Ok(Expr::Recurse),
+            Term::Var(name) => self.variable(name),
+            Term::Path(base, path) => self.path(base, &path.0),
+            Term::BinOp(left, operator, right) => self.binary(left, operator, right),
+            Term::Call(name, arguments) if !matches!(*name, "null" | "true" | "false") => self.call(name, arguments),
+            Term::IfThenElse(branches, otherwise) => self.branches(branches, otherwise.as_deref()),
+            Term::TryCatch(body, handler) => self.attempt(body, handler.as_deref()),
+            Term::Fold(name, source, pattern, arguments) => self.fold(name, source, pattern, arguments),
+            _ => literal(term).map(Expr::Literal).or_else(|error| self.construct(term, error)),
         }
     }
 
-    fn variable(&self, name: &str) -> Result<Root, FilterError> {
+    fn boxed(&mut self, term: &Term<'a>) -> Result<Box<Expr>, FilterError> {
+        self.expr(term).map(Box::new)
+    }
+
+    /// Compiles what looks like JSON but is not constant. `error` says why not.
+    fn construct(&mut self, term: &Term<'a>, error: FilterError) -> Compiled {
+        match term {
+            Term::Neg(inner) => Ok(self.expr(inner)?.then(calls::plain("-"))),
+            Term::Arr(Some(items)) => Ok(Expr::Array(self.boxed(items)?)),
+            Term::Obj(fields) => {
+                fields.iter().map(|field| self.field(field)).collect::<Result<_, _>>().map(Expr::Object)
+            }
+            Term::Str(format, parts) => self.interpolate(format.unwrap_or("tostring"), parts),
+            _ => Err(error),
+        }
+    }
+
+    fn field(&mut self, (name, value): &(Term<'a>, Option<Term<'a>>)) -> Result<(Expr, Expr), FilterError> {
+        match (name, value) {
+            (_, Some(value)) => Ok((self.expr(name)?, self.expr(value)?)),
+            (Term::Var(variable), None) => Ok((Expr::Literal(variable[1..].into()), self.variable(variable)?)),
+            (_, None) => {
+                let name = literal(name)?;
+                Ok((Expr::Literal(name.clone()), Expr::step(Step::Field(name.as_str().unwrap_or_default().into()))))
+            }
+        }
+    }
+
+    fn interpolate(&mut self, format: &str, parts: &[StrPart<&'a str, Term<'a>>]) -> Compiled {
+        let add = |left, right| Expr::Math(Box::new(left), Math::Add, Box::new(right));
+        let (mut result, mut text) = (Expr::Literal(Value::Null), String::new());
+        for part in parts {
+            match part {
+                StrPart::Str(more) => text.push_str(more),
+                StrPart::Char(character) => text.push(*character),
+                StrPart::Term(term) => {
+                    let value = self.expr(term)?.then(self.call(format, &[])?);
+                    result = add(result, add(Expr::Literal(std::mem::take(&mut text).into()), value));
+                }
+            }
+        }
+        Ok(add(result, Expr::Literal(text.into())))
+    }
+
+    fn variable(&self, name: &str) -> Compiled {
+        if let Some(distance) = self.locals.iter().rev().position(|local| *local == name) {
+            return Ok(Expr::Local(distance));
+        }
         if let Some(root) = Root::VARIABLES.into_iter().find(|root| root.name() == name) {
-            return Ok(root);
+            return Ok(Expr::Variable(root));
         }
         let remedy = "the value is . and the variables are $key, $headers, $schemaId, $size and $malformed";
         let error = FilterError::unsupported(&format!("the variable {name}"), remedy);
@@ -213,116 +125,129 @@ impl Compiler<'_> {
         })
     }
 
-    fn function(&self, name: &str, arguments: &[Term<'_>]) -> Result<Function, FilterError> {
-        let arguments = arguments.iter().map(literal).collect::<Result<Vec<_>, _>>()?;
-        let misuse =
-            |usage: &str| FilterError::new(format!("{name} has the wrong arguments"), format!("write {usage}"));
-        match (name, arguments.as_slice()) {
-            ("not", []) => Ok(Function::Not),
-            ("type", []) => Ok(Function::Type),
-            ("length", []) => Ok(Function::Length),
-            ("has", [key]) => match step(key) {
-                Some(Step::Index(..0)) | None => Err(misuse(r#"has("name") or has(0)"#)),
-                Some(step) => Ok(Function::Has(step)),
-            },
-            ("test", [Value::String(pattern)]) => self.regex(pattern, ""),
-            ("test", [Value::String(pattern), Value::String(flags)]) => self.regex(pattern, flags),
-            ("startswith", [Value::String(prefix)]) => Ok(Function::StartsWith(prefix.to_string())),
-            ("endswith", [Value::String(suffix)]) => Ok(Function::EndsWith(suffix.to_string())),
-            ("contains", [part]) => Ok(Function::Contains(part.clone())),
-            ("not" | "type" | "length", _) => Err(misuse(&format!("(.name | {name})"))),
-            ("has" | "test" | "startswith" | "endswith" | "contains", _) => {
-                Err(misuse(&format!(r#"(.name | {name}("text"))"#)))
+    /// Compiles something in which another variable is in scope. An empty name hides none.
+    fn with_local(&mut self, name: &'a str, compile: impl FnOnce(&mut Self) -> Compiled) -> Compiled {
+        self.locals.push(name);
+        let compiled = compile(self);
+        self.locals.pop();
+        compiled
+    }
+
+    fn path(&mut self, base: &Term<'a>, parts: &[(Part<Term<'a>>, Opt)]) -> Compiled {
+        let mut expr = self.expr(base)?;
+        for (part, opt) in parts {
+            let is_optional = matches!(opt, Opt::Optional);
+            let step = match part {
+                Part::Range(None, None) => Ok(Step::Each),
+                Part::Range(start, end) => {
+                    Err(Expr::Object(vec![self.bound("start", start)?, self.bound("end", end)?]))
+                }
+                Part::Index(index) => match self.expr(index)? {
+                    Expr::Literal(key) => Ok(step(&key).ok_or_else(|| {
+                        FilterError::new("an index is not valid", "write a whole number, or a name in quotes")
+                    })?),
+                    key => Err(key),
+                },
+            };
+            expr = match (step, expr) {
+                (Ok(step), Expr::Path(base, mut steps)) => {
+                    steps.push(Access { step, is_optional });
+                    Expr::Path(base, steps)
+                }
+                (Ok(step), base) => Expr::Path(base.into(), vec![Access { step, is_optional }]),
+                (Err(key), base) => Expr::Index { base: base.into(), key: key.into(), is_optional },
+            };
+        }
+        Ok(expr)
+    }
+
+    fn bound(&mut self, name: &str, bound: &Option<Term<'a>>) -> Result<(Expr, Expr), FilterError> {
+        let value = bound.as_ref().map_or(Ok(Expr::Literal(Value::Null)), |bound| self.expr(bound))?;
+        Ok((Expr::Literal(name.into()), value))
+    }
+
+    fn binary(&mut self, left: &Term<'a>, operator: &BinaryOp<&'a str>, right: &Term<'a>) -> Compiled {
+        match operator {
+            BinaryOp::Pipe(Some(pattern)) => self.bind(left, pattern, right),
+            BinaryOp::Assign | BinaryOp::Update | BinaryOp::UpdateMath(_) | BinaryOp::UpdateAlt => {
+                self.assignment(left, operator, right)
             }
-            _ => Err(FilterError::unsupported("that function", FUNCTIONS)),
+            _ => join(self.expr(left)?, operator, self.expr(right)?),
         }
     }
 
-    fn regex(&self, pattern: &str, flags: &str) -> Result<Function, FilterError> {
-        if !flags.chars().all(|flag| flag == 'i') {
-            return Err(FilterError::unsupported(r#"a flag of test other than "i""#, "remove it"));
+    fn bind(&mut self, source: &Term<'a>, pattern: &Pattern<&'a str>, body: &Term<'a>) -> Compiled {
+        Ok(Expr::Bind(self.boxed(source)?, self.with_local(name_of(pattern)?, |this| this.expr(body))?.into()))
+    }
+
+    /// The right side of every assignment but `|=` is evaluated once, for the whole input.
+    fn assignment(&mut self, left: &Term<'a>, operator: &BinaryOp<&str>, right: &Term<'a>) -> Compiled {
+        let right = self.expr(right)?;
+        let combine = |right: Expr| match operator {
+            BinaryOp::UpdateMath(math) => Expr::Math(Expr::Identity.into(), *math, right.into()),
+            BinaryOp::UpdateAlt => Expr::Alternative(Expr::Identity.into(), right.into()),
+            _ => right,
+        };
+        if matches!(operator, BinaryOp::Update) || matches!(right, Expr::Literal(_)) {
+            return targets::update(self.expr(left)?, combine(right));
         }
-        let mut builder = RegexBuilder::new(pattern);
-        builder.case_insensitive(!flags.is_empty()).size_limit(self.max_regex_bytes);
-        let remedy = r#"use the syntax of Rust's regex crate, or contains("text") for plain text"#;
-        builder.build().map(Function::Test).map_err(|error| regex_error("test", &error, remedy))
+        let update = self.with_local("", |this| targets::update(this.expr(left)?, combine(Expr::Local(0))))?;
+        Ok(Expr::Bind(right.into(), update.into()))
+    }
+
+    fn branches(&mut self, branches: &[(Term<'a>, Term<'a>)], otherwise: Option<&Term<'a>>) -> Compiled {
+        let mut expr = otherwise.map_or(Ok(Expr::Identity), |otherwise| self.expr(otherwise))?;
+        for (condition, then) in branches.iter().rev() {
+            let condition = self.expr(condition)?.into_condition()?.into();
+            expr = Expr::If { condition, then: self.boxed(then)?, otherwise: expr.into() };
+        }
+        Ok(expr)
+    }
+
+    fn attempt(&mut self, body: &Term<'a>, handler: Option<&Term<'a>>) -> Compiled {
+        // A handler's input is the text of the error, which is not the same as jq's.
+        let fallback = handler.map(literal).transpose();
+        let unsupported = |_| FilterError::unsupported("anything but a constant after catch", "write (A)? // B");
+        Ok(Expr::Try(self.boxed(body)?, fallback.map_err(unsupported)?))
+    }
+
+    fn fold(&mut self, name: &str, source: &Term<'a>, pattern: &Pattern<&'a str>, arguments: &[Term<'a>]) -> Compiled {
+        let ("reduce", [start, update]) = (name, arguments) else {
+            return Err(FilterError::unsupported("that loop", "write reduce .items[] as $item (0; . + $item.qty)"));
+        };
+        let update = self.with_local(name_of(pattern)?, |this| this.expr(update))?.into();
+        Ok(Expr::Reduce { source: self.boxed(source)?, start: self.boxed(start)?, update })
     }
 }
 
-pub(crate) fn regex_error(function: &str, error: &regex::Error, syntax_remedy: &str) -> FilterError {
-    let regex::Error::Syntax(message) = error else {
-        let remedy = r"repeat less, or write [a-z0-9] for \\w";
-        return FilterError::new(format!("the pattern of {function} is too large"), remedy);
-    };
-    // The earlier lines quote the pattern.
-    let reason = message.lines().last().unwrap_or_default().trim_start_matches("error: ");
-    FilterError::new(format!("the pattern of {function} is invalid ({reason})"), syntax_remedy)
+fn join(left: Expr, operator: &BinaryOp<&str>, right: Expr) -> Compiled {
+    Ok(match (operator, left) {
+        (BinaryOp::And, left) => Expr::And(left.into_condition()?.into(), right.into_condition()?.into()),
+        (BinaryOp::Or, left) => Expr::Or(left.into_condition()?.into(), right.into_condition()?.into()),
+        (BinaryOp::Cmp(comparison), left) => {
+            conditions::check_operands(&left, &right)?;
+            conditions::check_operands(&right, &left)?;
+            Expr::Compare(left.into(), *comparison, right.into())
+        }
+        (BinaryOp::Math(math), left) => Expr::Math(left.into(), *math, right.into()),
+        (BinaryOp::Alt, left) => Expr::Alternative(left.into(), right.into()),
+        (BinaryOp::Comma, Expr::List(mut items)) => {
+            items.push(right);
+            Expr::List(items)
+        }
+        (BinaryOp::Comma, left) => Expr::List(vec![left, right]),
+        (_, left) => {
+            conditions::check_pipe(&left, &right)?;
+            left.then(right)
+        }
+    })
 }
 
-fn binary(left: Expr, operator: &BinaryOp<&str>, right: Expr) -> Result<Expr, FilterError> {
-    match operator {
-        BinaryOp::Pipe(None) => pipe(left, right),
-        BinaryOp::And => Ok(Expr::And(left.into_condition()?.into(), right.into_condition()?.into())),
-        BinaryOp::Or => Ok(Expr::Or(left.into_condition()?.into(), right.into_condition()?.into())),
-        BinaryOp::Cmp(comparison) => {
-            check_operands(&left, &right)?;
-            check_operands(&right, &left)?;
-            Ok(Expr::Compare(left.into(), *comparison, right.into()))
-        }
-        BinaryOp::Comma => Err(FilterError::unsupported("a list with commas", "join conditions with and or or")),
-        BinaryOp::Math(operator) => Err(lint::arithmetic(operator.as_str())),
-        _ => Err(FilterError::unsupported("that operator", "compare with ==, !=, <, <=, > or >=")),
+fn name_of<'a>(pattern: &Pattern<&'a str>) -> Result<&'a str, FilterError> {
+    match pattern {
+        Pattern::Var(name) => Ok(name),
+        _ => Err(FilterError::unsupported("destructuring", "bind one variable, as in .total as $total")),
     }
-}
-
-/// `|` binds weakest, so `.a == 1 and .b | test("x")` would pass a boolean to `test` and fail on every message.
-fn pipe(left: Expr, right: Expr) -> Result<Expr, FilterError> {
-    if left.is_boolean() && rejects_booleans(&right) {
-        let remedy = r#"put each pipe in parentheses, as in .n > 1 and (.name | test("a"))"#;
-        return Err(FilterError::new("| passes on the result of the whole condition before it", remedy));
-    }
-    Ok(Expr::Pipe(left.into(), right.into()))
-}
-
-fn rejects_booleans(expr: &Expr) -> bool {
-    match expr {
-        Expr::Path(..) => matches!(expr.first_stage(), Expr::Identity),
-        Expr::Call(function) => !matches!(function, Function::Not),
-        Expr::Pipe(left, _) | Expr::Compare(left, ..) | Expr::And(left, _) | Expr::Or(left, _) => {
-            rejects_booleans(left)
-        }
-        Expr::Identity | Expr::Literal(_) | Expr::Variable(_) => false,
-    }
-}
-
-/// Refuses comparisons whose result cannot depend on the message.
-fn check_operands(operand: &Expr, other: &Expr) -> Result<(), FilterError> {
-    let Expr::Literal(constant) = other else { return Ok(()) };
-    let is_type_name = matches!(constant, Value::String(name) if TYPES.contains(&&**name));
-    let (cause, remedy) = match (operand.output(), constant) {
-        (Expr::Literal(_), _) => {
-            ("two constants are compared", "write a field with a dot and no quotes, as in .currency")
-        }
-        (Expr::Call(Function::Type), _) if !is_type_name => (
-            r#"type gives "null", "boolean", "number", "string", "array" or "object""#,
-            "compare with one of those, or write .type for a field of that name",
-        ),
-        (Expr::Path(base, _), Value::Number(_) | Value::Bool(_)) if matches!(**base, Expr::Variable(Root::Headers)) => {
-            ("header values are text", r#"put the constant in double quotes, as in $headers.version == "2""#)
-        }
-        _ => return Ok(()),
-    };
-    Err(FilterError::new(cause, remedy))
-}
-
-pub(crate) fn access(part: &Part<Term<'_>>, opt: Opt) -> Result<Access, FilterError> {
-    let step = match part {
-        Part::Range(None, None) => Step::Each,
-        Part::Range(..) => return Err(FilterError::unsupported("a slice", "use startswith, endswith or an index")),
-        Part::Index(index) => step(&literal(index)?)
-            .ok_or_else(|| FilterError::new("an index is not valid", "write a whole number, or a name in quotes"))?,
-    };
-    Ok(Access { step, is_optional: matches!(opt, Opt::Optional) })
 }
 
 fn step(index: &Value) -> Option<Step> {
@@ -331,62 +256,4 @@ fn step(index: &Value) -> Option<Step> {
         Value::Number(number) => number.to_i64().map(Step::Index),
         _ => None,
     }
-}
-
-pub(crate) fn literal(term: &Term<'_>) -> Result<Value, FilterError> {
-    let mut json = String::new();
-    write_json(term, &mut json)?;
-    Value::parse_json(&json).map_err(|_| {
-        FilterError::new("a constant is not valid JSON", "write a number without leading zeros, or quote it")
-    })
-}
-
-fn write_json(term: &Term<'_>, json: &mut String) -> Result<(), FilterError> {
-    let not_constant = || {
-        let construct = "anything but a constant as an argument, as an index, or inside [...] or {...}";
-        FilterError::unsupported(construct, r#"write text in double quotes, and compare items as in .tags[] == "a""#)
-    };
-    match term {
-        Term::Num(digits) => json.push_str(digits),
-        Term::Call(name @ ("null" | "true" | "false"), arguments) if arguments.is_empty() => json.push_str(name),
-        Term::Neg(number) if matches!(**number, Term::Num(_)) => {
-            json.push('-');
-            write_json(number, json)?;
-        }
-        Term::Str(None, parts) => {
-            let mut text = String::new();
-            for part in parts {
-                match part {
-                    StrPart::Str(part) => text.push_str(part),
-                    StrPart::Char(character) => text.push(*character),
-                    StrPart::Term(_) => return Err(not_constant()),
-                }
-            }
-            json.push_str(&crate::quote(&text));
-        }
-        Term::Arr(items) => {
-            json.push('[');
-            items.iter().try_for_each(|items| write_items(items, json))?;
-            json.push(']');
-        }
-        Term::Obj(fields) => {
-            json.push('{');
-            for (index, (name, value)) in fields.iter().enumerate() {
-                json.push_str(if index > 0 { "," } else { "" });
-                write_json(name, json)?;
-                json.push(':');
-                write_json(value.as_ref().ok_or_else(not_constant)?, json)?;
-            }
-            json.push('}');
-        }
-        _ => return Err(not_constant()),
-    }
-    Ok(())
-}
-
-fn write_items(items: &Term<'_>, json: &mut String) -> Result<(), FilterError> {
-    let Term::BinOp(left, BinaryOp::Comma, right) = items else { return write_json(items, json) };
-    write_items(left, json)?;
-    json.push(',');
-    write_items(right, json)
 }

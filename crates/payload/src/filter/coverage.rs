@@ -33,8 +33,12 @@ pub struct MissingPath {
 
 impl Coverage {
     pub fn new(filters: &[Filter]) -> Self {
+        Self::of_paths(filters.iter().flat_map(Filter::paths))
+    }
+
+    pub(crate) fn of_paths<'p>(paths: impl Iterator<Item = &'p Path>) -> Self {
         let mut unseen: Vec<MissingPath> = Vec::new();
-        for path in filters.iter().flat_map(Filter::paths).filter(|path| !path.steps.is_empty()) {
+        for path in paths.filter(|path| !path.steps.is_empty()) {
             if unseen.len() < MAX_PATHS && unseen.iter().all(|other| other.path != *path) {
                 unseen.push(MissingPath { path: path.clone(), messages: 0, nearest: None, existing_steps: 0 });
             }
@@ -72,7 +76,7 @@ impl MissingPath {
         self.respelling().cloned().or_else(|| self.existing_prefix())
     }
 
-    fn respelling(&self) -> Option<&Path> {
+    pub(crate) fn respelling(&self) -> Option<&Path> {
         let (_, nearest) = self.nearest.as_ref()?;
         let is_respelled = |(typed, found): (&str, &str)| {
             typed == found || (is_identifier(found) && digits(typed).eq(digits(found)) && is_typo(typed, found))

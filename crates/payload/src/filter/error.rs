@@ -61,4 +61,23 @@ pub enum EvalError {
     WrongType { operation: &'static str, found: &'static str },
     #[error("it compares too many pairs of items")]
     TooManySteps,
+    #[error("tonumber cannot be applied to text that is not a number")]
+    NotANumber,
+    /// jq fails too.
+    #[error("{0}")]
+    Invalid(&'static str),
+    /// jq has a result, but one that is inexact or probably not meant.
+    #[error("{0}")]
+    Refused(&'static str),
+    #[error("it builds a value that is too large or too deeply nested")]
+    TooLarge,
+    #[error("gsub finds too many matches in a long text; use a pattern without *, + or {{}}")]
+    TooManyMatches,
+}
+
+impl EvalError {
+    /// `?` and `try` hide only the errors that jq has too. Otherwise the result would silently differ from jq's.
+    pub(crate) fn can_be_caught(self) -> bool {
+        matches!(self, Self::WrongType { .. } | Self::NotANumber | Self::Invalid(_))
+    }
 }

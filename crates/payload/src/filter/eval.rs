@@ -1,19 +1,16 @@
-//! Evaluates an expression as jq does. Results are passed to a callback by reference, so nothing of a message is copied.
+//! Evaluates an expression as jq does. Results are passed to a callback by reference, so only what it builds is copied.
+//!
+//! jaq's evaluator is not used. It cannot be stopped after a number of steps or bytes, it computes with floats, and its
+//! assignments do not say which parts of a value are untouched.
 
-use super::compile::{Access, Expr, Function};
+use super::budget::Budget;
 use super::error::EvalError;
-use super::order;
+use super::expr::{Access, Expr};
+use super::function::{self, Function};
 use super::path::{Root, Step};
-use crate::{DecodedMessage, Number, SchemaId, Value, to_hex};
+use super::{arithmetic, order};
+use crate::{DecodedMessage, SchemaId, Text, Value, to_hex};
 use std::borrow::Cow;
-use std::cell::Cell;
-
-/// Only an expression that compares every item with every other one can take more steps than a message's size allows.
-const BASE_STEPS: usize = 100_000;
-const STEPS_PER_BYTE: usize = 64;
-const MAX_STEPS: usize = 20_000_000;
-/// Scanning this many bytes of text, or this many field names, counts as one step.
-const UNITS_PER_STEP: usize = 16;
 
 /// Why an evaluation ended before its last result.
 #[derive(Clone, Copy, PartialEq)]
@@ -24,29 +21,22 @@ pub(crate) enum Stop {
     Undecodable,
 }
 
-pub(super) type Flow<T = ()> = Result<T, Stop>;
+impl From<EvalError> for Stop {
+    fn from(error: EvalError) -> Self {
+        Self::Error(error)
+    }
+}
+
+pub(crate) type Flow<T = ()> = Result<T, Stop>;
 type Emit<'a> = &'a mut dyn FnMut(&Value) -> Flow;
 /// `None` stands for the message's value, which is decoded only when something reads it.
 type Input<'a> = Option<&'a Value>;
 
-/// The steps that one evaluation may still take.
-pub(super) struct Budget(Cell<usize>);
-
-impl Budget {
-    /// Spends one step, and more for scanning `units` bytes or names.
-    pub fn spend(&self, units: usize) -> Flow {
-        let left = self.0.get().checked_sub(1 + units / UNITS_PER_STEP);
-        self.0.set(left.unwrap_or(0));
-        left.map(drop).ok_or(Stop::Error(EvalError::TooManySteps))
-    }
-}
-
 pub(super) fn run(expr: &Expr, message: &DecodedMessage<'_>, emit: Emit<'_>) -> Flow {
-    let steps = message.size().saturating_mul(STEPS_PER_BYTE).saturating_add(BASE_STEPS).min(MAX_STEPS);
-    Evaluator { message, budget: Budget(steps.into()) }.run(expr, None, emit)
+    Evaluator { repeats: false, ..Evaluator::new(message, &Budget::new(message.size())) }.run(expr, None, emit)
 }
 
-pub(super) fn is_true(value: &Value) -> bool {
+pub(crate) fn is_true(value: &Value) -> bool {
     !matches!(value, Value::Null | Value::Bool(false))
 }
 
@@ -74,38 +64,134 @@ pub(super) fn item(items: &[Value], index: i64) -> Option<&Value> {
     items.get(if index < 0 { items.len().checked_sub(distance)? } else { distance })
 }
 
-struct Evaluator<'a> {
+#[derive(Clone, Copy)]
+pub(crate) struct Evaluator<'a> {
     message: &'a DecodedMessage<'a>,
-    budget: Budget,
+    pub budget: &'a Budget,
+    /// The value of the innermost `as`, and the evaluator outside it.
+    local: Option<(&'a Value, &'a Evaluator<'a>)>,
+    /// Whether it matters how often a result occurs, as it does inside `[...]`.
+    repeats: bool,
 }
 
-/// The distinct truth values among an operand's results, in order, and how its evaluation ended.
-struct Truths {
-    values: [Option<bool>; 2],
-    end: Flow,
-}
+impl<'a> Evaluator<'a> {
+    pub fn new(message: &'a DecodedMessage<'a>, budget: &'a Budget) -> Self {
+        Self { message, budget, local: None, repeats: true }
+    }
 
-impl Evaluator<'_> {
+    pub fn bind<'b>(&'b self, value: &'b Value) -> Evaluator<'b> {
+        Evaluator { local: Some((value, self)), ..*self }
+    }
+
+    fn repeating(&self) -> Self {
+        Self { repeats: true, ..*self }
+    }
+
+    /// Returns the only result. `depth` is the number of containers that it will be stored in.
+    pub fn single(&self, expr: &Expr, input: &Value, depth: usize) -> Flow<Value> {
+        let mut result = None;
+        self.repeating().run(
+            expr,
+            Some(input),
+            &mut |value| match result.replace(self.budget.copy(value, depth)?) {
+                Some(_) => Err(EvalError::Refused("the expression gives several values where one is needed").into()),
+                None => Ok(()),
+            },
+        )?;
+        Ok(result
+            .ok_or(EvalError::Refused("the expression gives no value; to keep one, use if, and to drop one, del"))?)
+    }
+
+    /// Whether any result is true. Like jq's `select`, it fails on an error after that.
+    pub fn selects(&self, condition: &Expr, input: &Value) -> Flow<bool> {
+        let mut is_selected = false;
+        self.run(condition, Some(input), &mut |value| {
+            is_selected |= is_true(value);
+            Ok(())
+        })?;
+        Ok(is_selected)
+    }
+
+    fn input<'i>(&'i self, input: Input<'i>) -> Flow<&'i Value> {
+        input.map_or_else(|| decoded_value(self.message), Ok)
+    }
+
+    /// Every arm is short, because the depth of the recursion multiplies this function's stack frame.
     fn run(&self, expr: &Expr, input: Input<'_>, emit: Emit<'_>) -> Flow {
         self.budget.spend(0)?;
-        let input_value = || input.map_or_else(|| decoded_value(self.message), Ok);
         match expr {
-            Expr::Identity => emit(input_value()?),
+            Expr::Identity => self.input(input).and_then(emit),
+            Expr::Recurse => self.input(input).and_then(|value| self.recurse(value, emit)),
             Expr::Literal(value) => emit(value),
-            Expr::Variable(variable) => emit(root(*variable, self.message)?.as_ref()),
-            Expr::Path(base, steps) => self.run(base, input, &mut |value| self.walk(value, steps, emit)),
-            Expr::Pipe(left, right) => self.run(left, input, &mut |value| self.run(right, Some(value), emit)),
-            // The right operand is jq's outer loop.
-            Expr::Compare(left, comparison, right) => self.run(right, input, &mut |right| {
-                self.run(left, input, &mut |left| {
-                    let ordering = order::compare(left, right, &self.budget)?;
-                    emit(&comparison.run(&(ordering as i8), &0).into())
+            Expr::Variable(variable) => root(*variable, self.message).and_then(|value| emit(&value)),
+            Expr::Local(distance) => emit(self.local(*distance)),
+            Expr::Path(base, steps) => self.run(base, input, &mut |value| self.follow(value, steps, emit)),
+            Expr::Index { base, key, is_optional } => {
+                self.pairs(base, key, input, &mut |base, key| match function::index(base, key, self.budget) {
+                    Err(Stop::Error(error)) if *is_optional && error.can_be_caught() => Ok(()),
+                    value => emit(value?.as_ref()),
                 })
+            }
+            Expr::Pipe(left, right) => self.run(left, input, &mut |value| self.run(right, Some(value), emit)),
+            Expr::Bind(source, body) => self.run(source, input, &mut |value| self.bind(value).run(body, input, emit)),
+            Expr::List(items) => items.iter().try_for_each(|item| self.run(item, input, emit)),
+            Expr::Compare(left, comparison, right) => self.pairs(left, right, input, &mut |left, right| {
+                let ordering = order::compare(left, right, self.budget)?;
+                emit(&comparison.run(&(ordering as i8), &0).into())
+            }),
+            Expr::Math(left, operator, right) => self.pairs(left, right, input, &mut |left, right| {
+                emit(&arithmetic::apply(left, *operator, right, self.budget)?)
             }),
             Expr::And(left, right) => self.connect(left, right, false, input, emit),
             Expr::Or(left, right) => self.connect(left, right, true, input, emit),
-            Expr::Call(function) => emit(&self.call(function, input_value()?)?),
+            Expr::Alternative(left, right) => self.alternative(left, right, input, emit),
+            Expr::If { condition, then, otherwise } => self.run(condition, input, &mut |value| {
+                self.run(if is_true(value) { then } else { otherwise }, input, emit)
+            }),
+            Expr::Select(condition) => self.run(condition, input, &mut |value| {
+                if is_true(value) { self.input(input).and_then(&mut *emit) } else { Ok(()) }
+            }),
+            Expr::Try(body, fallback) => self.attempt(body, fallback.as_ref(), input, emit),
+            Expr::Object(fields) => self.object(fields, &mut Vec::new(), input, emit),
+            Expr::Limit(count, source) => self.limit(*count, source, input, emit),
+            Expr::Walk(change) => self.input(input).and_then(|value| self.walk(change, value, emit)),
+            Expr::Call(function, argument) => self.call(function, argument.as_deref(), input, emit),
+            Expr::Array(_) | Expr::Any(_) | Expr::Update(..) | Expr::Delete(_) => {
+                self.compute(expr, input).and_then(|value| emit(&value))
+            }
+            Expr::Reduce { source, start, update } => {
+                self.run(start, input, &mut |start| emit(&self.reduce(source, start, update, input)?))
+            }
         }
+    }
+
+    /// Evaluates the expressions that always have one result.
+    fn compute(&self, expr: &Expr, input: Input<'_>) -> Flow<Value> {
+        match expr {
+            Expr::Array(source) => {
+                let mut items = Vec::new();
+                self.repeating()
+                    .run(source, input, &mut |item| self.budget.copy(item, 1).map(|item| items.push(item)))?;
+                Ok(Value::Array(items))
+            }
+            Expr::Any(source) => {
+                match self.run(source, input, &mut |value| if is_true(value) { Err(Stop::Done) } else { Ok(()) }) {
+                    Err(Stop::Done) => Ok(true.into()),
+                    end => end.map(|()| false.into()),
+                }
+            }
+            change => self.budget.built(crate::edit::change(change, self.input(input)?, self)?),
+        }
+    }
+
+    fn local(&self, distance: usize) -> &Value {
+        let (value, outer) = self.local.expect("the compiler resolved the variable");
+        if distance == 0 { value } else { outer.local(distance - 1) }
+    }
+
+    /// The right operand is jq's outer loop.
+    fn pairs(&self, left: &Expr, right: &Expr, input: Input<'_>, emit: &mut dyn FnMut(&Value, &Value) -> Flow) -> Flow {
+        self.run(right, input, &mut |right| self.run(left, input, &mut |left| emit(left, right)))
     }
 
     /// Evaluates `and` or `or`. An operand that is `decisive` determines the result alone.
@@ -113,32 +199,123 @@ impl Evaluator<'_> {
     /// jq evaluates the right operand again for each result of the left one. That only repeats results, so doing it once keeps
     /// conditions on several arrays linear.
     fn connect(&self, left: &Expr, right: &Expr, decisive: bool, input: Input<'_>, emit: Emit<'_>) -> Flow {
-        let left = self.truths(left, input);
+        let mut continue_with = |truth: bool| match truth == decisive {
+            true => emit(&decisive.into()),
+            false => self.run(right, input, &mut |value| emit(&is_true(value).into())),
+        };
+        if self.repeats {
+            return self.run(left, input, &mut |value| continue_with(is_true(value)));
+        }
+        let (truths, end) = self.truths(left, input);
         // The order of the operands must not matter in `.iban == null or $malformed`.
-        if left.end == Err(Stop::Undecodable) && self.truths(right, input).values == [Some(decisive), None] {
-            return emit(&decisive.into());
+        if end == Err(Stop::Undecodable) && self.truths(right, input).0 == [Some(decisive), None] {
+            return continue_with(decisive);
         }
-        for value in left.values.into_iter().flatten() {
-            if value == decisive {
-                emit(&decisive.into())?;
-            } else {
-                self.run(right, input, &mut |value| emit(&is_true(value).into()))?;
-            }
-        }
-        left.end
+        truths.into_iter().flatten().try_for_each(continue_with)?;
+        end
     }
 
-    fn truths(&self, expr: &Expr, input: Input<'_>) -> Truths {
+    /// Returns the distinct truth values among the results, in order, and how the evaluation ended.
+    fn truths(&self, expr: &Expr, input: Input<'_>) -> ([Option<bool>; 2], Flow) {
         let mut values = [None; 2];
         let end = self.run(expr, input, &mut |value| {
             let truth = Some(is_true(value));
             values[usize::from(values[0].is_some() && values[0] != truth)] = truth;
             Ok(())
         });
-        Truths { values, end }
+        (values, end)
     }
 
-    fn walk(&self, mut value: &Value, steps: &[Access], emit: Emit<'_>) -> Flow {
+    fn alternative(&self, left: &Expr, right: &Expr, input: Input<'_>, emit: Emit<'_>) -> Flow {
+        let mut has_result = false;
+        self.run(left, input, &mut |value| {
+            has_result |= is_true(value);
+            if is_true(value) { emit(value) } else { Ok(()) }
+        })?;
+        if has_result { Ok(()) } else { self.run(right, input, emit) }
+    }
+
+    fn attempt(&self, body: &Expr, fallback: Option<&Value>, input: Input<'_>, emit: Emit<'_>) -> Flow {
+        // An error of a later stage is not the body's.
+        let mut later = Ok(());
+        let end = self.run(body, input, &mut |value| {
+            later = emit(value);
+            later
+        });
+        match later.map(|()| end)? {
+            Err(Stop::Error(error)) if error.can_be_caught() => fallback.map_or(Ok(()), emit),
+            end => end,
+        }
+    }
+
+    fn limit(&self, count: usize, source: &Expr, input: Input<'_>, emit: Emit<'_>) -> Flow {
+        let mut left = count;
+        let end = self.repeating().run(source, input, &mut |value| {
+            emit(value)?;
+            left -= 1;
+            if left == 0 { Err(Stop::Done) } else { Ok(()) }
+        });
+        if left == 0 { Ok(()) } else { end }
+    }
+
+    fn reduce(&self, source: &Expr, start: &Value, update: &Expr, input: Input<'_>) -> Flow<Value> {
+        let mut state = self.budget.copy(start, 0)?;
+        self.repeating().run(source, input, &mut |item| {
+            state = self.bind(item).single(update, &state, 0)?;
+            Ok(())
+        })?;
+        Ok(state)
+    }
+
+    /// Emits an object for each combination of the results of the fields.
+    fn object(&self, rest: &[(Expr, Expr)], done: &mut Vec<(Text, Value)>, input: Input<'_>, emit: Emit<'_>) -> Flow {
+        let Some(((name, value), rest)) = rest.split_first() else {
+            return emit(&self.budget.built(function::object(done.iter().cloned()))?);
+        };
+        self.pairs(value, name, input, &mut |value, name| {
+            let Value::String(name) = name else { return Err(wrong_type("{} with this name", name)) };
+            done.push((name.clone(), self.budget.copy(value, 1)?));
+            let end = self.object(rest, done, input, emit);
+            done.pop();
+            end
+        })
+    }
+
+    fn recurse(&self, value: &Value, emit: Emit<'_>) -> Flow {
+        self.budget.spend(0)?;
+        emit(value)?;
+        match value {
+            Value::Array(items) => items.iter().try_for_each(|item| self.recurse(item, emit)),
+            Value::Object(object) => object.distinct().into_iter().try_for_each(|(_, item)| self.recurse(item, emit)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Changes the members of a container before the container itself. A member without a result is dropped.
+    fn walk(&self, change: &Expr, value: &Value, emit: Emit<'_>) -> Flow {
+        let changed = |member| {
+            let mut results = Vec::new();
+            self.repeating()
+                .walk(change, member, &mut |value| self.budget.copy(value, 1).map(|copy| results.push(copy)))?;
+            Ok(results)
+        };
+        let rebuilt = match value {
+            Value::Array(items) => {
+                Value::Array(items.iter().map(changed).collect::<Flow<Vec<_>>>()?.into_iter().flatten().collect())
+            }
+            Value::Object(object) => {
+                let mut fields = Vec::new();
+                for (name, member) in object.distinct() {
+                    fields.extend(changed(member)?.into_iter().next().map(|value| (Text::from(name), value)));
+                }
+                Value::Object(fields.into())
+            }
+            scalar => scalar.clone(),
+        };
+        self.run(change, Some(&rebuilt), emit)
+    }
+
+    fn follow(&self, mut value: &Value, steps: &[Access], emit: Emit<'_>) -> Flow {
         for (index, access) in steps.iter().enumerate() {
             let rest = &steps[index + 1..];
             self.budget.spend(if let Value::Object(object) = value { object.len() } else { 0 })?;
@@ -147,10 +324,10 @@ impl Evaluator<'_> {
                 (Step::Index(index), Value::Array(items)) => item(items, *index).unwrap_or(&Value::Null),
                 (Step::Field(_) | Step::Index(_), Value::Null) => value,
                 (Step::Each, Value::Array(items)) => {
-                    return items.iter().try_for_each(|item| self.walk(item, rest, emit));
+                    return items.iter().try_for_each(|item| self.follow_item(item, rest, emit));
                 }
                 (Step::Each, Value::Object(object)) => {
-                    return object.distinct().into_iter().try_for_each(|(_, item)| self.walk(item, rest, emit));
+                    return object.distinct().into_iter().try_for_each(|(_, item)| self.follow_item(item, rest, emit));
                 }
                 _ if access.is_optional => return Ok(()),
                 (Step::Field(_), _) => return Err(wrong_type("a field name", value)),
@@ -161,51 +338,21 @@ impl Evaluator<'_> {
         emit(value)
     }
 
-    fn call(&self, function: &Function, input: &Value) -> Flow<Value> {
-        self.budget.spend(match input {
-            Value::String(text) => text.len(),
-            Value::Object(object) => object.len() * UNITS_PER_STEP,
-            _ => 0,
-        })?;
-        let text = |operation| input.as_str().ok_or_else(|| wrong_type(operation, input));
-        Ok(match function {
-            Function::Not => (!is_true(input)).into(),
-            Function::Type => input.type_name().into(),
-            Function::Length => length(input)?,
-            Function::Has(step) => has(input, step)?.into(),
-            Function::Test(pattern) => pattern.is_match(text("test")?).into(),
-            Function::StartsWith(prefix) => text("startswith")?.starts_with(prefix).into(),
-            Function::EndsWith(suffix) => text("endswith")?.ends_with(suffix).into(),
-            Function::Contains(part) if order::rank(input) != order::rank(part) => {
-                return Err(wrong_type("contains with this argument", input));
-            }
-            Function::Contains(part) => order::contains(input, part, &self.budget)?.into(),
-        })
+    fn follow_item(&self, item: &Value, steps: &[Access], emit: Emit<'_>) -> Flow {
+        if steps.is_empty() { self.budget.spend(0).and_then(|()| emit(item)) } else { self.follow(item, steps, emit) }
     }
-}
 
-fn length(value: &Value) -> Flow<Value> {
-    Ok(match value {
-        Value::Null => 0.into(),
-        Value::Bool(_) => return Err(wrong_type("length", value)),
-        Value::Number(number) => {
-            Number::parse(number.as_str().trim_start_matches('-')).expect("a number without its sign is one").into()
+    fn call(&self, function: &Function, argument: Option<&Expr>, input: Input<'_>, emit: Emit<'_>) -> Flow {
+        let mut call = |argument: &Value| {
+            function.call(self.input(input)?, argument, self.budget)?.map_or(Ok(()), |result| emit(&result))
+        };
+        match argument {
+            Some(argument) => self.run(argument, input, &mut call),
+            None => call(&Value::Null),
         }
-        Value::String(text) => text.chars().count().into(),
-        Value::Array(items) => items.len().into(),
-        Value::Object(object) => object.distinct().len().into(),
-    })
-}
-
-fn has(value: &Value, step: &Step) -> Flow<bool> {
-    match (value, step) {
-        (Value::Null, _) => Ok(false),
-        (Value::Object(object), Step::Field(name)) => Ok(object.get(name).is_some()),
-        (Value::Array(items), Step::Index(index)) => Ok(item(items, *index).is_some()),
-        _ => Err(wrong_type("has with this argument", value)),
     }
 }
 
-fn wrong_type(operation: &'static str, value: &Value) -> Stop {
+pub(super) fn wrong_type(operation: &'static str, value: &Value) -> Stop {
     Stop::Error(EvalError::WrongType { operation, found: value.type_with_article() })
 }

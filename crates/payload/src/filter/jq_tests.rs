@@ -1,7 +1,7 @@
 //! Compares filters with real jq, on generated expressions and values.
 
-use super::{Filter, Outcome};
-use crate::DecodedMessage;
+use super::{Column, Filter, Outcome, compile, eval};
+use crate::{DecodedMessage, Value};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::ValueTree;
@@ -85,7 +85,7 @@ fn expression() -> impl Strategy<Value = String> {
 }
 
 /// `make test` puts jq in the cache. Otherwise it must be on the PATH.
-pub(crate) fn jq_program() -> PathBuf {
+fn jq_program() -> PathBuf {
     let default_cache = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../.cache");
     let cached = std::env::var_os("REDRIVE_CACHE").map_or(default_cache, PathBuf::from).join("tools/bin/jq");
     if cached.exists() { cached } else { "jq".into() }
@@ -94,7 +94,12 @@ pub(crate) fn jq_program() -> PathBuf {
 /// Returns, for each filter and value, jq's results up to and including the first error. Each value is also its own key.
 fn run_jq(filters: &[Filter], values: &[String]) -> Vec<Vec<Vec<Option<bool>>>> {
     let case = |filter| format!("[$values[] | . as $key | [try (({filter}) | not | not) catch null]]");
-    let program = filters.iter().map(case).collect::<Vec<_>>().join(",");
+    jq(filters.iter().map(case), values)
+}
+
+/// Returns the result of each program, which finds the values in `$values`.
+pub(crate) fn jq<T: serde::de::DeserializeOwned>(programs: impl Iterator<Item = String>, values: &[String]) -> Vec<T> {
+    let program = programs.collect::<Vec<_>>().join(",");
     let values = format!("[{}]", values.join(","));
     let output = Command::new(jq_program()).args(["-nc", "--argjson", "values", &values, &program]).output();
     let output = output.expect("jq is missing: run `make test-tools`");
@@ -134,4 +139,68 @@ fn filters_agree_with_jq() {
     }
     let min_count = BATCHES * EXPRESSIONS_PER_BATCH * VALUES_PER_BATCH / 10;
     assert!(outcomes.iter().all(|count| *count > min_count), "the cases are too one-sided: {outcomes:?}");
+}
+
+/// Each is applied to the result of the one before. None shows how a number is written, which jq does not always keep.
+const STAGES: &str = r#".a; .b?; .[]?; .[0]; .[1:]; .[:-1]; .[.a]?; ..; $key; [.[]]; [.a, .b]; {a, x: .b}; {(.a): 1}; select(.a); select(. != 1)
+    map(.a?); map(select(. != null)); . + {} | map_values([.]); add; any; all; any(.[]; . == 1); all(. != null); IN(1, "a"); IN(.[]; 1, 2)
+    index("a"); index(1); keys; keys_unsorted; to_entries; with_entries(select(.value)); flatten; reverse; sort; unique; min; max
+    sort_by(.a); group_by(type); unique_by(length); min_by(.b); max_by(.a); first; last; first(.[]); last(.[]); [limit(2; .[])]
+    isempty(.[]); values; strings; numbers; length; floor; ceil; round; fabs; -.; . + 1; . - 0.5; . * 4; . / 4; . % 2; .a + .b; .a - .b
+    .a * .b; [.[] + .[]]; .a // .b; (.[] // 1); (.a.b)?; try (. + 1) catch "e"; if . then .a? else 1 end; if .a then 1 elif .b then 2 end
+    . as $x | [$x, .a?]; reduce .[] as $x (0; . + $x); [.[] and .[0]]; walk(if . == 1 then 2 else . end); has("a"); in({"a": 1})
+    inside("abc"); ltrimstr("a"); rtrimstr("b"); split("b"); split(""); trim; ascii_downcase; tonumber; fromjson; utf8bytelength
+    strings | "<\(.)|\(length)>"; strings | @base64 | @base64d; [.[] | strings] | join("-"); capture("(?<x>a)(?<y>b)?"); numbers | fabs | todate | fromdate"#;
+
+#[test]
+fn computed_values_agree_with_jq() {
+    let mut depth = 0;
+    let ends_stage = |character| {
+        depth += i32::from(character == '(') - i32::from(character == ')');
+        depth == 0 && matches!(character, ';' | '\n')
+    };
+    let stages: Vec<_> = STAGES.split(ends_stage).map(|stage| format!("({})", stage.trim())).collect();
+    let expression = prop::collection::vec(select(stages), 1..4).prop_map(|stages| stages.join(" | "));
+    let mut runner = TestRunner::deterministic();
+    let mut compared = 0;
+    for _ in 0..BATCHES {
+        let texts = std::iter::repeat_with(|| expression.new_tree(&mut runner).expect("an expression").current());
+        let columns: Vec<_> = texts.filter_map(|text| Column::parse(&text).ok()).take(EXPRESSIONS_PER_BATCH).collect();
+        let values: Vec<_> =
+            (0..VALUES_PER_BATCH).map(|_| json(3).new_tree(&mut runner).expect("a value").current()).collect();
+        // A result is wrapped in an array, and an error is null.
+        let case = |column: &Column| format!("[$values[] | . as $key | [try ({} | [.]) catch null]]", column.as_str());
+        for (column, row) in columns.iter().zip(jq::<Vec<Vec<serde_json::Value>>>(columns.iter().map(case), &values)) {
+            for (value, expected) in values.iter().zip(row) {
+                // A key that is no array or object would be text.
+                if column.reads().key && !value.starts_with(['[', '{']) {
+                    continue;
+                }
+                let message = DecodedMessage::new(Some(value.as_bytes()), Some(value.as_bytes()), []);
+                let mut actual = Vec::new();
+                let mut collect = |result: &Value| {
+                    actual.push(serde_json::from_str(&format!("[{}]", result.to_json())).expect("JSON"));
+                    Ok(())
+                };
+                match eval::run(&compile::compile(column.as_str()).expect("it parsed"), &message, &mut collect) {
+                    Ok(()) => {}
+                    Err(eval::Stop::Error(error)) if error.can_be_caught() => actual.push(serde_json::Value::Null),
+                    Err(_) => continue,
+                }
+                compared += usize::from(actual.iter().any(|result| !result.is_null()));
+                assert_eq!(as_floats(actual.into()), as_floats(expected.into()), "{} on {value}", column.as_str());
+            }
+        }
+    }
+    assert!(compared > BATCHES * EXPRESSIONS_PER_BATCH * VALUES_PER_BATCH / 10, "too few results: {compared}");
+}
+
+/// Makes `1.0` equal to `1`.
+pub(crate) fn as_floats(json: serde_json::Value) -> serde_json::Value {
+    match json {
+        serde_json::Value::Number(number) => number.as_f64().into(),
+        serde_json::Value::Array(items) => items.into_iter().map(as_floats).collect(),
+        serde_json::Value::Object(fields) => fields.into_iter().map(|(name, value)| (name, as_floats(value))).collect(),
+        other => other,
+    }
 }

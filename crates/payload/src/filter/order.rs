@@ -1,6 +1,7 @@
 //! jq's ordering and containment of values.
 
-use super::eval::{Budget, Flow};
+use super::budget::Budget;
+use super::eval::Flow;
 use crate::{Object, Value};
 use std::cmp::Ordering;
 
@@ -90,4 +91,28 @@ pub(super) fn contains(whole: &Value, part: &Value, budget: &Budget) -> Flow<boo
         }
         _ => compare(whole, part, budget).map(Ordering::is_eq),
     }
+}
+
+/// Returns the indexes of the keys in their order. Equal keys keep theirs.
+pub(super) fn sort(keys: &[Value], budget: &Budget) -> Flow<Vec<usize>> {
+    // The standard library's sort cannot stop when the budget is used up.
+    fn merge_sort(range: std::ops::Range<usize>, keys: &[Value], budget: &Budget) -> Flow<Vec<usize>> {
+        if range.len() < 2 {
+            return Ok(range.collect());
+        }
+        let middle = range.start + range.len() / 2;
+        let mut right = merge_sort(middle..range.end, keys, budget)?.into_iter().peekable();
+        let mut merged = Vec::with_capacity(range.len());
+        for left in merge_sort(range.start..middle, keys, budget)? {
+            while let Some(next) = right.peek()
+                && compare(&keys[*next], &keys[left], budget)?.is_lt()
+            {
+                merged.extend(right.next());
+            }
+            merged.push(left);
+        }
+        merged.extend(right);
+        Ok(merged)
+    }
+    merge_sort(0..keys.len(), keys, budget)
 }

@@ -1,6 +1,5 @@
-//! A location in a message, and which locations an expression reads.
+//! A location in a message.
 
-use super::compile::{Expr, Function};
 use crate::quote;
 use std::fmt;
 
@@ -77,59 +76,4 @@ impl fmt::Display for Path {
 /// Whether jq accepts the field name without quotes.
 pub(super) fn is_identifier(name: &str) -> bool {
     name.starts_with(|c: char| !c.is_ascii_digit()) && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
-}
-
-/// The paths whose values the expression uses, in order and without duplicates.
-pub(super) fn used_by(expr: &Expr) -> Vec<Path> {
-    let mut paths = Vec::new();
-    consume(expr, Some(&Root::Value.into()), &mut paths);
-    paths
-}
-
-fn consume(expr: &Expr, input: Option<&Path>, paths: &mut Vec<Path>) {
-    let output = follow(expr, input, paths);
-    record(output, paths);
-}
-
-fn record(path: Option<Path>, paths: &mut Vec<Path>) {
-    if let Some(path) = path
-        && !paths.contains(&path)
-    {
-        paths.push(path);
-    }
-}
-
-/// Returns the path of the expression's results, or `None` if they are computed.
-fn follow(expr: &Expr, input: Option<&Path>, paths: &mut Vec<Path>) -> Option<Path> {
-    match expr {
-        Expr::Identity => input.cloned(),
-        Expr::Literal(_) => None,
-        Expr::Variable(root) => Some((*root).into()),
-        Expr::Path(base, steps) => {
-            Some(follow(base, input, paths)?.join(steps.iter().map(|access| access.step.clone())))
-        }
-        Expr::Pipe(left, right) => {
-            let between = follow(left, input, paths);
-            let output = follow(right, between.as_ref(), paths);
-            // The left side is evaluated even if the right side ignores it.
-            let is_used = |path: &Path| between.as_ref().is_some_and(|between| between.root == path.root);
-            if !paths.iter().chain(&output).any(is_used) {
-                record(between, paths);
-            }
-            output
-        }
-        Expr::Compare(left, _, right) | Expr::And(left, right) | Expr::Or(left, right) => {
-            consume(left, input, paths);
-            consume(right, input, paths);
-            None
-        }
-        Expr::Call(Function::Has(step)) => {
-            record(input.map(|path| path.clone().join([step.clone()])), paths);
-            None
-        }
-        Expr::Call(_) => {
-            record(input.cloned(), paths);
-            None
-        }
-    }
 }

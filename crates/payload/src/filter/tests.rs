@@ -118,25 +118,18 @@ fn typical_mistakes_get_a_correction() {
 fn everything_else_is_refused_by_name() {
     for (typed, named) in [
         ("", "single quotes"),
-        (".a | tonumber > 1", "function tonumber"),
         ("env.HOME == null", "function env"),
         ("$ENV.HOME", "variable $ENV"),
-        ("select(.a == 1)", "function select"),
-        ("last(repeat(1))", "function last"),
+        ("last(repeat(1))", "function repeat"),
         ("def f: f; f", "keyword def"),
-        (".a as $x | $x", "keyword as"),
-        ("if .a then 1 else 2 end", "keyword if"),
-        (".a * 2 > 1", "arithmetic (*)"),
-        (".a - 1 > 1", "arithmetic (-)"),
-        (".a // 1", "//"),
+        ("if .a then 1 else 2 end", "always true"),
+        (".a // 1", "with a default"),
         (".a |= 1", "|="),
-        (".. | .a", "recursive descent"),
-        (".a[1:2] == 1", "slice"),
         (".a, .b", "commas"),
-        (r#".a == "\(.b)""#, "interpolation"),
-        (".a | @base64", "format"),
-        ("[.a] == [1]", "constant"),
-        (".a | contains(.b)", "constant"),
+        (".a | @sh", "format"),
+        (".a * 2 % 3 == 1", "parentheses"),
+        (".a < now", "change with time"),
+        (".a | test(.b)", "constant"),
         (r#".a | test("(?=a)")"#, "look-around"),
         (r#".a | test("\\w{999}")"#, "too large"),
         (r#".a in ["x"]"#, "in is not supported"),
@@ -164,6 +157,11 @@ fn conditions_that_cannot_depend_on_the_message_are_refused() {
         "$headers.retries > 3",
         r#".a == 1 and .b | test("x")"#,
         "true",
+        ".items | map(.qty == 0)",
+        "[.items[] | select(.qty == 0)]",
+        ".a + 1",
+        ".a | ascii_downcase",
+        r#".a > 1 and .c | IN("x")"#,
     ] {
         assert!(Filter::parse(typed).is_err(), "{typed}");
     }
@@ -188,11 +186,80 @@ fn nesting_and_length_are_bounded() {
 }
 
 #[test]
+fn every_construct_fits_the_stack() {
+    let operators =
+        [".a+".repeat(167), ".a//".repeat(167), "(.a|.a)+".repeat(83), format!("{{{}a:.}}|", "a:.,".repeat(166))];
+    let constructs = [
+        "try ".repeat(32),
+        ". as $a|".repeat(32),
+        format!(r#""{}"|"#, r"\(1)".repeat(32)),
+        format!("$schemaId{}|", "[$size]".repeat(32)),
+    ];
+    for operators in &operators {
+        for constructs in &constructs {
+            let text = format!("{constructs}{operators}$size").replace(".a", "$schemaId.a");
+            assert_eq!(Column::parse(&text).expect(&text).values(&message(ORDER)).len(), 1, "{text}");
+        }
+    }
+}
+
+#[test]
+fn what_an_expression_builds_is_bounded() {
+    let numbers = format!("[{}]", ["1"; 5000].join(","));
+    for text in [
+        "[.[] as $x | .]",
+        r#"reduce .[] as $x ("a"; . + .)"#,
+        "reduce .[] as $x (.; [.])",
+        ". as $a | join($a | tojson)",
+    ] {
+        let outcome = filter(&format!("({text})? == 1")).evaluate(&message(&numbers));
+        assert_eq!(outcome, Outcome::Error(EvalError::TooLarge), "{text}");
+    }
+}
+
+#[test]
+fn arithmetic_and_times_are_exact() {
+    for (text, expected) in [
+        (".id + 2", "9007199254740995"),
+        (".total.amount * 100", "1250"),
+        (".total.amount - 12.4 + 0.2", "0.3"),
+        (".total.amount / 1000", "0.0125"),
+        (".total.amount / 3", "4.166666666666667"),
+        ("-.total.amount | [floor, ceil, round]", "[-13,-12,-13]"),
+        (".id * .id * .id", ""),
+        (r#". | "2026-01-01T01:00:00.5+01:00" | fromdateiso8601"#, "1767225600.5"),
+    ] {
+        let values = Column::parse(text).expect(text).values(&message(ORDER));
+        assert_eq!(texts(values.iter().map(Value::to_json)).concat(), expected, "{text}");
+    }
+}
+
+#[test]
+fn comparisons_that_ignore_the_value_get_a_caution() {
+    let value = r#"{"ts":"2026-01-01T01:00:00+02:00","state":"OPEN","id":4711,"none":null}"#;
+    for (text, expected) in [
+        (".ts > 1790000000000", "Compare (.ts | fromdateiso8601) with seconds"),
+        (".state != 1", "an enum's name"),
+        (r#".id == "4711""#, "a number without quotes"),
+        (r#".ts > "2026-01-01T00:00:00Z""#, "another zone"),
+        (r#".ts > "2025-01-01T00:00:00Z" and .id > 1 and .none != 1"#, ""),
+    ] {
+        let mut comparisons = Comparisons::new(&[filter(text)]);
+        comparisons.observe(&message(value));
+        let cautions = comparisons.cautions().concat();
+        assert!(cautions.contains(expected) && cautions.is_empty() == expected.is_empty(), "{text}: {cautions}");
+    }
+}
+
+#[test]
 fn paths_follow_pipes() {
     let filter = filter(r#"(.items[] | .qty > 1 and has("x-y")) or $headers.a == null or .items[].qty < 0"#);
     assert_eq!(texts(filter.paths()), [".items[].qty", r#".items[]["x-y"]"#, "$headers.a"]);
     assert_eq!(filter.reads(), Reads { key: false, value: true, headers: true });
     assert!(self::filter(".a | $size > 1").reads().value);
+    let nested =
+        self::filter("any(.items[]; .qty == 0) or (.total as $t | $t.amount > 1) or (.tags | map(.id) | add) > 1");
+    assert_eq!(texts(nested.paths()), [".items[].qty", ".total.amount", ".tags[].id"]);
     assert!(!self::filter("$key | length > 1").reads().value);
 }
 
@@ -237,7 +304,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 2000, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
-    fn any_text_parses_or_is_refused(text in r#"(\.a|\.|\$key|\$|[-\[\](){}"'“\\|=<!&?,:;@ü01 ]|and|not|test|x){0,12}"#) {
+    fn any_text_parses_or_is_refused(text in r#"(\.a|\.|\$key|\$|[-\[\](){}"'“\\|=<!&?,:;@ü01 ]|and|not|test|x|if|then|end|map|as|//|\+){0,12}"#) {
         match Filter::parse(&text) {
             Ok(filter) => prop_assert_ne!(filter.evaluate(&message(ORDER)), Outcome::Undecodable),
             Err(error) => prop_assert!(error.suggestion().is_none_or(|text| Filter::parse(text).is_ok())),

@@ -107,6 +107,12 @@ pub fn parse_json(text: &str) -> Result<Value, DecodeError> {
     Value::parse_json(text).or_else(|_| Value::parse_json(&blank_comments(text)))
 }
 
+fn syntax_error(text: &str, error: DecodeError) -> SchemaError {
+    let DecodeError::Malformed { defect, position, .. } = error else { return SchemaError::new(error) };
+    let (line, column) = crate::decode::line_and_column(text.trim_start_matches('\u{feff}'), position);
+    SchemaError::new(format!("JSON {defect}, at line {line}, column {column}"))
+}
+
 /// Replaces comments with spaces, so that positions in errors stay the same.
 fn blank_comments(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
@@ -148,7 +154,7 @@ struct Unresolved {
 
 impl Compiler {
     fn add_text(&mut self, text: &str) -> Result<TypeId, SchemaError> {
-        self.add(&parse_json(text).map_err(SchemaError::new)?, &Text::default())
+        self.add(&parse_json(text).map_err(|error| syntax_error(text, error))?, &Text::default())
     }
 
     fn finish(mut self, root: TypeId) -> Result<AvroSchema, SchemaError> {

@@ -8,7 +8,7 @@ use std::collections::HashSet;
 #[derive(Clone, Default)]
 pub struct Exact {
     texts: HashSet<Vec<u8>>,
-    /// The bytes of the texts that are written as `0x…`.
+    /// The bytes of the texts that are written as `0x…`, or are integers.
     binary: HashSet<Vec<u8>>,
     /// The texts that are JSON objects or arrays, without whitespace.
     json: HashSet<String>,
@@ -21,6 +21,11 @@ impl Exact {
             exact.texts.insert(text.into());
             if text.starts_with("0x") && text.len().is_multiple_of(2) {
                 exact.binary.extend(parse_hex(text));
+            }
+            // Java's serializers for Long and Integer write big-endian bytes.
+            if let Some(number) = text.parse::<i64>().ok().filter(|number| number.to_string() == text) {
+                exact.binary.insert(number.to_be_bytes().into());
+                exact.binary.extend(i32::try_from(number).ok().map(|number| number.to_be_bytes().into()));
             }
             match Value::parse_json(text) {
                 // Text with something invisible in it is displayed in quotes.
@@ -73,7 +78,10 @@ mod tests {
 
     #[test]
     fn keys_match_as_displayed() {
-        let rows: [(&str, &[u8], bool); 10] = [
+        let rows: [(&str, &[u8], bool); 13] = [
+            ("42", b"\0\0\0\0\0\0\0*", true),
+            ("42", b"\0\0\0*", true),
+            ("042", b"\0\0\0*", false),
             ("cust-3", b"cust-3", true),
             ("cust-3", b"cust-3 ", false),
             (r#""cust-3 ""#, b"cust-3 ", true),

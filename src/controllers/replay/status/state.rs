@@ -93,7 +93,7 @@ pub fn start_instructions(object: &DLQReplay, preview: &Preview) -> String {
     let patch = start_patch(token, if object.spec.reopen { "Dismiss" } else { "Replay" });
     let command =
         format!("kubectl -n {namespace} patch dlqreplay {name} {FIELD_MANAGER_FLAG} --type json -p \"{patch}\"");
-    let plugin_command = format!("kubectl redrive start {name} -n {namespace} --token {token}");
+    let plugin_command = format!("kubectl redrive start {name} -n {namespace}{}", preview.token_flag());
     if let Some(reopening) = preview.reopening.filter(|_| object.spec.reopen) {
         let notes = reopening.notes().join(". ");
         let scope = preview.scope.as_deref().unwrap_or_default();

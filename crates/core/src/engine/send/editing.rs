@@ -41,7 +41,7 @@ impl BatchEditor {
 
     /// Yields one result for each record, in order.
     pub async fn apply(&self, editables: Vec<Editable>) -> Result<BoxStream<'static, Edited>, PayloadError> {
-        self.editor.apply_all(&self.payloads, editables, |_, applied| to_send(applied)).await
+        self.editor.apply_all(&self.payloads, editables, None, |_, applied| to_send(applied)).await
     }
 }
 

@@ -52,6 +52,7 @@ const MESSAGE_RULES: &[fn(&RuleInput<'_>) -> Vec<MessageProblem>] = &[
     positions::positions_suspect,
     messages::unknown_source,
     edits::edit_failed,
+    edits::edit_erases,
     edits::remainder_has_other_edit,
     edits::other_version_sent,
 ];
@@ -102,6 +103,7 @@ const REPLAY_RULES: &[fn(&RuleInput<'_>) -> Vec<Problem>] = &[
     warnings::original_timestamps,
     edits::edit_unused,
     edits::edited_before,
+    edits::edit_corrected,
 ];
 
 pub fn find(input: &RuleInput<'_>) -> Evaluation {

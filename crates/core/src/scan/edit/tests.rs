@@ -76,6 +76,6 @@ fn new_value_is_bound_to_its_leader_queue_and_message() {
 async fn parallel_results_keep_their_order() {
     let editor = Arc::new(editor(json!({"rules": [".a = 1"]})));
     let editables = (0..500).map(|offset| Editable { dead_letter: (0, offset), ..editable("{}", &[]) }).collect();
-    let offsets = editor.apply_all(&Payloads::default(), editables, |editable, _| editable.dead_letter.1).await;
+    let offsets = editor.apply_all(&Payloads::default(), editables, None, |editable, _| editable.dead_letter.1).await;
     assert_eq!(offsets.expect("no schemas are needed").collect::<Vec<_>>().await, Vec::from_iter(0..500));
 }

@@ -1,6 +1,6 @@
 //! Tries an edit on every selected message, for a preview. Only the offsets of each outcome are kept.
 
-use super::{Applied, EditFailure, Editable, Editor};
+use super::{Applied, EditFailure, Editable, Editor, SharedTypoCheck};
 use crate::kafka::Coordinates;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Fetcher;
@@ -16,6 +16,7 @@ use crate::scan::topics::TopicInfo;
 use bytes::BytesMut;
 use futures::StreamExt;
 use parking_lot::Mutex;
+use redrive_payload::edit::Typo;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -38,6 +39,7 @@ pub struct EditResult {
     pub failed: PartitionSets,
     /// The number of failed messages by cause.
     pub causes: BTreeMap<String, u64>,
+    pub typos: Vec<Typo>,
 }
 
 enum Verdict {
@@ -67,6 +69,7 @@ pub struct EditTrial {
     /// The originals of the current batch, and their size.
     originals: Mutex<(Vec<Record>, usize)>,
     selected: Vec<Selected>,
+    typos: Option<SharedTypoCheck>,
     pub result: EditResult,
 }
 
@@ -74,10 +77,11 @@ impl EditTrial {
     pub fn new(editor: Arc<Editor>, scope: &Scope<'_>) -> Self {
         let result = EditResult { digest: editor.digest.clone(), ..EditResult::default() };
         let fetcher = scope.format.fetcher(Fetcher::new(scope.settings));
-        Self { editor, fetcher, originals: Mutex::default(), selected: Vec::new(), result }
+        Self { typos: editor.typo_check(), editor, fetcher, originals: Mutex::default(), selected: Vec::new(), result }
     }
 
     pub fn start_over(&mut self) {
+        self.typos = self.editor.typo_check();
         self.result = EditResult { digest: self.editor.digest.clone(), ..EditResult::default() };
     }
 
@@ -134,7 +138,7 @@ impl EditTrial {
                 let record = record.map_or_else(|source| originals.take(&source), Some);
                 editables.extend(record.map(|record| Editable { dead_letter, topic, record, replay }));
             }
-            let verdicts = self.editor.apply_all(scope.payloads, editables, judge.clone()).await;
+            let verdicts = self.editor.apply_all(scope.payloads, editables, self.typos.clone(), judge.clone()).await;
             let mut verdicts = verdicts.map_err(ScanError::LoadEditSchemas)?;
             while let Some((dead_letter, verdict)) = verdicts.next().await {
                 self.result.add(dead_letter, verdict);
@@ -142,6 +146,7 @@ impl EditTrial {
             // One large message must not slow down all that follow it.
             max_count = max_count.saturating_add(max_count / 8 + 1);
         }
+        self.result.typos = self.typos.as_ref().map(|check| check.lock().typos()).unwrap_or_default();
         Ok(())
     }
 }

@@ -18,14 +18,16 @@ use crate::schemas::NeededSchemas;
 use crate::schemas::{PayloadError, Payloads};
 use crate::signed;
 use parking_lot::Mutex;
-use redrive_payload::filter::{Coverage, Root};
+use redrive_payload::filter::{Comparisons, Coverage, Root};
 use redrive_payload::{DecodedMessage, Decoder, Format, Part};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Binary keys can look like any schema ID, so the IDs of earlier batches are forgotten once there are this many.
 const MAX_KEPT_SCHEMAS: usize = 256;
+/// The limit of the CRD.
+const MAX_CAUTIONS: usize = 8;
 const NEGATED_ITEMS: &str = "not applies to each item of [] on its own, so a message matches if any one item fails the condition. \
-    To select all other messages, replay or dismiss the matching ones first";
+    To select the messages without such an item, write any(.items[]; CONDITION) | not";
 const MALFORMED_BINARY: &str = "$malformed includes binary values that may be valid with the right schema. If the topic holds Avro or \
     Protobuf, set or check spec.payload in the queue first";
 
@@ -56,6 +58,7 @@ pub struct ContentScan {
 struct FilterFindings {
     unloaded_schemas: NeededSchemas,
     coverage: Coverage,
+    comparisons: Comparisons,
     /// The first reason for each kind of failure.
     reasons: BTreeMap<Filter, String>,
     similar_header: Option<String>,
@@ -76,7 +79,12 @@ impl ContentScan {
             decoder: Decoder::default(),
             topics: BTreeSet::new(),
             schemas: NeededSchemas::default(),
-            findings: FilterFindings { coverage: Coverage::new(matcher.filters()), ..FilterFindings::default() }.into(),
+            findings: FilterFindings {
+                coverage: Coverage::new(matcher.filters()),
+                comparisons: Comparisons::new(matcher.filters()),
+                ..FilterFindings::default()
+            }
+            .into(),
         }
     }
 
@@ -141,6 +149,7 @@ impl ContentScan {
         let mut findings = self.findings.lock();
         if verdict != Verdict::Unknown {
             findings.coverage.observe(&message);
+            findings.comparisons.observe(&message);
         }
         if self.reads_malformed && verdict == Verdict::Match {
             findings.has_malformed_binary |= message.is_malformed() && message.value().format != Format::Json;
@@ -188,8 +197,12 @@ impl ContentScan {
             MissingPath { path: short(path), nearest: nearest.map(short), unchecked: !missing.was_checked() }
         };
         let cautions = [(self.negates_items, NEGATED_ITEMS), (findings.has_malformed_binary, MALFORMED_BINARY)];
+        let cautions = cautions.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.into());
         Some(FilterReport {
-            cautions: cautions.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.into()).collect(),
+            cautions: cautions
+                .chain(findings.comparisons.cautions().into_iter().map(short))
+                .take(MAX_CAUTIONS)
+                .collect(),
             failed: unmatched(Filter::WhereFailed),
             undecodable: unmatched(Filter::Undecodable),
             missing_paths: findings.coverage.missing().iter().map(describe).collect(),

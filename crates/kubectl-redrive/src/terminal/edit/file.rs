@@ -92,6 +92,12 @@ pub fn read(path: &Path) -> Result<String, Failure> {
         .ok_or_else(|| failure(&"it is not text. Save it as UTF-8, and write an Avro or Protobuf value as JSON"))
 }
 
+pub fn is_exported_line(document: &str) -> bool {
+    serde_json::from_str::<serde_json::Value>(document.trim_start_matches('\u{feff}')).is_ok_and(|line| {
+        line["message"].is_string() && line["source"]["offset"].is_number() && line.get("value").is_some()
+    })
+}
+
 /// Accepts UTF-16 with a byte-order mark too, because Windows PowerShell writes that.
 fn decode(bytes: Vec<u8>) -> Option<String> {
     let to_unit = match bytes[..] {

@@ -70,8 +70,12 @@ fn json_cell(json: &Content) -> String {
 
 fn record(cells: impl Iterator<Item = String>) -> Result<String, Failure> {
     let failure = |error: &dyn std::error::Error| Failure::new(format!("Could not write CSV: {error}"));
-    let mut writer = csv::Writer::from_writer(Vec::new());
-    writer.write_record(cells.map(without_formula)).map_err(|error| failure(&error))?;
+    let cells: Vec<_> = cells.map(without_formula).collect();
+    // In some locales, a spreadsheet splits at these too, and would find a formula behind them.
+    let has_separator = cells.iter().any(|cell| cell.contains([';', '\t']));
+    let style = if has_separator { csv::QuoteStyle::Always } else { csv::QuoteStyle::Necessary };
+    let mut writer = csv::WriterBuilder::new().quote_style(style).from_writer(Vec::new());
+    writer.write_record(cells).map_err(|error| failure(&error))?;
     String::from_utf8(writer.into_inner().map_err(|error| failure(&error))?).map_err(|error| failure(&error))
 }
 
@@ -96,6 +100,11 @@ mod tests {
         for cell in ["-12.50", "-1e3", "a=1", "", "0@7"] {
             assert_eq!(without_formula(cell.into()), cell);
         }
+    }
+
+    #[test]
+    fn other_separators_are_quoted() {
+        assert_eq!(record(["a".into(), "x;=1+1".into()].into_iter()).unwrap(), "\"a\",\"x;=1+1\"\n");
     }
 
     #[test]

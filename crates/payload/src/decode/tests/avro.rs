@@ -108,7 +108,7 @@ fn schema_errors_name_the_cause() {
     assert_eq!(error(PAYMENT), "type Money is not defined");
     assert_eq!(error(r#"{"type":"record","name":"A"}"#), r#"a type or field has no "fields""#);
     assert_eq!(error(r#"["null",["int"]]"#), "a union contains another union");
-    assert_eq!(error(r#"{"type":"#), "JSON ends early, at byte 8");
+    assert_eq!(error(r#"{"type":"#), "JSON ends early, at line 1, column 9");
 }
 
 /// A schema, a value for apache-avro to write, and what Redrive should read.

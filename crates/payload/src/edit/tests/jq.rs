@@ -1,7 +1,5 @@
 //! Compares edits with real jq, on generated rules and values.
 
-use std::process::Command;
-
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::ValueTree;
@@ -9,7 +7,7 @@ use proptest::test_runner::TestRunner;
 use serde_json::Value as Json;
 
 use super::*;
-use crate::filter::jq_tests::{container, jq_program, json};
+use crate::filter::jq_tests::{as_floats, container, jq, json};
 
 const BATCHES: usize = 4;
 const RULES_PER_BATCH: usize = 200;
@@ -17,7 +15,10 @@ const VALUES_PER_BATCH: usize = 40;
 
 const STEPS: [&str; 11] = [".a", ".a", ".b", ".b", r#"."c d""#, "[]", "[0]", "[1]", "[]?", ".a?", "[-1]"];
 /// `tostring` of `1.0` and of a container depends on jq's version, so the rules pass it no such input.
-const FUNCTIONS: [&str; 8] = [
+const FUNCTIONS: [&str; 11] = [
+    "(. // 1)",
+    "length",
+    "map(select(. != null))",
     "tonumber",
     "ascii_upcase",
     "ascii_downcase",
@@ -33,8 +34,17 @@ fn rule() -> impl Strategy<Value = String> {
         prop::collection::vec(select(&STEPS[..]), 1..3)
             .prop_map(|steps| format!(".{}", steps.concat().trim_start_matches('.')))
     };
+    let selected = || {
+        let condition = select(&[". == 1", ". != null", ".a? == 1", r#"type == "string""#][..]);
+        (path(), condition, select(&["", " | .a"][..]))
+            .prop_map(|(path, condition, rest)| format!("({path} | select({condition}){rest})"))
+    };
     let operation = prop_oneof![
-        (path(), prop_oneof![json(2), path()]).prop_map(|(path, value)| format!("{path} = {value}")),
+        (prop_oneof![path(), selected()], select(&["=", "+=", "//="][..]), json(1))
+            .prop_map(|(path, operator, value)| format!("{path} {operator} {value}")),
+        selected().prop_map(|path| format!("del({path})")),
+        (path(), prop_oneof![json(2), path().prop_map(|path| path.replace("[]", "[0]"))])
+            .prop_map(|(path, value)| format!("{path} = {value}")),
         (path(), select(&FUNCTIONS[..])).prop_map(|(path, function)| format!("{path} |= {function}")),
         prop::collection::vec(path(), 1..3).prop_map(|paths| format!("del({})", paths.join(", "))),
     ];
@@ -43,22 +53,7 @@ fn rule() -> impl Strategy<Value = String> {
 
 /// Returns, for each rule and value, a list with jq's result, which is empty after an error.
 fn run_jq(rules: &[String], values: &[String]) -> Vec<Vec<Vec<Json>>> {
-    let cases: Vec<_> = rules.iter().map(|rule| format!("[$values[] | [try ({rule}) catch empty]]")).collect();
-    let values = format!("[{}]", values.join(","));
-    let output = Command::new(jq_program()).args(["-nc", "--argjson", "values", &values, &cases.join(",")]).output();
-    let output = output.expect("jq is missing: run `make test-tools`");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    serde_json::Deserializer::from_slice(&output.stdout).into_iter().map(|row| row.expect("JSON from jq")).collect()
-}
-
-/// Makes `1.0` equal to `1`.
-fn normalize(json: Json) -> Json {
-    match json {
-        Json::Number(number) => number.as_f64().into(),
-        Json::Array(items) => items.into_iter().map(normalize).collect(),
-        Json::Object(fields) => fields.into_iter().map(|(name, value)| (name, normalize(value))).collect(),
-        other => other,
-    }
+    jq(rules.iter().map(|rule| format!("[$values[] | [try ({rule}) catch empty]]")), values)
 }
 
 #[test]
@@ -83,6 +78,7 @@ fn edits_agree_with_jq() {
                     Outcome::Changed(edited) => Some(&edited.bytes[..]),
                     // jq pads the array with nulls.
                     Outcome::Failed(Failure { cause: Cause::IndexOutOfRange, .. }) => continue,
+                    Outcome::Failed(Failure { cause: Cause::Expression(crate::EvalError::Refused(_)), .. }) => continue,
                     Outcome::Failed(Failure { cause: Cause::WrongType { .. } | Cause::NotANumber, .. }) => None,
                     Outcome::Failed(failure) => panic!("{rule} on {value}: {failure}"),
                 };
@@ -90,8 +86,8 @@ fn edits_agree_with_jq() {
                 if expected.is_empty() && rule.contains("del") && rule.contains("[]") {
                     continue;
                 }
-                let actual = actual.map(|bytes| normalize(serde_json::from_slice(bytes).unwrap()));
-                assert_eq!(actual, expected.pop().map(normalize), "{rule} on {value}");
+                let actual = actual.map(|bytes| as_floats(serde_json::from_slice(bytes).unwrap()));
+                assert_eq!(actual, expected.pop().map(as_floats), "{rule} on {value}");
             }
         }
     }

@@ -26,14 +26,12 @@ fn errors_name_the_cause() {
     let cases = [
         (" ", "empty"),
         (".a", "changes nothing"),
-        (".a += 1", "arithmetic"),
-        (".a = .b[]", "exactly one"),
-        (".a = (.b | tostring)", "neither a constant nor a path"),
         (".a = 1, .b = 2", "comma"),
         (".a |= tostring | ascii_upcase", "not applied to a field"),
-        (".a |= floor", "floor"),
-        (".a |= 1", "no function"),
-        ("(.a[] | select(.b)) = 1", "filter"),
+        ("select(.b) | .a = 1", "filter"),
+        (".a[] | select(.b) | .c = 1", "replace the whole message"),
+        (r#".a = .b // "x""#, "parentheses"),
+        (r#"{"a": 1}"#, "changes nothing"),
         ("$key = 1", "only the value"),
         (".a = $ENV", "variable"),
         (".a[1:] = 1", "index"),
@@ -43,7 +41,7 @@ fn errors_name_the_cause() {
         (r#".a |= sub("a"; "b"; "x")"#, "flag"),
         (r#".a |= sub("(a)"; "$1")"#, "plain text"),
         (r#".a |= sub("(?<x>a)"; "\(.y)")"#, "does not have"),
-        (r#".a |= sub("a"; "\(env)")"#, "interpolation"),
+        (r#".a |= sub("a"; "\(1)")"#, "interpolation"),
     ];
     for (rule, cause) in cases {
         assert!(error(rule).to_string().contains(cause), "{rule}: {}", error(rule));
@@ -81,4 +79,71 @@ fn growth_is_limited() {
     for (rule, value, cause) in cases {
         assert_eq!(failed(apply(&Decoder::default(), &rule, value.as_bytes())).1, cause, "{rule}");
     }
+}
+
+#[test]
+fn everyday_repairs_keep_the_other_bytes() {
+    let order = r#"{ "items": [{"qty":0}, {"qty":7, "p":1.10}], "amount":19.90, "id":"A-7" }"#;
+    for (rule, old, new) in [
+        ("(.items[] | select(.qty == 0) | .qty) = 1", r#""qty":0"#, r#""qty":1"#),
+        (".items |= map(if .qty == 0 then .qty = 1 else . end)", r#""qty":0"#, r#""qty":1"#),
+        ("del(.items[] | select(.qty == 0))", r#"{"qty":0}, "#, ""),
+        (".amount *= 100", "19.90", "1990"),
+        (".amount = (.amount | tostring)", "19.90", r#""19.90""#),
+        (r#".id |= ltrimstr("A-")"#, "A-7", "7"),
+        (r#"if .amount > 1 then .id = "\(.id)/\(.items | length)" end"#, "A-7", "A-7/2"),
+        (r#". + {id: .id[2:]}"#, "A-7", "7"),
+    ] {
+        let edited = changed(apply(&Decoder::default(), rule, order.as_bytes())).bytes;
+        assert_eq!(String::from_utf8(edited).unwrap(), order.replace(old, new), "{rule}");
+    }
+}
+
+#[test]
+fn mistyped_paths_are_found() {
+    let typos = |rule: &str| {
+        let (edit, decoder) = (Edit::parse(&[rule]).unwrap(), Decoder::default());
+        let message = message(&decoder, br#"{"amount": 5, "currency": "CHF", "IBAN": "x"}"#);
+        let mut check = TypoCheck::new(&edit);
+        check.observe(&message, &edit.apply(&message));
+        Vec::from_iter(check.typos().into_iter().map(|typo| (typo.effect, typo.nearest.unwrap_or_default())))
+    };
+    assert_eq!(typos(".amount = .amuont"), [(TypoEffect::Erases, ".amount".into())]);
+    assert_eq!(typos(". + {amount: .amuont}"), [(TypoEffect::Erases, ".amount".into())]);
+    assert_eq!(typos(".amount = .amuont + 1"), [(TypoEffect::ReadsNull, ".amount".into())]);
+    assert_eq!(typos(r#".curency = "EUR""#), [(TypoEffect::AddsField, ".currency".into())]);
+    for rule in
+        [".iban = .IBAN | del(.IBAN)", ".note = 1", ".note //= 1", ".tmp = 1 | .amount = .tmp", ".amount = null"]
+    {
+        assert_eq!(typos(rule), [], "{rule}");
+    }
+}
+
+#[test]
+fn every_change_in_a_long_text_is_listed() {
+    let text = |marks: [&str; 3]| marks.map(|mark| format!("{} {mark} ", "word ".repeat(80))).concat();
+    let changes = diff_text(".", &text(["a", "b", "c"]), &text(["X", "Y", "Z"]), 20).changes;
+    let marks = changes.iter().map(|change| change.after.clone().unwrap().replace(|c: char| !c.is_uppercase(), ""));
+    assert_eq!(Vec::from_iter(marks), ["X", "Y", "Z"]);
+}
+
+#[test]
+fn headers_name_compression_and_other_formats() {
+    let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
+    std::io::Write::write_all(&mut gzip, br#"{"a":1}"#).unwrap();
+    let gzip = gzip.finish().unwrap();
+    let with = |value, name: &'static str, text: &'static str| {
+        DecodedMessage::new(None, Some(value), [(name.as_bytes(), Some(text.as_bytes()))])
+    };
+    let rule = Edit::parse(&[r#". |= sub("a"; "b")"#]).unwrap();
+
+    let packed = with(&gzip[..], "Content-Encoding", "gzip");
+    assert_eq!(packed.value().value.as_ref().unwrap().to_json(), r#"{"a":1}"#);
+    assert_eq!(failed(rule.apply(&packed)).1, Cause::Compressed);
+    assert!(with(&gzip[..12], "content-encoding", "gzip").is_malformed());
+
+    let cbor = with(b"\xa1aacabc", "content-type", "application/cbor");
+    assert!(!cbor.is_malformed());
+    assert_eq!(failed(rule.apply(&cbor)).1, Cause::Undecodable(crate::DecodeError::Unsupported("CBOR")));
+    assert_eq!(with(b"{1:F01BANKBEBBAXXX}{2:I103}", "a", "b").value().format, Format::Text);
 }

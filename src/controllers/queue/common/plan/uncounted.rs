@@ -53,6 +53,9 @@ pub fn unowned(
         Some(DeadLetterFormat::Connect) => {
             "Check spec.groupId and spec.connector. If the topic is shared, create a queue for each connector"
         }
+        Some(DeadLetterFormat::Custom) => {
+            "If that group writes to this topic, create a queue for it. If not, check the owner in spec.custom"
+        }
         Some(_) => {
             "If that group writes to this topic, create a queue for it. If not, its service has forwarded its retry headers, and \
              a replay would send the wrong records: recover these messages by hand"

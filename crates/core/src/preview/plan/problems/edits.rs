@@ -2,10 +2,13 @@
 
 use super::rule::{MessageProblem, RuleInput, intersection, problem};
 use crate::api::text::pluralize;
-use crate::api::{Action, Problem, ProblemSubtype, ProblemType};
+use crate::api::{Action, MAX_FILTER_REPORT_CHARS, Problem, ProblemSubtype, ProblemType, clip};
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{Start, StartedReplay};
 use crate::preview::plan::input::target_topic;
+use redrive_payload::edit::{Typo, TypoEffect};
+
+const MAX_TYPOS: usize = 3;
 
 fn unsendable(
     subtype: ProblemSubtype,
@@ -32,9 +35,37 @@ pub(super) fn edit_failed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     vec![found.with_subtype(ProblemSubtype::EditFailed).with_exclusion()]
 }
 
+/// jq reads a mistyped path as null, so copying it erases the field that it was meant to set.
+pub(super) fn edit_erases(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    let Some(edit) = &input.observed.scan.edit else { return Vec::new() };
+    let Some(typo) = edit.typos.iter().find(|typo| typo.effect == TypoEffect::Erases) else { return Vec::new() };
+    let found = MessageProblem::new(ProblemType::PayloadUnavailable, &edit.changed, |_| String::new());
+    Vec::from_iter(found.map(|mut found| {
+        found.problem.message = describe(typo);
+        found.with_subtype(ProblemSubtype::EditFailed)
+    }))
+}
+
+fn describe(Typo { path, nearest, effect }: &Typo) -> String {
+    let short = |path: &str| clip(path, MAX_FILTER_REPORT_CHARS);
+    let nearest = nearest.as_deref().map(|nearest| format!(" (the nearest path is {})", short(nearest)));
+    let effect = match effect {
+        TypoEffect::Erases => "would replace a value with null. Correct the path, or assign null if that is meant",
+        TypoEffect::ReadsNull => "finds nothing there",
+        TypoEffect::AddsField => "adds it as a new field",
+    };
+    format!("no message has {}{}, so the edit {effect}", short(path), nearest.unwrap_or_default())
+}
+
 /// An edit that changes nothing usually has a mistyped path or header name.
 pub(super) fn edit_unused(input: &RuleInput<'_>) -> Vec<Problem> {
     let Some(edit) = &input.observed.scan.edit else { return Vec::new() };
+    let typos = edit.typos.iter().filter(|typo| typo.effect != TypoEffect::Erases).take(MAX_TYPOS);
+    let warn = |typo| problem(ProblemType::ExclusionUnused, input.observed.scan.messages, describe(typo));
+    let warnings: Vec<_> = typos.map(|typo| warn(typo).with_subtype(ProblemSubtype::EditUnused)).collect();
+    if !warnings.is_empty() {
+        return warnings;
+    }
     let unchanged = edit.unchanged.count();
     if unchanged == 0 || edit.changed.count() + edit.already_edited.count() > 0 {
         return Vec::new();
@@ -104,23 +135,50 @@ pub(super) fn remainder_has_other_edit(input: &RuleInput<'_>) -> Vec<MessageProb
 
 /// Keeps an original and its edit from both being sent when a selection takes messages that were sent before.
 pub(super) fn other_version_sent(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    if !input.request.spec.selection.as_ref().is_some_and(|selection| selection.may_resend()) {
-        return Vec::new();
-    }
-    let mut dead_letters = PartitionSets::new();
-    let (history, scan) = (&input.observed.history, &input.observed.scan);
-    let by_message = scan.earlier.replayed_by.keys().filter_map(|uid| history.started(uid));
-    let replays = history.candidates_for(&scan.selected).chain(by_message);
-    for replay in replays.filter(|replay| replay.is_for_group(input.request.group)) {
-        if !has_same_edit(input, replay.start()) {
-            dead_letters.add(&sent_differently(input, &replay));
-        }
-    }
-    unsendable(ProblemSubtype::OtherVersionSent, &dead_letters, |count| {
+    unsendable(ProblemSubtype::OtherVersionSent, &other_versions(input).conflicts, |count| {
         format!(
             "{count} <message was|messages were> sent before with a different edit or none, and an original and its edit are never both sent. State the same edit as then"
         )
     })
+}
+
+/// A wrong edit can be corrected, although the consumer has received it.
+pub(super) fn edit_corrected(input: &RuleInput<'_>) -> Vec<Problem> {
+    let count = other_versions(input).corrected.count();
+    let message = format!(
+        "{count} <message was|messages were> sent before with another edit. The consumer receives <it|them> AGAIN, as the original with this edit, and nothing undoes what the first version did"
+    );
+    already_replayed(ProblemSubtype::EditedBefore, count, &message)
+}
+
+#[derive(Default)]
+struct OtherVersions {
+    conflicts: PartitionSets,
+    /// Those for which one edit follows another, at the user's request.
+    corrected: PartitionSets,
+}
+
+fn other_versions(input: &RuleInput<'_>) -> OtherVersions {
+    let mut found = OtherVersions::default();
+    let Some(selection) = input.request.spec.selection.as_ref().filter(|selection| selection.may_resend()) else {
+        return found;
+    };
+    let (history, scan) = (&input.observed.history, &input.observed.scan);
+    let by_message = scan.earlier.replayed_by.keys().filter_map(|uid| history.started(uid));
+    let replays = history.candidates_for(&scan.selected).chain(by_message);
+    for replay in replays.filter(|replay| replay.is_for_group(input.request.group)) {
+        if has_same_edit(input, replay.start()) {
+            continue;
+        }
+        let mut conflicts = sent_differently(input, &replay);
+        if let Some(edit) = scan.edit.as_ref().filter(|_| selection.include_replayed && replay.start().edit.is_some()) {
+            found.corrected.add(&intersection(&conflicts, &edit.changed));
+            conflicts.subtract(&edit.changed);
+        }
+        found.conflicts.add(&conflicts);
+    }
+    found.corrected.subtract(&found.conflicts);
+    found
 }
 
 /// The selected dead letters that conflict with what a replay with another edit, or with none, has sent for them.

@@ -72,7 +72,7 @@ pub fn add(draft: &mut Draft, context: &[Place], samples: &[&Sample]) {
 
 /// A class appears in statuses, so values that differ from message to message, as data does, must say that they are errors.
 fn are_classes(texts: &[&str]) -> bool {
-    let never_repeat = texts.len() > 1 && BTreeSet::from_iter(texts).len() == texts.len();
+    let never_repeat = BTreeSet::from_iter(texts).len() == texts.len();
     let says_error = |text: &&str| ["error", "exception"].iter().any(|word| text.to_lowercase().contains(word));
     texts.iter().all(|text| class_name(text.as_bytes()).is_some()) && (!never_repeat || texts.iter().all(says_error))
 }

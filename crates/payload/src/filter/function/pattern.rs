@@ -1,86 +1,72 @@
-//! The functions that can follow `|=`.
+//! The functions with a regular expression. It must be a constant, so that it is compiled once.
 
+use crate::filter::budget::Budget;
+use crate::filter::compile::literal;
+use crate::filter::eval::Flow;
+use crate::filter::syntax::Term;
+use crate::{FilterError, Value};
 use jaq_core::load::lex::StrPart;
 use jaq_core::path::Part;
 use regex::{Regex, RegexBuilder};
 
-use super::Cause;
-use super::apply::Budget;
-use super::lint::FUNCTIONS;
-use crate::filter::compile::{self, Term};
-use crate::{FilterError, Number, Value};
-
-pub enum Function {
-    ToNumber,
-    ToString,
-    Upcase,
-    Downcase,
-    Substitute(Substitution),
-}
-
+#[derive(Clone)]
 pub struct Substitution {
-    name: &'static str,
+    pub(super) name: &'static str,
     pattern: Regex,
     replacement: Vec<Piece>,
     is_global: bool,
 }
 
+#[derive(Clone)]
 enum Piece {
     Text(String),
     Group(String),
 }
 
-impl Function {
-    pub fn parse(name: &str, arguments: &[Term<'_>], max_regex_bytes: usize) -> Result<Self, FilterError> {
-        match (name, arguments) {
-            ("tonumber", []) => Ok(Self::ToNumber),
-            ("tostring", []) => Ok(Self::ToString),
-            ("ascii_upcase", []) => Ok(Self::Upcase),
-            ("ascii_downcase", []) => Ok(Self::Downcase),
-            ("sub", _) => Substitution::parse("sub", arguments, max_regex_bytes).map(Self::Substitute),
-            ("gsub", _) => Substitution::parse("gsub", arguments, max_regex_bytes).map(Self::Substitute),
-            (_, []) | ("del", _) => {
-                Err(FilterError::new(format!("{name} cannot follow |="), format!("assign with =; {FUNCTIONS}")))
-            }
-            _ => Err(FilterError::new(format!("{name} takes no arguments"), format!("write .name |= {name}"))),
+/// Compiles the arguments of `test` or `capture`.
+pub fn parse(name: &str, arguments: &[Term<'_>], max_regex_bytes: usize) -> Result<Regex, FilterError> {
+    let arguments: Option<Vec<_>> = arguments.iter().map(|term| literal(term).ok()).collect();
+    let (pattern, flags) = match arguments.as_deref() {
+        Some([Value::String(pattern)]) => (pattern, ""),
+        Some([Value::String(pattern), Value::String(flags)]) => (pattern, flags.as_str()),
+        _ => {
+            let remedy = format!(r#"write a constant pattern, as in (.name | {name}("text"))"#);
+            return Err(FilterError::new(format!("{name} has the wrong arguments"), remedy));
         }
+    };
+    if !flags.chars().all(|flag| flag == 'i') {
+        return Err(FilterError::unsupported(&format!(r#"a flag of {name} other than "i""#), "remove it"));
     }
-
-    pub fn call(&self, input: &Value, budget: &mut Budget) -> Result<Value, Cause> {
-        let text = |operation| input.as_str().ok_or(Cause::WrongType { operation, found: input.type_with_article() });
-        Ok(match (self, input) {
-            (Self::ToNumber, Value::Number(_)) | (Self::ToString, Value::String(_)) => input.clone(),
-            (Self::ToNumber, _) => to_number(text("tonumber")?).ok_or(Cause::NotANumber)?.into(),
-            (Self::ToString, _) => input.to_json().into(),
-            (Self::Upcase, _) => text("ascii_upcase")?.to_ascii_uppercase().into(),
-            (Self::Downcase, _) => text("ascii_downcase")?.to_ascii_lowercase().into(),
-            (Self::Substitute(substitution), _) => substitution.run(text(substitution.name)?, budget)?.into(),
-        })
-    }
+    let built = RegexBuilder::new(pattern).case_insensitive(!flags.is_empty()).size_limit(max_regex_bytes).build();
+    let remedy = r#"use the syntax of Rust's regex crate, or contains("text") for plain text"#;
+    built.map_err(|error| regex_error(name, &error, remedy))
 }
 
-/// Like jq, accepts surrounding whitespace, a plus sign, leading zeros and a point without digits on one side.
-fn to_number(text: &str) -> Option<Number> {
-    let text = text.trim_ascii();
-    let sign = if text.starts_with('-') { "-" } else { "" };
-    let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
-    let (mantissa, exponent) = unsigned.split_at(unsigned.find(['e', 'E']).unwrap_or(unsigned.len()));
-    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-    if !whole.bytes().all(|byte| byte.is_ascii_digit()) || (whole.is_empty() && fraction.is_empty()) {
-        return None;
-    }
-    let point = if fraction.is_empty() { "" } else { "." };
-    Number::parse(&format!("{sign}{:0>1}{point}{fraction}{exponent}", whole.trim_start_matches('0')))
+/// Returns the named groups of the first match.
+pub(super) fn capture(pattern: &Regex, text: &str) -> Option<Value> {
+    let captures = pattern.captures(text)?;
+    let group = |name| (name, captures.name(name).map_or(Value::Null, |group| group.as_str().into()));
+    Some(Value::Object(pattern.capture_names().flatten().map(group).collect()))
+}
+
+fn regex_error(function: &str, error: &regex::Error, syntax_remedy: &str) -> FilterError {
+    let regex::Error::Syntax(message) = error else {
+        let remedy = r"repeat less, or write [a-z0-9] for \\w";
+        return FilterError::new(format!("the pattern of {function} is too large"), remedy);
+    };
+    // The earlier lines quote the pattern.
+    let reason = message.lines().last().unwrap_or_default().trim_start_matches("error: ");
+    FilterError::new(format!("the pattern of {function} is invalid ({reason})"), syntax_remedy)
 }
 
 impl Substitution {
-    fn parse(name: &'static str, arguments: &[Term<'_>], max_regex_bytes: usize) -> Result<Self, FilterError> {
+    pub fn parse(name: &'static str, arguments: &[Term<'_>], max_regex_bytes: usize) -> Result<Self, FilterError> {
         let usage = || {
             let remedy =
                 format!(r#"write {name}("pattern"; "replacement") with a semicolon, and add ; "i" to ignore case"#);
             FilterError::new(format!("{name} has the wrong arguments"), remedy)
         };
-        let text = |term| match compile::literal(term) {
+        let text = |term| match literal(term) {
             Ok(Value::String(text)) => Ok(text),
             _ => Err(usage()),
         };
@@ -98,12 +84,12 @@ impl Substitution {
             .dfa_size_limit(max_regex_bytes)
             .build();
         let remedy = r"use the syntax of Rust's regex crate, and put \\ before a special character";
-        let pattern = built.map_err(|error| compile::regex_error(name, &error, remedy))?;
+        let pattern = built.map_err(|error| regex_error(name, &error, remedy))?;
         let replacement = parse_replacement(replacement, &pattern)?;
         Ok(Self { name, pattern, replacement, is_global: name == "gsub" || flags.contains('g') })
     }
 
-    fn run(&self, text: &str, budget: &mut Budget) -> Result<String, Cause> {
+    pub(super) fn run(&self, text: &str, budget: &Budget) -> Flow<String> {
         // With a repetition, the search for each match may scan the whole rest of the text.
         let may_rescan = self.is_global && self.pattern.as_str().contains(['*', '+', '{']);
         let mut result = String::with_capacity(text.len());
@@ -111,7 +97,7 @@ impl Substitution {
         for captures in self.pattern.captures_iter(text).take(if self.is_global { usize::MAX } else { 1 }) {
             let found = captures.get(0).expect("group 0 is the whole match");
             if may_rescan {
-                budget.scan(text.len() - copied)?;
+                budget.rescan(text.len() - copied)?;
             }
             result.push_str(&text[copied..found.start()]);
             copied = found.end();
@@ -136,8 +122,9 @@ fn parse_replacement(parts: &[StrPart<&str, Term<'_>>], pattern: &Regex) -> Resu
             StrPart::Str(text) => (*text).to_owned(),
             StrPart::Char(character) => character.to_string(),
             StrPart::Term(term) => {
-                let group =
-                    field_name(term).filter(|name| pattern.capture_names().flatten().any(|known| known == name));
+                let other = || FilterError::unsupported("an interpolation other than a group in a replacement", remedy);
+                let name = field_name(term).ok_or_else(other)?;
+                let group = Some(name).filter(|name| pattern.capture_names().flatten().any(|known| known == name));
                 let unknown =
                     || FilterError::new("the replacement names a group that the pattern does not have", remedy);
                 pieces.push(Piece::Group(group.ok_or_else(unknown)?));
@@ -164,5 +151,5 @@ fn looks_like_reference(text: &str) -> bool {
 fn field_name(term: &Term<'_>) -> Option<String> {
     let Term::Path(_, path) = term else { return None };
     let [(Part::Index(name), _)] = &path.0[..] else { return None };
-    Some(compile::literal(name).ok()?.as_str()?.to_owned())
+    Some(literal(name).ok()?.as_str()?.to_owned())
 }
