@@ -234,7 +234,7 @@ async fn each_missing_replay_acl_is_reported() {
     assert_eq!(scenario.until_finished("dismiss").await.0, "Dismissed");
 
     let dead_letters = scenario.dead_letter_topic();
-    let fence = || "grant Write and Describe on transactional ids".to_owned();
+    let fence = || "grant Write and Describe on its prefix".to_owned();
     let table = [
         (
             "ledger-describe",

@@ -87,7 +87,10 @@ async fn login_missing_id_and_wrong_addresses() {
         shop.configure(login(secret), SchemasAvailable).await;
         assert_eq!(shop.messages(FILTER).await.len(), 1, "{secret}");
     }
-    assert_eq!(gateway.requests("/login/subjects/"), 2, "each login fetches the schema once, and then uses the cache");
+    let probes = gateway.requests(&format!("/login/subjects/{name}-value"));
+    assert_eq!(probes, 2, "each login checks once whether the unknown ID may only be hidden from it");
+    let references = gateway.requests("/login/subjects/") - probes;
+    assert_eq!(references, 2, "each login fetches the schema once, and then uses the cache");
     let missing = shop.messages("--where '$malformed'").await;
     assert_eq!(missing.len(), 1);
     assert_eq!(missing[0]["decodedValue"]["schemaId"], UNKNOWN_ID.to_string());

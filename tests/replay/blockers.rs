@@ -105,7 +105,7 @@ async fn missing_write_acl_blocks_replay() {
     scenario.create_replay("unfenced", replay_spec(json!({"selection": {"includeReplayed": true}}))).await;
     let (reason, status) = scenario.until_finished("unfenced").await;
     assert_eq!((reason.as_str(), sent_count(&status)), ("Blocked", 0), "{}", message(&status));
-    assert!(message(&status).contains("grant Write and Describe on transactional ids"), "{}", message(&status));
+    assert!(message(&status).contains("grant Write and Describe on its prefix"), "{}", message(&status));
 }
 
 /// Starts a replay of 30 messages, of which the 16th is large. Returns with the first step sent and no consumer running.

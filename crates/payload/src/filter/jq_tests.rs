@@ -160,6 +160,9 @@ fn computed_values_agree_with_jq() {
         depth == 0 && matches!(character, ';' | '\n')
     };
     let stages: Vec<_> = STAGES.split(ends_stage).map(|stage| format!("({})", stage.trim())).collect();
+    for stage in &stages {
+        Column::parse(&format!(".a | {stage}")).expect(stage);
+    }
     let expression = prop::collection::vec(select(stages), 1..4).prop_map(|stages| stages.join(" | "));
     let mut runner = TestRunner::deterministic();
     let mut compared = 0;

@@ -32,8 +32,8 @@ impl Audience {
         let (readers, listed) = tokio::try_join!(readers, admin.groups())?;
         let committed = scope.committed.cloned().unwrap_or_default();
         let (groups, application, dormant, group_visibility) = tokio::try_join!(
-            async { Ok::<_, ScanError>(groups::observe(scope, settling_group, &listed, &readers, partitions).await?) },
-            async { Ok(application::observe(queue, &committed, &readers, targets).await?) },
+            groups::observe(scope, settling_group, &listed, &readers, partitions),
+            application::observe(queue, &committed, &readers, targets),
             async { Ok(dormant::find(admin, &readers, partitions).await?) },
             async { Ok(admin.group_visibility(&listed).await?) },
         )?;
