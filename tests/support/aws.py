@@ -28,22 +28,25 @@ KEYS = {"test-id": (Credentials("test-id", "test-key"), time.time() + 3600)}
 
 
 class Fixed(CredentialProvider):
-    def __init__(self, credentials):
+    def __init__(self, credentials: Credentials) -> None:
         self.credentials = credentials
 
-    def load(self):
+    def load(self) -> Credentials:
         return self.credentials
 
 
-def claims(jwt):
+def claims(jwt: str) -> str:
     return base64.urlsafe_b64decode(jwt.split(".")[1] + "==").decode()
 
 
-def assume_role(body):
+def assume_role(body: str) -> tuple[int, str]:
     form = dict(parse_qsl(body))
     token = claims(form["WebIdentityToken"])
     if '"aud":["sts.amazonaws.com"]' not in token or ':trusted"' not in token:
-        return 403, "<ErrorResponse><Error><Code>AccessDenied</Code><Message>Not authorized</Message></Error></ErrorResponse>"
+        return (
+            403,
+            "<ErrorResponse><Error><Code>AccessDenied</Code><Message>Not authorized</Message></Error></ErrorResponse>",
+        )
     response = STS.post("/", data={**form, "DurationSeconds": LIFETIME_SECONDS})
     names = ["AccessKeyId", "SecretAccessKey", "SessionToken"]
     key = [re.search(f"<{name}>(.*?)<", response.text, re.DOTALL)[1].strip() for name in names]
@@ -51,12 +54,12 @@ def assume_role(body):
     return response.status_code, response.text
 
 
-def parameters(token):
+def parameters(token: str) -> dict[str, str]:
     url = urlsplit(base64.urlsafe_b64decode(token + "==").decode())
     return {"host": url.netloc} | {name: value for name, value in parse_qsl(url.query) if name != "User-Agent"}
 
 
-def verify(token):
+def verify(token: str) -> tuple[int, str]:
     actual = parameters(token)
     key_id = actual["X-Amz-Credential"].split("/")[0]
     credentials, expiry = KEYS.get(key_id, (None, 0))
@@ -65,7 +68,9 @@ def verify(token):
         return 403, "expired"
     signed_at = datetime.fromisoformat(actual["X-Amz-Date"])
     with mock.patch("botocore.auth.get_current_datetime", return_value=signed_at):
-        expected, _ = MSKAuthTokenProvider.generate_auth_token_from_credentials_provider("eu-west-1", Fixed(credentials))
+        expected, _ = MSKAuthTokenProvider.generate_auth_token_from_credentials_provider(
+            "eu-west-1", Fixed(credentials)
+        )
     if parameters(expected) != actual:
         return 403, "wrong_signature"
     print("accepted", key_id, flush=True)
@@ -73,7 +78,7 @@ def verify(token):
 
 
 class Handler(BaseHTTPRequestHandler):
-    def do_POST(self):
+    def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers["Content-Length"])).decode()
         with LOCK:
             status, text = verify(body) if self.path == "/verify" else assume_role(body)
