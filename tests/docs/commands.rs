@@ -37,7 +37,7 @@ const RUN_ELSEWHERE: &[(&str, &str)] = &[
     ("kubectl .*ACCEPT_CLUSTER", "queue::states"),
     ("kubectl .*ACCEPT_LEDGER", "replay::fencing"),
     ("kubectl -n shop patch dlqreplay orders .* -p '.patch.'$", "replay::ordinary::selections"),
-    ("kubectl redrive start orders -n shop --token [^ ]+$", "plugin::manual"),
+    ("text: kubectl redrive start orders -n shop[^ ]*$", "plugin::manual"),
 ];
 
 #[test]
