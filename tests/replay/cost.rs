@@ -1,7 +1,7 @@
 //! What jobs cost in bytes and requests, which do not depend on the machine.
 
 use super::helpers::replay_spec;
-use crate::query::run_query;
+use crate::query::{new_pager, round_trip, run_query};
 use crate::queue::World;
 use crate::support::proxy::Meter;
 use crate::support::{ApiGate, Backfill, Cluster, Kafka, Operator, Scenario, accept, message, until};
@@ -47,8 +47,15 @@ async fn warm_up(scenario: &Scenario, open: usize) {
     let sources =
         async || json!(scenario.dlqs().get(&scenario.name).await.expect("the queue"))["status"]["sources"].clone();
     until("the source topic", sources, |sources| sources[0].is_object()).await;
-    let count = async || run_query::<MessagesQuestion>(scenario, json!({"limit": 1})).await.open;
-    until("a count", count, |count| count.as_ref().is_some_and(|count| count.messages == open as u64)).await;
+    // On a busy machine, the first count takes longer than a query may.
+    let count = async || {
+        let mut pager = new_pager::<MessagesQuestion>(scenario, json!({"limit": 1}));
+        let query = pager.next_query().expect("a first query");
+        pager.take(&round_trip(scenario, &query).await).map(|_| pager.answer.and_then(|answer| answer.open))
+    };
+    until("a count", count, |count| matches!(count, Ok(Some(count)) if count.messages == open as u64))
+        .await
+        .expect("it matched");
 }
 
 /// Previews a replay and then approves it, as the plugin does.

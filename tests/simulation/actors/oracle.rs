@@ -137,7 +137,14 @@ impl<'w> Oracle<'w> {
 
     /// Returns the unprocessed messages that Redrive has no reason to leave to a person.
     pub fn owed(&self) -> Vec<String> {
-        let owed = self.unprocessed().into_iter().filter(|message| !self.may_be_held(*message));
+        let (held, others): (Vec<_>, Vec<_>) =
+            self.unprocessed().into_iter().partition(|message| self.may_be_held(*message));
+        // Automatic replay keeps the order of a key, so it must not overtake a message that it holds.
+        let waits = |message: Message| {
+            self.facts.is_automatic
+                && held.iter().any(|earlier| *earlier < message && self.has_same_key(*earlier, message))
+        };
+        let owed = others.into_iter().filter(|message| !waits(*message));
         owed.map(|message| self.describe(message)).collect()
     }
 
