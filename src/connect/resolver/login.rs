@@ -125,10 +125,10 @@ impl Secrets<'_> {
     async fn annotated_role(&self, name: &str) -> Result<String, ConnectError> {
         let invalid = |reason| ConnectError::InvalidLogin { field: ACCOUNT, reason };
         let account = match object::get(&self.accounts(), name).await {
-            Err(object::GetError::Forbidden(refusal)) => {
+            Err(object::GetError::Forbidden(denial)) => {
                 return Err(ConnectError::Forbidden {
                     field: ACCOUNT,
-                    reason: not_granted(self.namespace, name, &refusal),
+                    reason: not_granted(self.namespace, name, &denial),
                 });
             }
             account => account
@@ -184,9 +184,9 @@ fn no_account(name: &str) -> String {
     format!("there is no ServiceAccount {name} in this namespace. Create it, or name another one")
 }
 
-/// The API server's refusal is the only place that names the operator's own user.
-fn not_granted(namespace: &str, name: &str, refusal: &str) -> String {
-    let user = refusal.split('"').find_map(|part| part.strip_prefix("system:serviceaccount:"));
+/// The API server's denial is the only place that names the operator's own user.
+fn not_granted(namespace: &str, name: &str, denial: &str) -> String {
+    let user = denial.split('"').find_map(|part| part.strip_prefix("system:serviceaccount:"));
     let (operator, role) = (user.unwrap_or("redrive-system:redrive"), format!("redrive-login-{name}"));
     format!(
         "the operator may not use ServiceAccount {name}. Check that it exists, and run: kubectl -n {namespace} create role {role} \
