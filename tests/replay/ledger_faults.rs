@@ -41,8 +41,12 @@ async fn tombstone_stops_only_its_own_queue() {
 
     let command = &condition.message[condition.message.find("kubectl").expect("a command")..];
     User::in_namespace(name).await.shell(command, 0).await;
+    scenario.start_consumer(accept()).await;
     scenario.until_dlq("Replayable", "True").await;
-    scenario.until_open(name, 1).await;
+    // The waiting replay has no token, so it takes what is open now. The readable entries still close the other message.
+    assert_eq!(scenario.until_finished("blocked").await.0, "AllSettled");
+    assert_eq!(scenario.replayed(name, "blocked", "read_uncommitted").await.len(), 1);
+    scenario.until_open(name, 0).await;
 }
 
 #[tokio::test]
