@@ -26,6 +26,7 @@ pub use limits::{MAX_BYTES, MAX_DEPTH, MAX_ITEMS, MAX_TEXT_BYTES};
 pub use message::{DecodedMessage, to_hex};
 pub use text::Encoding;
 use text::JsonPolicy;
+pub(crate) use text::is_binary;
 
 use crate::schema::Compiled;
 use crate::{Schema, SchemaId, Schemas};
@@ -111,7 +112,7 @@ impl Decoder {
         Decoded { schema_id: Some(frame.id), ..decoded }
     }
 
-    /// Returns the schema of a value that was decoded as Avro or Protobuf.
+    /// Returns the schema of a value that was decoded with one.
     fn value_schema(&self, topic: &str, id: Option<SchemaId>) -> Option<&Schema> {
         id.and_then(|id| self.registry_schema(topic, id).ok()).or_else(|| self.schemas.local(topic, Part::Value))
     }
@@ -165,7 +166,7 @@ fn decode_framed(schema: &Schema, bytes: &[u8], frame: &Frame<'_>) -> Decoded {
     match &schema.0 {
         Compiled::Avro(schema) => avro::decode_framed(schema, bytes, frame.body_start),
         Compiled::Protobuf(schema) => protobuf::decode_framed(schema, bytes, frame),
-        Compiled::Json => decode_json(bytes, frame.body_start),
+        Compiled::Json(_) => decode_json(bytes, frame.body_start),
     }
 }
 
@@ -174,7 +175,7 @@ fn decode_bare(schema: &Schema, bytes: &[u8], start: usize) -> Decoded {
     match &schema.0 {
         Compiled::Avro(schema) => avro::decode_bare(schema, bytes, start),
         Compiled::Protobuf(schema) => protobuf::decode(schema, schema.default_message, bytes, start),
-        Compiled::Json => decode_json(bytes, start),
+        Compiled::Json(_) => decode_json(bytes, start),
     }
 }
 

@@ -5,12 +5,14 @@
 
 mod apply;
 mod avro;
+mod changes;
 mod convert;
 mod diff;
 mod document;
 mod draft;
 mod failure;
 mod json;
+mod masked;
 mod protobuf;
 mod rule;
 #[cfg(test)]
@@ -23,15 +25,16 @@ use std::fmt;
 use std::sync::Arc;
 
 pub(crate) use apply::change;
-pub use diff::{Change, Diff, MAX_DIFF_CHARS, diff, diff_text};
+pub use diff::{Change, Diff, DiffLimits, diff, diff_text};
 pub use document::{document, replace};
 pub use failure::{Cause, Failure};
 pub use typos::{Typo, TypoCheck, TypoEffect};
 
 use crate::filter::expr::Expr;
-use crate::filter::with_suggestion;
+use crate::filter::usage::Usage;
+use crate::filter::{Path, with_suggestion};
 use crate::schema::Compiled;
-use crate::{DecodedMessage, FilterError, Format, MAX_BYTES, Note};
+use crate::{DecodedMessage, FilterError, Format, MAX_BYTES, Masks, Note, Value};
 use draft::Draft;
 
 pub const MAX_RULES: usize = 32;
@@ -73,6 +76,8 @@ pub struct Edited {
     pub bytes: Vec<u8>,
     /// Whether a rule has turned some value into null.
     erases: bool,
+    /// Where the value has changed, with `[]` for every item. A long list is cut.
+    pub paths: Vec<Path>,
 }
 
 impl Edit {
@@ -99,16 +104,38 @@ impl Edit {
     }
 
     fn try_apply(&self, message: &DecodedMessage<'_>) -> Result<Outcome, Failure> {
+        encode(message, &self.draft(message)?, max_bytes(message))
+    }
+
+    /// Applies the rules to what the masks have left of a message, and makes the same changes to the `real` one.
+    pub fn apply_masked(&self, shown: &DecodedMessage<'_>, real: &DecodedMessage<'_>) -> Outcome {
+        self.draft(shown).and_then(|draft| masked::encode(&draft, shown, real)).unwrap_or_else(Outcome::Failed)
+    }
+
+    /// Returns the changed value without encoding it.
+    pub fn result(&self, message: &DecodedMessage<'_>) -> Result<Value, Failure> {
+        Ok(self.draft(message)?.to_value())
+    }
+
+    /// The first masked value that a rule changes, or of which it asks more than whether it is missing, null or of some type.
+    pub fn masked_path(&self, masks: &Masks) -> Option<Path> {
+        let Usage { inspected, written, .. } = Usage::of_rules(&self.0);
+        written.into_iter().chain(inspected).find(|path| masks.covers(path))
+    }
+
+    fn draft<'a>(&self, message: &'a DecodedMessage<'_>) -> Result<Draft<'a>, Failure> {
         editable_bytes(message)?;
-        let original = message.value().value.as_ref().map_err(Clone::clone)?;
-        let draft = apply::run(&self.0, original, message)?;
-        encode(message, &draft, MAX_BYTES.min(message.size() + MAX_GROWTH_BYTES))
+        apply::run(&self.0, message.value().value.as_ref().map_err(Clone::clone)?, message)
     }
 }
 
 /// Returns the rules as one text that does not depend on their spacing, or on how they are split into several.
 pub fn normalize(rules: &[impl AsRef<str>]) -> String {
     rules.iter().map(|text| rule::normalize(text.as_ref())).collect::<Vec<_>>().join(" | ")
+}
+
+fn max_bytes(message: &DecodedMessage<'_>) -> usize {
+    MAX_BYTES.min(message.size() + MAX_GROWTH_BYTES)
 }
 
 fn editable_bytes<'a>(message: &DecodedMessage<'a>) -> Result<&'a [u8], Cause> {
@@ -142,7 +169,10 @@ fn encode(message: &DecodedMessage<'_>, draft: &Draft<'_>, max_bytes: usize) -> 
     }
     verify::read_back(message, &bytes, draft)?;
     let erases = decoded.value.as_ref().is_ok_and(|original| draft.erases(original));
-    Ok(if bytes == payload { Outcome::Unchanged } else { Outcome::Changed(Edited { bytes, erases }) })
+    if bytes == payload {
+        return Ok(Outcome::Unchanged);
+    }
+    Ok(Outcome::Changed(Edited { bytes, erases, paths: changes::check(message, draft)? }))
 }
 
 /// Hides the rules, because their constants can be payload data.

@@ -27,7 +27,7 @@ pub use error::{EvalError, FilterError};
 pub use path::{Path, Root, Step};
 pub use syntax::MAX_EXPRESSION_CHARS;
 
-use crate::DecodedMessage;
+use crate::{DecodedMessage, Masks};
 use eval::Stop;
 use expr::Expr;
 use std::fmt;
@@ -92,6 +92,11 @@ impl Filter {
     /// The paths that the filter reads, in order and without duplicates.
     pub fn paths(&self) -> &[Path] {
         &self.0.usage.read
+    }
+
+    /// The first masked value of which the filter asks more than whether it is missing, null or of some type.
+    pub fn masked_path(&self, masks: &Masks) -> Option<&Path> {
+        self.0.usage.inspected.iter().find(|path| masks.covers(path))
     }
 
     pub fn reads(&self) -> Reads {

@@ -2,7 +2,7 @@
 //!
 //! A [`Decoder`] turns a record's bytes into a [`DecodedMessage`]. Its key and value are each a JSON-like [`Value`], whether they
 //! were JSON, Avro or Protobuf. A [`Filter`] or a [`Search`] selects messages, [`explain`] finds what sets the failed ones apart,
-//! and [`edit`] changes a value and encodes it in its original format.
+//! and [`edit`] changes a value and encodes it in its original format. [`Masks`] decide what all of those may see.
 //!
 //! ```
 //! # use redrive_payload::{Decoder, Filter, FilterError, Outcome};
@@ -16,6 +16,7 @@ mod decode;
 pub mod edit;
 pub mod explain;
 pub mod filter;
+mod mask;
 mod schema;
 mod search;
 mod value;
@@ -25,6 +26,7 @@ pub use decode::{
     MAX_DEPTH, MAX_ITEMS, MAX_TEXT_BYTES, Note, Part, Settings, to_hex,
 };
 pub use filter::{Column, EvalError, Filter, FilterError, Outcome, Reads};
-pub use schema::{Schema, SchemaError, SchemaFile, SchemaId, SchemaKind, Schemas};
+pub use mask::{HIDDEN, Mask, MaskedRecord, Masks};
+pub use schema::{Encryption, Schema, SchemaError, SchemaFile, SchemaId, SchemaKind, Schemas};
 pub use search::{Exact, Excerpt, RawSearch, Search, SearchError};
 pub use value::{Number, Object, Text, Value, quote, visible};

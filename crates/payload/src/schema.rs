@@ -1,6 +1,8 @@
 //! Compiled schemas, and the set of them that a decoder knows.
 
 pub(crate) mod avro;
+mod encryption;
+mod json;
 pub(crate) mod protobuf;
 
 use std::collections::HashMap;
@@ -11,6 +13,9 @@ use uuid::Uuid;
 
 use crate::{Part, Value};
 use avro::AvroSchema;
+use encryption::EncryptedFields;
+pub use encryption::Encryption;
+use json::JsonSchema;
 use protobuf::ProtobufSchema;
 
 /// The most that a schema and everything it refers to may have.
@@ -104,14 +109,14 @@ impl SchemaError {
 
 /// A compiled schema. It is cheap to clone.
 #[derive(Clone, Debug)]
-pub struct Schema(pub(crate) Compiled);
+pub struct Schema(pub(crate) Compiled, pub(crate) EncryptedFields);
 
 #[derive(Clone, Debug)]
 pub(crate) enum Compiled {
     Avro(Arc<AvroSchema>),
     Protobuf(Arc<ProtobufSchema>),
-    /// JSON can be read without its schema, and Redrive does not validate it.
-    Json,
+    /// JSON can be read without its schema, so only an edit uses it.
+    Json(Arc<JsonSchema>),
 }
 
 impl Schema {
@@ -122,7 +127,9 @@ impl Schema {
         match kind {
             SchemaKind::Avro => AvroSchema::compile(text, references).map(Self::avro),
             SchemaKind::Protobuf => ProtobufSchema::compile(text, references).map(Self::protobuf),
-            SchemaKind::Json => Ok(Self(Compiled::Json)),
+            SchemaKind::Json => {
+                Ok(Self(Compiled::Json(JsonSchema::new(text, references).into()), EncryptedFields::None))
+            }
         }
     }
 
@@ -138,20 +145,25 @@ impl Schema {
         ProtobufSchema::from_descriptor_set(bytes, message_type).map(Self::protobuf)
     }
 
+    /// Keeps edits away from the fields that the registry's rules encrypt. `texts` holds the schema and its references.
+    pub fn with_encryption<'a>(self, encryption: &Encryption, texts: impl Iterator<Item = &'a str>) -> Self {
+        Self(self.0, encryption.fields(texts))
+    }
+
     pub fn kind(&self) -> SchemaKind {
         match self.0 {
             Compiled::Avro(_) => SchemaKind::Avro,
             Compiled::Protobuf(_) => SchemaKind::Protobuf,
-            Compiled::Json => SchemaKind::Json,
+            Compiled::Json(_) => SchemaKind::Json,
         }
     }
 
     fn avro(schema: AvroSchema) -> Self {
-        Self(Compiled::Avro(schema.into()))
+        Self(Compiled::Avro(schema.into()), EncryptedFields::None)
     }
 
     fn protobuf(schema: ProtobufSchema) -> Self {
-        Self(Compiled::Protobuf(schema.into()))
+        Self(Compiled::Protobuf(schema.into()), EncryptedFields::None)
     }
 }
 

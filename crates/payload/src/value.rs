@@ -142,6 +142,10 @@ impl Object {
         self.0.iter().map(|(key, value)| (key.as_str(), value))
     }
 
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut (Text, Value)> {
+        self.0.iter_mut()
+    }
+
     /// Returns the fields as jq sees them: a duplicate key has its first position and its last value.
     pub fn distinct(&self) -> Vec<(&str, &Value)> {
         let mut positions = HashMap::with_capacity(self.len());

@@ -10,7 +10,7 @@ use uuid::Uuid;
 use super::cursor::Cursor;
 use super::limits::Budget;
 use super::{DecodeError, Decoded, Defect, Format, Note, logical};
-use crate::schema::avro::{AvroSchema, BytesMeaning, Type, TypeId};
+use crate::schema::avro::{AvroSchema, BytesMeaning, TYPE_FIELD, Type, TypeId};
 use crate::{Text, Value};
 
 /// A block's count is only a claim, so no more items than this are allocated before they have been read.
@@ -64,7 +64,7 @@ pub fn intact_end(schema: &AvroSchema, bytes: &[u8], start: usize) -> usize {
 }
 
 struct Reader<'a> {
-    types: &'a [Type],
+    schema: &'a AvroSchema,
     cursor: Cursor<'a>,
     budget: Budget,
     has_invalid_utf8: bool,
@@ -75,7 +75,7 @@ struct Reader<'a> {
 impl<'a> Reader<'a> {
     fn new(schema: &'a AvroSchema, bytes: &'a [u8], start: usize) -> Self {
         let cursor = Cursor::new(Format::Avro, bytes, start..bytes.len());
-        Self { types: &schema.types, cursor, budget: Budget::default(), has_invalid_utf8: false, intact_end: start }
+        Self { schema, cursor, budget: Budget::default(), has_invalid_utf8: false, intact_end: start }
     }
 
     fn value(&mut self, id: TypeId) -> Result<Value, DecodeError> {
@@ -83,12 +83,16 @@ impl<'a> Reader<'a> {
     }
 
     fn resolve_and_read(&mut self, mut id: TypeId) -> Result<Value, DecodeError> {
-        let types = self.types;
+        let schema = self.schema;
+        let mut branch_name = None;
         loop {
-            match &types[id] {
+            match &schema.types[id] {
                 Type::Reference(target) => id = *target,
-                Type::Union(branches) => id = *self.choose(branches, "union branch")?,
-                Type::Record(fields) => return self.record(fields),
+                Type::Union(branches) => {
+                    id = *self.choose(branches, "union branch")?;
+                    branch_name = schema.branch_name(branches, id);
+                }
+                Type::Record(fields) => return self.record(fields, branch_name),
                 Type::Array(item) => return self.blocks(|reader| reader.value(*item)).map(Value::Array),
                 Type::Map(value) => {
                     let entries = self.blocks(|reader| Ok((reader.string()?, reader.value(*value)?)))?;
@@ -134,10 +138,15 @@ impl<'a> Reader<'a> {
         Ok(value)
     }
 
-    fn record(&mut self, fields: &[(Text, TypeId)]) -> Result<Value, DecodeError> {
+    fn record(&mut self, fields: &[(Text, TypeId)], branch_name: Option<&Text>) -> Result<Value, DecodeError> {
         self.budget.enter()?;
         self.budget.add_items(fields.len())?;
-        let mut values = Vec::with_capacity(fields.len());
+        let mut values = Vec::with_capacity(fields.len() + usize::from(branch_name.is_some()));
+        if let Some(name) = branch_name {
+            self.budget.add_items(1)?;
+            self.budget.add_text(TYPE_FIELD.len() + name.len())?;
+            values.push((Text::new_inline(TYPE_FIELD), Value::String(name.clone())));
+        }
         for (name, id) in fields {
             self.budget.add_text(name.len())?;
             values.push((name.clone(), self.value(*id)?));

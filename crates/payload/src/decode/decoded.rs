@@ -117,6 +117,8 @@ pub enum Note {
     UnknownFields(usize),
     /// The payload is JSON, although the topic has a schema for this format.
     JsonInsteadOf(Format),
+    /// The payload has this many bytes, in which a mask cannot find its value.
+    Hidden(usize),
 }
 
 impl fmt::Display for Note {
@@ -132,6 +134,7 @@ impl fmt::Display for Note {
             Self::TrailingBytes(count) => write!(f, "{count} extra bytes follow the value"),
             Self::UnknownFields(1) => f.write_str("1 field is not in the schema"),
             Self::UnknownFields(count) => write!(f, "{count} fields are not in the schema"),
+            Self::Hidden(count) => write!(f, "its {count} bytes are hidden, because they may hold masked values"),
             Self::JsonInsteadOf(format) => write!(f, "JSON, although the topic's schema is {format}"),
         }
     }

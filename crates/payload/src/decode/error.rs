@@ -10,6 +10,9 @@ pub enum DecodeError {
     /// `position` counts from the first byte of the key or value, including any prefix, starting at 0.
     #[error("{format} {defect}, at byte {position}")]
     Malformed { format: Format, defect: Defect, position: usize },
+    /// The position would show the length of a masked value.
+    #[error("{format} {defect}")]
+    MalformedAndHidden { format: Format, defect: Defect },
     #[error("binary data in an unknown format")]
     Binary,
     #[error("schema {0} is not in the registry")]
@@ -32,7 +35,14 @@ impl DecodeError {
     /// Whether the record is at fault, rather than the queue's configuration or a limit of Redrive. Only such records
     /// are `$malformed`, so that dismissing those never discards messages that a consumer can read.
     pub fn is_malformed(&self) -> bool {
-        matches!(self, Self::Malformed { .. } | Self::Binary | Self::SchemaMissing(_) | Self::UnknownMessageType(_))
+        matches!(
+            self,
+            Self::Malformed { .. }
+                | Self::MalformedAndHidden { .. }
+                | Self::Binary
+                | Self::SchemaMissing(_)
+                | Self::UnknownMessageType(_)
+        )
     }
 
     /// Translates the position, for an error in a part or a transcoded copy of the payload.

@@ -4,7 +4,8 @@ use std::sync::{LazyLock, OnceLock};
 
 use super::text::{self, JsonPolicy};
 use super::{DecodeError, Decoded, Decoder, Header, Part};
-use crate::{Schema, Value};
+use crate::filter::Path;
+use crate::{MaskedRecord, Schema, Value};
 
 /// What filters, columns, search and `why` read. A part that nobody reads is never decoded.
 #[derive(Clone)]
@@ -17,6 +18,8 @@ pub struct DecodedMessage<'a> {
     key: OnceLock<Decoded>,
     value: OnceLock<Decoded>,
     headers: OnceLock<Value>,
+    /// Set if the bytes are those of a masked record, which holds its decoded parts.
+    masked: Option<&'a MaskedRecord>,
 }
 
 impl Decoder {
@@ -37,6 +40,7 @@ impl Decoder {
             key: OnceLock::new(),
             value: OnceLock::new(),
             headers: OnceLock::new(),
+            masked: None,
         }
     }
 }
@@ -57,14 +61,39 @@ impl<'a> DecodedMessage<'a> {
         self
     }
 
+    pub(crate) fn of_masked(self, masked: &'a MaskedRecord) -> Self {
+        Self { masked: Some(masked), ..self }
+    }
+
+    /// Whether this is what [`Masks`](crate::Masks) have left of a record.
+    pub fn is_masked(&self) -> bool {
+        self.masked.is_some()
+    }
+
+    /// Whether a mask hides the value at this path.
+    pub(crate) fn hides(&self, path: &Path) -> bool {
+        self.masked.is_some_and(|masked| masked.masks.covers(path))
+    }
+
+    /// The type of one of the message's values, even if a mask hides it.
+    pub(crate) fn type_of(&self, value: &Value) -> &'static str {
+        if self.is_masked() { crate::mask::type_name(value) } else { value.type_name() }
+    }
+
     /// A record without a key has [`Format::Null`](super::Format::Null) and [`Value::Null`].
     pub fn key(&self) -> &Decoded {
-        self.key.get_or_init(|| self.decode(Part::Key, self.raw_key))
+        match self.masked {
+            Some(masked) => &masked.key,
+            None => self.key.get_or_init(|| self.decode(Part::Key, self.raw_key)),
+        }
     }
 
     /// A tombstone has [`Format::Null`](super::Format::Null) and [`Value::Null`].
     pub fn value(&self) -> &Decoded {
-        self.value.get_or_init(|| self.decode(Part::Value, self.raw_value))
+        match self.masked {
+            Some(masked) => &masked.value,
+            None => self.value.get_or_init(|| self.decode(Part::Value, self.raw_value)),
+        }
     }
 
     /// An object with the last value of each header: its text, `0x` and hex digits if it is binary, or null.
@@ -78,7 +107,7 @@ impl<'a> DecodedMessage<'a> {
 
     /// The length of the value in bytes.
     pub fn size(&self) -> usize {
-        self.raw_value.map_or(0, <[u8]>::len)
+        self.masked.map_or(self.raw_value.map_or(0, <[u8]>::len), |masked| masked.size)
     }
 
     /// Whether the value cannot be decoded and [the record is at fault](DecodeError::is_malformed).

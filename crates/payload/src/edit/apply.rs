@@ -8,6 +8,7 @@ use crate::filter::Step;
 use crate::filter::budget::{Budget, MEMBER_BYTES};
 use crate::filter::eval::{Evaluator, Flow, is_true};
 use crate::filter::expr::{Access, Expr, Hop};
+use crate::mask::has_hidden_part;
 use crate::{DecodedMessage, Value};
 
 pub fn run<'a>(rules: &[Expr], original: &'a Value, message: &DecodedMessage<'_>) -> Result<Draft<'a>, Failure> {
@@ -56,6 +57,10 @@ fn apply(expr: &Expr, draft: &mut Draft<'_>, depth: usize, evaluator: &Evaluator
             let is_constant = matches!(expr, Expr::Literal(_) | Expr::Local(_));
             let input = if is_constant { Default::default() } else { draft.value() };
             let value = evaluator.single(expr, &input, depth)?;
+            // Hidden values all look the same, so the draft could not tell which of them goes where.
+            if evaluator.is_masked() && has_hidden_part(&value) {
+                return Err(Cause::Masked.into());
+            }
             draft.assign(&value);
             Ok(())
         }

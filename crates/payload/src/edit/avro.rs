@@ -9,7 +9,7 @@ use super::draft::{Draft, Member};
 use super::{Cause, Failure, convert};
 use crate::decode::avro::{length_prefixed, value_end};
 use crate::decode::cursor::Cursor;
-use crate::schema::avro::{AvroSchema, Type, TypeId};
+use crate::schema::avro::{AvroSchema, TYPE_FIELD, Type, TypeId};
 use crate::{Decoded, Format, MAX_BYTES, Text};
 use scalar::{write_bytes, write_long};
 
@@ -85,7 +85,7 @@ impl Writer<'_> {
 
     fn record(&mut self, fields: &[(Text, TypeId)], members: &[Member<'_>], original: Original) -> Result<(), Failure> {
         let mut by_field = vec![None; fields.len()];
-        for member in members {
+        for member in members.iter().filter(|member| member.name != TYPE_FIELD) {
             let index = fields.iter().position(|(name, _)| *name == *member.name);
             let index = index.ok_or_else(|| Cause::UnknownField.in_field(&member.name))?;
             if by_field[index].replace(member).is_some() {

@@ -10,13 +10,31 @@ use super::draft::{Draft, Member};
 use crate::Value;
 use crate::filter::{Path, Root, Step};
 
-/// The most characters of a path or a value that a change shows.
-pub const MAX_DIFF_CHARS: usize = 200;
+/// Longer values are compared as text, in which only the places that differ are shown.
+const MAX_COMPARED_CHARS: usize = 200;
 /// How much of a long value is shown on each side of a difference.
 const CONTEXT_WORDS: usize = 6;
 const MAX_WORD_CHARS: usize = 12;
 /// After this, the rest of two texts counts as one difference.
 const TEXT_DIFF_TIMEOUT: Duration = Duration::from_millis(200);
+
+#[derive(Clone, Copy)]
+pub struct DiffLimits {
+    pub changes: usize,
+    /// Applies to the path and to each value of a change.
+    pub chars: usize,
+}
+
+impl DiffLimits {
+    pub const BRIEF: Self = Self { changes: 20, chars: 200 };
+    pub const WHOLE: Self = Self { changes: usize::MAX, chars: usize::MAX };
+
+    fn excerpt(self, text: &str) -> String {
+        let mut chars = text.chars();
+        let shown: String = chars.by_ref().take(self.chars).collect();
+        format!("{shown}{}", if chars.next().is_some() { "…" } else { "" })
+    }
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Diff {
@@ -47,17 +65,17 @@ impl fmt::Debug for Change {
     }
 }
 
-pub fn diff(before: &Value, after: &Value, max_changes: usize) -> Diff {
+pub fn diff(before: &Value, after: &Value, limits: DiffLimits) -> Diff {
     let mut draft = Draft::Original(before);
     draft.assign(after);
-    let mut differ = Differ { path: Root::Value.into(), max_changes, diff: Diff::default() };
+    let mut differ = Differ { path: Root::Value.into(), limits, diff: Diff::default() };
     differ.compare(Some(before), Some(&draft));
     differ.diff
 }
 
 struct Differ {
     path: Path,
-    max_changes: usize,
+    limits: DiffLimits,
     diff: Diff,
 }
 
@@ -76,7 +94,7 @@ impl Differ {
             (Some(Value::Object(old)), Some(Draft::Object(new))) => {
                 self.members(&old.iter().collect::<Vec<_>>(), new, |name, _| Step::Field(name.into()));
             }
-            _ if self.diff.changes.len() >= self.max_changes => self.diff.omitted += 1,
+            _ if self.diff.changes.len() >= self.limits.changes => self.diff.omitted += 1,
             _ => self.record(before.map(Value::to_json), after.map(|after| after.to_value().to_json())),
         }
     }
@@ -104,15 +122,17 @@ impl Differ {
     }
 
     fn record(&mut self, before: Option<String>, after: Option<String>) {
-        let path = excerpt(&self.path.to_string());
+        let limits = self.limits;
+        let path = limits.excerpt(&self.path.to_string());
         match (before, after) {
-            (Some(before), Some(after)) if before.chars().count().max(after.chars().count()) > MAX_DIFF_CHARS => {
-                let parts = diff_text(&path, &before, &after, self.max_changes - self.diff.changes.len());
+            (Some(before), Some(after)) if before.chars().count().max(after.chars().count()) > MAX_COMPARED_CHARS => {
+                let left = DiffLimits { changes: limits.changes - self.diff.changes.len(), ..limits };
+                let parts = diff_text(&path, &before, &after, left);
                 self.diff.changes.extend(parts.changes);
                 self.diff.omitted += parts.omitted;
             }
             (before, after) => {
-                let [before, after] = [before, after].map(|json| json.as_deref().map(excerpt));
+                let [before, after] = [before, after].map(|json| json.map(|json| limits.excerpt(&json)));
                 self.diff.changes.push(Change { path, before, after });
             }
         }
@@ -120,7 +140,7 @@ impl Differ {
 }
 
 /// Lists each place in which two texts differ, with some text around it.
-pub fn diff_text(path: &str, before: &str, after: &str, max_changes: usize) -> Diff {
+pub fn diff_text(path: &str, before: &str, after: &str, limits: DiffLimits) -> Diff {
     let [old, new] = [before, after].map(words);
     let deadline = Instant::now() + TEXT_DIFF_TIMEOUT;
     let operations = similar::capture_diff_slices_deadline(Algorithm::Myers, &old, &new, Some(deadline));
@@ -130,7 +150,7 @@ pub fn diff_text(path: &str, before: &str, after: &str, max_changes: usize) -> D
         let part = |words: &[&str], range: Range<usize>| {
             let mark = |is_cut| if is_cut { "…" } else { "" };
             let text = words[range.clone()].concat();
-            Some(excerpt(&format!("{}{text}{}", mark(range.start > 0), mark(range.end < words.len()))))
+            Some(limits.excerpt(&format!("{}{text}{}", mark(range.start > 0), mark(range.end < words.len()))))
         };
         Change {
             path: path.into(),
@@ -139,8 +159,8 @@ pub fn diff_text(path: &str, before: &str, after: &str, max_changes: usize) -> D
         }
     };
     Diff {
-        changes: places.iter().take(max_changes).map(change).collect(),
-        omitted: places.len().saturating_sub(max_changes),
+        changes: places.iter().take(limits.changes).map(change).collect(),
+        omitted: places.len().saturating_sub(limits.changes),
     }
 }
 
@@ -152,10 +172,4 @@ fn words(text: &str) -> Vec<&str> {
         length == 0
     };
     text.split_inclusive(ends_word).collect()
-}
-
-fn excerpt(text: &str) -> String {
-    let mut chars = text.chars();
-    let shown: String = chars.by_ref().take(MAX_DIFF_CHARS).collect();
-    format!("{shown}{}", if chars.next().is_some() { "…" } else { "" })
 }

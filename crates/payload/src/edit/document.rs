@@ -2,7 +2,7 @@
 
 use super::draft::Draft;
 use super::text::{self, BYTE_ORDER_MARK};
-use super::{Cause, Edited, Failure, Outcome, editable_bytes, encode};
+use super::{Cause, Edited, Failure, Outcome, changes, editable_bytes, encode};
 use crate::decode::cursor::Cursor;
 use crate::decode::limits::Budget;
 use crate::decode::protobuf::wire;
@@ -53,7 +53,7 @@ fn salvage(message: &DecodedMessage<'_>, payload: &[u8]) -> Option<Value> {
                 .into_iter()
                 .find_map(|end| protobuf::decode(schema, id, &payload[..end], body.start).value.ok())
         }
-        Compiled::Json => None,
+        Compiled::Json(_) => None,
     }
 }
 
@@ -101,9 +101,14 @@ fn replace_text(message: &DecodedMessage<'_>, payload: &[u8], mut document: &str
     }
     let bytes = [prefix, document.as_bytes()].concat();
     let after = message.decode_as_value(&bytes);
-    after.value.map_err(Cause::InvalidResult)?;
+    let value = after.value.map_err(Cause::InvalidResult)?;
     if after.schema_id != before.schema_id {
         return Err(Cause::ReadsBackDifferently.into());
     }
-    Ok(if bytes == payload { Outcome::Unchanged } else { Outcome::Changed(Edited { bytes, erases: false }) })
+    if bytes == payload {
+        return Ok(Outcome::Unchanged);
+    }
+    let mut draft = before.value.as_ref().map_or(Draft::NULL, Draft::Original);
+    draft.assign(&value);
+    Ok(Outcome::Changed(Edited { bytes, erases: false, paths: changes::check(message, &draft)? }))
 }

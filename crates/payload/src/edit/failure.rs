@@ -34,6 +34,18 @@ pub enum Cause {
     IndexOutOfRange,
     #[error("the schema expects {0}")]
     Expected(&'static str),
+    #[error(
+        "the rule changes, copies or moves a masked value; change the other fields in place, as in .items[].qty = 1"
+    )]
+    Masked,
+    #[error("the schema's ENCRYPT rule covers the field, and Redrive cannot encrypt a new value")]
+    Encrypted,
+    #[error("the new value breaks the keyword {0} of its JSON Schema")]
+    BreaksSchema(String),
+    #[error("the new value cannot be checked, because its JSON Schema is not valid")]
+    InvalidSchema,
+    #[error("@type names no branch of the union")]
+    UnknownBranch,
     #[error("the schema has no such field")]
     UnknownField,
     #[error("a field that the schema requires is missing")]
@@ -105,6 +117,7 @@ impl Cause {
             Self::Expression(error) => error,
             Self::IndexOutOfRange => EvalError::Refused("the index is outside the array"),
             Self::TooManyMatches => EvalError::TooManyMatches,
+            Self::Masked => EvalError::Refused("the rule copies or moves a masked value"),
             _ => EvalError::TooLarge,
         }
     }

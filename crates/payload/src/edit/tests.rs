@@ -3,6 +3,7 @@ mod jq;
 mod json;
 mod protobuf;
 mod rules;
+mod schemas;
 
 use super::*;
 use crate::decode::tests::{ID, TOPIC, compile, prefixed, seeded, with_registry};
@@ -55,16 +56,19 @@ fn diff_lists_changes_in_order() {
         change(".moved", Some("[1,2]"), Some("[2,1]")),
         change(r#".["x y"]"#, None, Some("null")),
     ];
-    assert_eq!(diff(&before, &after, 2), Diff { changes: changes[..2].into(), omitted: 3 });
-    assert_eq!(diff(&before, &after, 9), Diff { changes, omitted: 0 });
-    assert_eq!(diff(&before, &before, 9), Diff::default());
+    assert_eq!(
+        diff(&before, &after, DiffLimits { changes: 2, ..DiffLimits::BRIEF }),
+        Diff { changes: changes[..2].into(), omitted: 3 }
+    );
+    assert_eq!(diff(&before, &after, DiffLimits::BRIEF), Diff { changes, omitted: 0 });
+    assert_eq!(diff(&before, &before, DiffLimits::BRIEF), Diff::default());
 }
 
 #[test]
 fn diff_shows_where_long_text_differs() {
     let text = |middle: &str| Value::from(format!("{0}{middle}{0}", "ü".repeat(1000)));
-    let after = diff(&text("old"), &text("new"), 1).changes.remove(0).after.unwrap();
-    assert!(after.starts_with('…') && after.contains("new") && after.chars().count() <= MAX_DIFF_CHARS);
+    let after = diff(&text("old"), &text("new"), DiffLimits::BRIEF).changes.remove(0).after.unwrap();
+    assert!(after.starts_with('…') && after.contains("new") && after.chars().count() <= DiffLimits::BRIEF.chars);
 }
 
 #[test]

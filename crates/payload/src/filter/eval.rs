@@ -45,6 +45,7 @@ pub(crate) fn root<'a>(root: Root, message: &'a DecodedMessage<'_>) -> Flow<Cow<
         Root::Value => Cow::Borrowed(decoded_value(message)?),
         Root::Key => match &message.key().value {
             Ok(key) => Cow::Borrowed(key),
+            Err(_) if message.is_masked() => Cow::Owned(crate::HIDDEN.into()),
             Err(_) => Cow::Owned(to_hex(message.raw_key().unwrap_or_default()).into()),
         },
         Root::Headers => Cow::Borrowed(message.headers()),
@@ -342,7 +343,14 @@ impl<'a> Evaluator<'a> {
         if steps.is_empty() { self.budget.spend(0).and_then(|()| emit(item)) } else { self.follow(item, steps, emit) }
     }
 
+    pub fn is_masked(&self) -> bool {
+        self.message.is_masked()
+    }
+
     fn call(&self, function: &Function, argument: Option<&Expr>, input: Input<'_>, emit: Emit<'_>) -> Flow {
+        if self.message.is_masked() && function.name() == "type" {
+            return emit(&self.message.type_of(self.input(input)?).into());
+        }
         let mut call = |argument: &Value| {
             function.call(self.input(input)?, argument, self.budget)?.map_or(Ok(()), |result| emit(&result))
         };

@@ -12,6 +12,8 @@ const MAX_ALTERNATIVES: usize = 16;
 #[derive(Clone, Default)]
 pub(crate) struct Usage {
     pub read: Vec<Path>,
+    /// Those of which more is read than whether they are missing, null or of some type.
+    pub inspected: Vec<Path>,
     /// Those that are stored elsewhere as they are, without a default.
     pub copied: Vec<Path>,
     pub written: Vec<Path>,
@@ -35,6 +37,11 @@ impl Usage {
     }
 
     fn read(&mut self, paths: &[Path]) {
+        add(&mut self.inspected, paths.iter().cloned());
+        self.read_shape(paths);
+    }
+
+    fn read_shape(&mut self, paths: &[Path]) {
         let is_written = |path: &Path| {
             self.written.iter().any(|other| path.root == other.root && path.steps.starts_with(&other.steps))
         };
@@ -107,6 +114,13 @@ impl Usage {
                     self.copy(value, input);
                 }
             }
+            Expr::Compare(operand, _, other) | Expr::Compare(other, _, operand)
+                if matches!(**other, Expr::Literal(Value::Null)) =>
+            {
+                let paths = self.follow(operand, input);
+                self.read_shape(&paths);
+            }
+            Expr::Call(..) if expr.calls("type") => self.read_shape(input),
             Expr::Compare(left, comparison, right) => {
                 let paths = [self.consume(left, input), self.consume(right, input)];
                 for (paths, other) in paths.into_iter().zip([right, left]) {
@@ -123,7 +137,7 @@ impl Usage {
                     Expr::Literal(Value::Number(index)) => index.to_i64().map(Step::Index),
                     _ => None,
                 };
-                self.read(&join(input, step.iter()));
+                self.read_shape(&join(input, step.iter()));
             }
             _ => {
                 if matches!(expr, Expr::Recurse | Expr::Walk(_) | Expr::Call(..)) {

@@ -13,6 +13,9 @@ use crate::{DecodeError, Text, Value};
 /// Bounds the memory of full names, each of which repeats its namespace.
 const MAX_NAME_BYTES: usize = 1000;
 
+/// The field that names the type of a record in a union of several.
+pub const TYPE_FIELD: &str = "@type";
+
 /// An index into [`AvroSchema::types`].
 pub type TypeId = usize;
 
@@ -20,6 +23,8 @@ pub type TypeId = usize;
 pub struct AvroSchema {
     pub types: Vec<Type>,
     pub root: TypeId,
+    /// The full name of each record type.
+    names: HashMap<TypeId, Text>,
 }
 
 #[derive(Debug)]
@@ -95,6 +100,16 @@ impl AvroSchema {
         compiler.finish(root)
     }
 
+    pub fn record_name(&self, id: TypeId) -> Option<&Text> {
+        self.names.get(if let Type::Reference(target) = &self.types[id] { target } else { &id })
+    }
+
+    /// Returns the name of a union's branch if it is one of several records, whose fields may not tell them apart.
+    pub fn branch_name(&self, branches: &[TypeId], branch: TypeId) -> Option<&Text> {
+        let name = self.record_name(branch)?;
+        branches.iter().any(|other| *other != branch && self.record_name(*other).is_some()).then_some(name)
+    }
+
     /// Whether the whole schema is `bytes`. Registry serializers write such a payload as it is, without a length.
     pub fn is_raw_bytes(&self) -> bool {
         matches!(self.types[self.root], Type::Bytes { size: None, meaning: BytesMeaning::Raw })
@@ -142,6 +157,7 @@ fn blank_comments(text: &str) -> String {
 struct Compiler {
     types: Vec<Type>,
     names: HashMap<String, TypeId>,
+    record_names: HashMap<TypeId, Text>,
     /// References are resolved last, so that files can come in any order.
     unresolved: Vec<Unresolved>,
 }
@@ -164,7 +180,7 @@ impl Compiler {
             let target = target.ok_or_else(|| SchemaError::new(format!("type {name} is not defined")))?;
             self.types[id] = Type::Reference(*target);
         }
-        Ok(AvroSchema { types: self.types, root })
+        Ok(AvroSchema { types: self.types, root, names: self.record_names })
     }
 
     fn push(&mut self, avro_type: Type) -> TypeId {
@@ -217,6 +233,9 @@ impl Compiler {
         }
         let namespace = Text::from(name.rsplit_once('.').map_or("", |(namespace, _)| namespace));
         let id = self.push(Type::Null);
+        if matches!(kind, "record" | "error") {
+            self.record_names.insert(id, name.as_str().into());
+        }
         // A schema may repeat a definition that one of its references has too.
         self.names.entry(name).or_insert(id);
         self.types[id] = match kind {

@@ -1,9 +1,9 @@
-//! Chooses a union's branch. The displayed value does not name it, and a consumer may act on it.
+//! Chooses a union's branch, on which a consumer may act. The displayed value names it only among several records.
 
 use super::{is_nullable, resolve, scalar};
 use crate::edit::Cause;
 use crate::edit::draft::{Draft, Member};
-use crate::schema::avro::{AvroSchema, BytesMeaning, Type, TypeId};
+use crate::schema::avro::{AvroSchema, BytesMeaning, TYPE_FIELD, Type, TypeId};
 use crate::{Text, Value};
 
 /// Returns the index of the branch, which is the `previous` one whenever that fits. If none fits, it returns the
@@ -16,6 +16,13 @@ pub fn choose(
 ) -> Result<usize, Cause> {
     let branch = |index: usize| resolve(schema, branches[index]);
     let fields = draft.fields();
+    if let Some(named) = fields.iter().flat_map(|fields| fields.iter()).find(|field| field.name == TYPE_FIELD)
+        && branches.iter().any(|branch| schema.branch_name(branches, *branch).is_some())
+    {
+        let wanted = named.value.scalar().and_then(Value::as_str);
+        let is_named = |branch: &TypeId| schema.record_name(*branch).is_some_and(|name| Some(name.as_str()) == wanted);
+        return branches.iter().position(is_named).ok_or(Cause::UnknownBranch);
+    }
     // A record that keeps any of its fields must not turn into another record type that happens to fit.
     if let (Some(previous), Some(fields)) = (previous, &fields)
         && fields.iter().any(|field| field.origin.is_some())

@@ -122,7 +122,7 @@ fn mistyped_paths_are_found() {
 #[test]
 fn every_change_in_a_long_text_is_listed() {
     let text = |marks: [&str; 3]| marks.map(|mark| format!("{} {mark} ", "word ".repeat(80))).concat();
-    let changes = diff_text(".", &text(["a", "b", "c"]), &text(["X", "Y", "Z"]), 20).changes;
+    let changes = diff_text(".", &text(["a", "b", "c"]), &text(["X", "Y", "Z"]), DiffLimits::BRIEF).changes;
     let marks = changes.iter().map(|change| change.after.clone().unwrap().replace(|c: char| !c.is_uppercase(), ""));
     assert_eq!(Vec::from_iter(marks), ["X", "Y", "Z"]);
 }

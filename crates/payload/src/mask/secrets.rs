@@ -1,0 +1,108 @@
+//! Finds copies of a message's masked values in its other text.
+
+use std::cell::Cell;
+
+use super::HIDDEN;
+
+/// A shorter value occurs inside other text by chance, and the gap that it left there would give it away. So it is found only where it
+/// is the whole text.
+const MIN_PART_BYTES: usize = 6;
+/// Bounds the comparisons for one message. Beyond it, every text that starts like a masked value is hidden from there on.
+const MAX_STEPS: usize = 1 << 20;
+const BYTES_PER_STEP: usize = 64;
+
+#[derive(Default)]
+pub struct Secrets {
+    /// The normalized text of each masked value, and what is shown of it. It is sorted by [`Self::finish`].
+    values: Vec<(Vec<u8>, String)>,
+    /// A bit for a hash of the first bytes of each value, which spares the search at most positions.
+    starts: [u64; 4],
+    steps: Cell<usize>,
+}
+
+impl Secrets {
+    pub fn add(&mut self, text: &str, shown: &str) {
+        let normalized: Vec<_> = significant(text).map(|(_, byte)| byte).collect();
+        if let Some(start) = normalized.get(..MIN_PART_BYTES) {
+            let bit = hash(start);
+            self.starts[bit / 64] |= 1 << (bit % 64);
+        }
+        if !normalized.is_empty() {
+            self.values.push((normalized, shown.to_owned()));
+        }
+    }
+
+    pub fn finish(&mut self) {
+        self.values.sort_unstable();
+        self.values.dedup_by(|later, earlier| later.0 == earlier.0);
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.values.is_empty()
+    }
+
+    /// Returns what to show for a text that is a masked value as a whole.
+    pub fn whole(&self, text: &str) -> Option<&str> {
+        let normalized = || significant(text).map(|(_, byte)| byte);
+        let index = self.values.binary_search_by(|(value, _)| value.iter().copied().cmp(normalized())).ok()?;
+        Some(&self.values[index].1)
+    }
+
+    /// Returns the text without the masked values that are part of it, or `None` if there are none.
+    pub fn remove_from(&self, text: &str, buffer: &mut Vec<u8>) -> Option<String> {
+        if text.len() < MIN_PART_BYTES {
+            return None;
+        }
+        buffer.clear();
+        buffer.extend(significant(text).map(|(_, byte)| byte));
+        let mut found: Vec<(usize, usize, &str)> = Vec::new();
+        for (start, window) in buffer.windows(MIN_PART_BYTES).enumerate() {
+            let bit = hash(window);
+            if self.starts[bit / 64] & (1 << (bit % 64)) == 0 {
+                continue;
+            }
+            let Some((length, shown)) = self.longest_at(&buffer[start..]) else { continue };
+            match found.last_mut() {
+                Some((_, end, _)) if start + length <= *end => {}
+                Some((_, end, last)) if start < *end => (*end, *last) = (start + length, HIDDEN),
+                _ => found.push((start, start + length, shown)),
+            }
+        }
+        if found.is_empty() {
+            return None;
+        }
+        let positions: Vec<_> = significant(text).map(|(position, _)| position).collect();
+        let (mut out, mut done) = (String::new(), 0);
+        for (start, end, shown) in found {
+            out.extend([&text[done..positions[start]], shown]);
+            done = positions[end - 1] + 1;
+        }
+        Some(out + &text[done..])
+    }
+
+    /// Returns the length of the longest masked value that the text starts with, and what to show for it.
+    fn longest_at(&self, text: &[u8]) -> Option<(usize, &str)> {
+        let start = &text[..MIN_PART_BYTES];
+        let first = self.values.partition_point(|(value, _)| value.as_slice() < start);
+        let mut longest = None;
+        for (value, shown) in self.values[first..].iter().take_while(|(value, _)| value.starts_with(start)) {
+            self.steps.set(self.steps.get() + 1 + value.len().min(text.len()) / BYTES_PER_STEP);
+            if self.steps.get() > MAX_STEPS {
+                return Some((text.len(), HIDDEN));
+            }
+            if text.starts_with(value) {
+                longest = Some((value.len(), shown.as_str()));
+            }
+        }
+        longest
+    }
+}
+
+/// Yields the bytes that count and their positions, so that `4111 1111` and `4111-1111` are both found as `41111111`.
+fn significant(text: &str) -> impl Iterator<Item = (usize, u8)> {
+    text.bytes().map(|byte| byte.to_ascii_lowercase()).enumerate().filter(|(_, byte)| !matches!(byte, b' ' | b'-'))
+}
+
+fn hash(start: &[u8]) -> usize {
+    usize::from(start[0].wrapping_mul(7) ^ start[2].wrapping_mul(31) ^ start[MIN_PART_BYTES - 1].wrapping_mul(101))
+}
