@@ -160,7 +160,7 @@ publish:
 # from the chart, without blank lines because those differ between Helm versions.
 render = $(helm) template redrive charts/redrive -n redrive-system --set policies.anyName=true \
   --api-versions admissionregistration.k8s.io/v1/MutatingAdmissionPolicy -s templates/$(1).yaml | sed '/^ *$$/d'
-rendered := policies auto-replay-policies asker
+rendered := policies auto-replay-policies sensitive-data-policies asker
 defaults = { echo '\# Generated from values.yaml by `make crds`.'; sed '/^ *\#/d; /^$$/d' charts/redrive/values.yaml; }
 crds: test-build helm
 	$(defaults) > charts/redrive/files/defaults.yaml

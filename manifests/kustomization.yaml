@@ -10,6 +10,7 @@ resources:
 - guards.yaml
 - policies.yaml
 - auto-replay-policies.yaml
+- sensitive-data-policies.yaml
 # Records who started a replay. apply.sh adds it if the API server supports it. From Kubernetes 1.36 on, you can uncomment it:
 # - asker.yaml
 # Keeps the policies attached to their bindings if you set a namePrefix or nameSuffix. Otherwise they would stop applying.

@@ -2,6 +2,7 @@
 
 pub mod context;
 pub mod error;
+pub mod policies;
 pub mod query;
 pub mod queue;
 pub mod queue_cache;

@@ -1,13 +1,16 @@
 //! Answers each DLQQuery once, and deletes it a minute later.
 
+mod audit;
 mod limits;
 mod status;
 
+use self::audit::{Audit, Read};
 use self::limits::{Limits, QueueLimits};
 use crate::api::dlq_query::{DLQQuerySpec, DLQQueryStatus, QueryReason, Recipient};
 use crate::api::{DLQQuery, DlqRef, QueueResource, conditions};
 use crate::controllers::context::Context;
 use crate::controllers::error::ReconcileError;
+use crate::controllers::policies;
 use crate::controllers::runner::{Reconciler, Runner};
 use crate::controllers::supervisor::Supervised;
 use crate::runtime::apply_status;
@@ -43,14 +46,16 @@ type UntypedQuery = Object<Value, DLQQueryStatus>;
 struct Controller {
     context: Arc<Context>,
     limits: Limits,
-    /// Keyed by the queue's UID.
-    superseded: IdleCache<String, Arc<SupersededCache>>,
+    audit: Audit,
+    /// Keyed by the queue's UID, and by whether the filters saw masked values.
+    superseded: IdleCache<(String, bool), Arc<SupersededCache>>,
 }
 
 /// Runs until `shutdown`. The next leader answers the queries that are still pending.
 pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
     let runner = Runner::new(&context);
-    let controller = Controller { context, limits: Limits::default(), superseded: IdleCache::default() };
+    let controller =
+        Controller { context, limits: Limits::default(), audit: Audit::default(), superseded: IdleCache::default() };
     shutdown.run_until_cancelled(runner.run(Arc::new(controller), shutdown.clone())).await;
 }
 
@@ -109,15 +114,26 @@ impl Controller {
             }
             Err(error) => return Err(error),
         };
+        if spec.unmask.is_some()
+            && !dlq.masks().is_empty()
+            && let Err(cause) = policies::check(&self.context, &*dlq).await
+        {
+            return Ok(Err(QueryError::PoliciesMissing(cause)));
+        }
         let uid = dlq.object_meta().uid.clone().unwrap_or_default();
         let limits = self.limits.for_queue(uid.clone());
         let Some(_permits) = self.acquire(query, &limits).await? else {
             return Ok(Err(QueryError::WaitTimeout(WAIT_TIMEOUT.as_secs())));
         };
-        let superseded = self.superseded.get_or_insert_with(uid, Arc::default);
+        let superseded = self.superseded.get_or_insert_with((uid, spec.unmask.is_some()), Arc::default);
         let page = timeout(READ_TIMEOUT, read(&self.context, &superseded, &*dlq, spec).boxed()).await;
         let page = page.unwrap_or_else(|_| Err(timeout_error(&self.context, &*dlq)));
-        Ok(page.inspect(|page| limits.consume(page.answer.len())))
+        if let Ok(page) = &page {
+            limits.consume(page.answer.len());
+            let read = Read { query: &query.metadata, spec, dlq: &*dlq, messages: page.messages };
+            self.audit.record(&self.context, read).await;
+        }
+        Ok(page)
     }
 
     /// Waits briefly for a new queue's first status, because users query a queue right after they declare it.

@@ -4,6 +4,7 @@
 //! - `start` verifies a preview and turns it into a job for the engine.
 //! - `reference` finds the preview that a token names, and `status` builds the object's status.
 
+mod approval;
 pub mod controller;
 mod reference;
 mod start;

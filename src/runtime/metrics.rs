@@ -42,6 +42,12 @@ struct QueryLabels {
     reason: String,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ReadLabels {
+    question: &'static str,
+    unmasked: bool,
+}
+
 /// Clones share the same metrics.
 #[derive(Clone)]
 pub struct Metrics {
@@ -55,6 +61,7 @@ pub struct Metrics {
     reopened: Counter,
     queries: Family<QueryLabels, Counter>,
     result_bytes: Counter,
+    messages_read: Family<ReadLabels, Counter>,
     pub schema_registries: RegistryMetrics,
     pub waiting_for_memory: Gauge,
     objects: Objects,
@@ -76,6 +83,7 @@ impl Default for Metrics {
             reopened: register(&mut registry, "messages_reopened", "Messages whose dismissal was undone"),
             queries: register(&mut registry, "queries", "Finished DLQQueries, by query type and reason"),
             result_bytes: register(&mut registry, "query_answer_bytes", "Bytes in the results of DLQQueries"),
+            messages_read: register(&mut registry, "messages_read", "Messages whose contents queries have returned"),
             schema_registries: RegistryMetrics::register(&mut registry),
             waiting_for_memory: register(&mut registry, "waiting_for_memory", "Scans and replays that wait for memory"),
             leader: register(&mut registry, "leader", "1 while this replica is the leader"),
@@ -124,6 +132,10 @@ impl Metrics {
     pub fn query_finished(&self, question: &str, reason: &str, bytes: usize) {
         self.queries.get_or_create(&QueryLabels { question: question.into(), reason: reason.into() }).inc();
         self.result_bytes.inc_by(bytes as u64);
+    }
+
+    pub fn messages_read(&self, question: &'static str, unmasked: bool, messages: usize) {
+        self.messages_read.get_or_create(&ReadLabels { question, unmasked }).inc_by(messages as u64);
     }
 
     /// Exports metrics for these queues while this replica is the leader.

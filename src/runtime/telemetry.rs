@@ -6,9 +6,13 @@ use std::io::{IsTerminal, stderr};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
+/// The target of the record of reads, which is written whatever the level.
+pub const AUDIT_TARGET: &str = "redrive::audit";
+
 /// Call once, before anything logs.
 pub fn start(format: LogFormat) {
     let filter = EnvFilter::builder().with_default_directive(LevelFilter::INFO.into()).from_env_lossy();
+    let filter = filter.add_directive(format!("{AUDIT_TARGET}=info").parse().expect("the directive is valid"));
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(stderr);
     match format {
         LogFormat::Text => log.with_ansi(stderr().is_terminal()).init(),

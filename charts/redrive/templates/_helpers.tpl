@@ -77,7 +77,7 @@ annotations: {{- toYaml . | nindent 2 }}
 - apiGroups: [redrive.dev]
   resources: [dlqreplays, dlqqueries]
   verbs: [get, list, watch, delete]
-# For spec.autoReplay. These allow replays only to the source topics, and without edits.
+# For spec.autoReplay, and for a dry run that tests the policies. These allow replays only to the source topics, and without edits.
 - apiGroups: [redrive.dev]
   resources: [dlqreplays]
   verbs: [create, patch]

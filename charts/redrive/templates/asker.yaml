@@ -12,7 +12,7 @@
   {{- $metadata = include "redrive.plainMetadataWith" (list . (dict "app.kubernetes.io/managed-by" "Helm") (merge $hook $owner)) }}
 {{- end }}
 {{- if and .Values.policies.enabled (.Capabilities.APIVersions.Has (print $api "/MutatingAdmissionPolicy")) }}
-# Records which user started a replay and which wrote its edit, overwriting any annotation that the request carries.
+# Records which user started a replay, wrote its edit or created a query, overwriting any annotation that the request carries.
 apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicy
 metadata:
@@ -28,7 +28,7 @@ spec:
     resourceRules:
     - apiGroups: [redrive.dev]
       apiVersions: ["*"]
-      resources: [dlqreplays]
+      resources: [dlqreplays, dlqqueries]
       operations: [CREATE, UPDATE]
       scope: "*"
   variables:
@@ -46,6 +46,11 @@ spec:
     expression: "oldObject != null && has(oldObject.metadata.annotations) && 'redrive.dev/edited-by' in oldObject.metadata.annotations ? oldObject.metadata.annotations['redrive.dev/edited-by'] : ''"
   - name: editor
     expression: "oldObject == null && has(object.spec.edit) ? request.userInfo.username : variables.previousEditor"
+  - name: isQuery
+    expression: "request.resource.resource == 'dlqqueries'"
+  # The names are right from the start, so the validating policy may vouch for them.
+  - name: mark
+    expression: "variables.isQuery ? 'redrive.dev/queried-by' : 'redrive.dev/verify-names'"
   matchConditions:
   - name: has-spec
     expression: "has(object.spec)"
@@ -59,6 +64,12 @@ spec:
           [JSONPatch{op: "add", path: "/metadata/annotations/" + jsonpatch.escapeKey("redrive.dev/replay-requested-by"), value: variables.requester}])
         + (variables.submittedEditor == variables.editor ? [] :
           [JSONPatch{op: "add", path: "/metadata/annotations/" + jsonpatch.escapeKey("redrive.dev/edited-by"), value: variables.editor}])
+  - patchType: JSONPatch
+    jsonPatch:
+      expression: |
+        oldObject != null ? [] :
+        (has(object.metadata.annotations) ? [] : [JSONPatch{op: "add", path: "/metadata/annotations", value: {}}])
+        + [JSONPatch{op: "add", path: "/metadata/annotations/" + jsonpatch.escapeKey(variables.mark), value: variables.isQuery ? request.userInfo.username : "true"}]
 ---
 apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicyBinding

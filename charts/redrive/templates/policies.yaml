@@ -325,7 +325,7 @@ spec:
   {{- include "redrive.matchResources" . | nindent 2 }}
 {{- end }}
 {{- if not .Values.watchNamespaces }}
-{{- range $role := list "viewer" "previewer" "replayer" "editor" "admin" }}
+{{- range $role := list "viewer" "previewer" "unmasker" "approver" "replayer" "editor" "admin" }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -360,6 +360,16 @@ rules:
 - apiGroups: [redrive.dev]
   resources: [sharegroupdlqs, consumergroupdlqs]
   verbs: [edit]
+{{- end }}
+{{- if has $role (list "unmasker" "admin") }}
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs, consumergroupdlqs]
+  verbs: [unmask]
+{{- end }}
+{{- if has $role (list "approver" "admin") }}
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs, consumergroupdlqs]
+  verbs: [approve]
 {{- end }}
 {{- if eq $role "admin" }}
 - apiGroups: [redrive.dev]

@@ -12,6 +12,7 @@
 //! }
 //! ```
 
+mod approval;
 pub mod conditions;
 pub mod consumer_group_dlq;
 mod crds;
@@ -26,6 +27,7 @@ mod schema;
 pub mod share_group_dlq;
 pub mod text;
 
+pub use approval::*;
 pub use consumer_group_dlq::*;
 pub use crds::{PrintCrdError, crd_files, crds, crds_yaml};
 pub use deprecated::*;

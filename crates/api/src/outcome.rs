@@ -17,8 +17,9 @@ pub enum Reason {
     DLQNotReady,
     KafkaUnreachable,
     Recovering,
-    // Idle until a user changes the spec.
+    // Idle until a user changes the object.
     AwaitingReplay,
+    AwaitingApproval,
     Suspended,
     // Succeeded.
     AllSettled,
@@ -58,7 +59,7 @@ pub enum Stage {
 }
 
 impl Reason {
-    pub const ALL: [Self; 34] = [
+    pub const ALL: [Self; 35] = [
         Self::Previewing,
         Self::WaitingForDLQ,
         Self::WaitingForReplay,
@@ -70,6 +71,7 @@ impl Reason {
         Self::KafkaUnreachable,
         Self::Recovering,
         Self::AwaitingReplay,
+        Self::AwaitingApproval,
         Self::Suspended,
         Self::AllSettled,
         Self::WithinTolerance,
@@ -107,7 +109,7 @@ impl Reason {
             | Self::DLQNotReady
             | Self::KafkaUnreachable
             | Self::Recovering => Stage::Working,
-            Self::AwaitingReplay | Self::Suspended => Stage::Resting,
+            Self::AwaitingReplay | Self::AwaitingApproval | Self::Suspended => Stage::Resting,
             Self::AllSettled
             | Self::WithinTolerance
             | Self::SentWithoutCheck

@@ -1,8 +1,8 @@
 //! What ShareGroupDLQ and ConsumerGroupDLQ have in common.
 
 use crate::{
-    AutoReplay, Canary, Cause, Condition, ConsumerGroupDLQ, ConsumerGroupDLQSpec, Kafka, PayloadSpec, ReplayTopic,
-    ShareGroupDLQ, ShareGroupDLQStatus, schema,
+    Approval, AutoReplay, Canary, Cause, Condition, ConsumerGroupDLQ, ConsumerGroupDLQSpec, Kafka, Mask, PayloadSpec,
+    ReplayTopic, ShareGroupDLQ, ShareGroupDLQStatus, schema,
 };
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
@@ -82,6 +82,14 @@ pub trait QueueResource: fmt::Debug + Send + Sync {
     fn replay_topic(&self) -> Option<&ReplayTopic> {
         None
     }
+    fn approval(&self) -> Option<Approval> {
+        None
+    }
+
+    fn masks(&self) -> &[Mask] {
+        self.payload().map_or(&[], |payload| &payload.mask)
+    }
+
     /// `spec.autoReplay`, with the defaults that depend on the kind and the format.
     fn auto_replay(&self) -> Option<Cow<'_, AutoReplay>>;
     fn is_suspended(&self) -> bool;
@@ -148,6 +156,10 @@ macro_rules! common_fields {
 
         fn replay_topic(&self) -> Option<&ReplayTopic> {
             self.spec.replay_topic.as_ref()
+        }
+
+        fn approval(&self) -> Option<Approval> {
+            self.spec.approval
         }
 
         fn is_suspended(&self) -> bool {

@@ -76,6 +76,18 @@ schemas! {
     /// The path of a field in a JSON object. As in `Ranges`, the pattern starts with a hint.
     FieldPath = {"type": "string", "minLength": 2, "maxLength": 256, "pattern": r"^(write a path like .error.message){0}(\.[^.\[\]]+)+$"};
 
+    /// The path of a mask. As in `Ranges`, the pattern starts with a hint.
+    MaskPath = {
+        "type": "string", "minLength": 1, "maxLength": 256,
+        "pattern": r#"^(write a path like .card.pan, without an index or a wildcard){0}(\.|\$key|\$headers|(\$key|\$headers|\.\[\]|\.\["[^"]+"\]|\.[^.\[\]"|*\s]+)(\.?\[\]|\.?\["[^"]+"\]|\.[^.\[\]"|*\s]+)*)$"#,
+    };
+
+    /// The name of a masked field. A path or a pattern in its place would match nothing.
+    MaskField = {
+        "type": "string", "minLength": 1, "maxLength": 256,
+        "pattern": r"^(write one name like email, or use path){0}[^.$*,\[\]\s]([^.*,\[\]]*[^.*,\[\]\s])?$",
+    };
+
     /// A header name or prefix. A bare wildcard would remove all of a message's own headers.
     HeaderPattern = {"type": "string", "minLength": 1, "maxLength": 256, "pattern": r"^(write a name or a prefix like dlq-){0}[^*]+\*?$"};
 

@@ -23,6 +23,7 @@ pub mod cache;
 pub mod engine;
 pub mod evidence;
 pub mod leadership;
+pub mod masks;
 pub mod memory;
 pub mod preview;
 pub mod query;

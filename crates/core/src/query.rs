@@ -37,9 +37,11 @@ use crate::api::dlq_query::{DLQQuerySpec, Recipient};
 use crate::backlog::{Backlogs, LastCount};
 use crate::queue::Queue;
 use crate::scan::edit::EditKey;
+use crate::scan::scope::Scope;
 use jiff::Timestamp;
 
 /// Returns one page of any query but `discover`. Payloads are encrypted for the `recipient`, and never returned without one.
+/// The caller must have made sure that the API server checks `spec.unmask`.
 pub async fn answer(
     spec: &DLQQuerySpec,
     recipient: Option<&Recipient>,
@@ -50,7 +52,9 @@ pub async fn answer(
     edit_key: &EditKey,
 ) -> Result<Page, QueryError> {
     let needs_ledger = spec.activity.is_some() || spec.sent.is_some();
-    let snapshot = &Snapshot::read(queue, backlogs, last_count, superseded, edit_key, needs_ledger).await?;
+    let unmasked = spec.unmask.as_ref().map(|_| queue.unmasked());
+    let scope = Scope::new(unmasked.as_ref().unwrap_or(queue));
+    let snapshot = &Snapshot::read(queue, scope, backlogs, last_count, superseded, edit_key, needs_ledger).await?;
     match (spec, recipient) {
         (DLQQuerySpec { messages: Some(request), .. }, Some(recipient)) => {
             messages::answer(snapshot, request, recipient).await

@@ -16,7 +16,9 @@ pub mod settlement;
 use self::format::Format;
 use self::handle::{Connector, QueueHandle, Services, SharedKafkaSpec};
 use self::settlement::SettlementRule;
-use crate::api::{ACCEPT_LEDGER, AutoReplaySelection, ConsumerGroupDLQSpec, QueueResource, ReplayTopic, SourceStatus};
+use crate::api::{
+    ACCEPT_LEDGER, Approval, AutoReplaySelection, ConsumerGroupDLQSpec, QueueResource, ReplayTopic, SourceStatus,
+};
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
 use crate::kafka::{TopicId, parse_topic_id};
@@ -24,6 +26,7 @@ use crate::ledger::{Completeness, Ledger, LedgerError, LedgerSnapshot};
 use crate::memory::ClusterMemory;
 use crate::schemas::Payloads;
 use crate::time::Millis;
+use redrive_payload::Masks;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,6 +37,8 @@ pub struct Queue {
     pub settings: Settings,
     pub connector: Connector,
     pub payloads: Payloads,
+    pub masks: Masks,
+    pub approval: Option<Approval>,
     /// Empty if the topic is missing and its name is unknown.
     pub dead_letter_topic: String,
     pub group: String,
@@ -80,6 +85,8 @@ impl Queue {
             admin: services.clusters.admin(&settings),
             settings,
             payloads: Payloads::new(&services.schemas, dlq),
+            masks: crate::masks::compile(dlq),
+            approval: dlq.approval(),
             connector: Connector {
                 services: Arc::new(services),
                 namespace: dlq.queue_namespace().into(),
@@ -99,6 +106,11 @@ impl Queue {
             accepted_ledger_id: dlq.annotation(ACCEPT_LEDGER).map(str::to_owned),
             expects_ledger_entries: false,
         })
+    }
+
+    /// Returns the queue as a user sees it who may see everything.
+    pub fn unmasked(&self) -> Self {
+        Self { masks: Masks::default(), format: self.format.unmasked(), ..self.clone() }
     }
 
     pub fn services(&self) -> &Services {

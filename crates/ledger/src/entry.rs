@@ -56,6 +56,8 @@ pub struct Start {
     pub reason: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested_by: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approved_by: Option<String>,
     /// Whether the operator started the replay for `spec.autoReplay`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub automatic: bool,
@@ -151,6 +153,9 @@ pub struct Edit {
     pub description: String,
     /// How many of the selected messages it changes.
     pub changed: u64,
+    /// Where it changes them, without names that look like data.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub paths: Vec<String>,
 }
 
 /// Where a replay sends its messages. This is stored because it comes from the previewed DLQReplay, which may have been deleted.

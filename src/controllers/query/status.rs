@@ -21,7 +21,7 @@ pub fn waiting(is_throttled: bool) -> DLQQueryStatus {
 }
 
 pub fn finished(result: Result<Page, QueryError>) -> DLQQueryStatus {
-    let Page { answer, cursor, scanned, remaining } = match result {
+    let Page { answer, cursor, scanned, remaining, .. } = match result {
         Ok(page) => page,
         Err(error) => return status(ConditionStatus::False, error.reason(), &error.to_string()),
     };

@@ -61,7 +61,11 @@ async fn decide_first_start(
     object: &DLQReplay,
     referenced: &ReferencedPreview,
 ) -> Result<Decision, StartError> {
-    let spec = reference::effective_spec(&object.spec, Some(referenced));
+    let mut spec = reference::effective_spec(&object.spec, Some(referenced));
+    // An approver has reviewed the preview, even if the user who started the replay has not.
+    if approved_by(object).is_some() {
+        spec.preview_token = Some(referenced.preview.token.clone());
+    }
     if has_sent_or_dismissed(object) {
         let message = "this DLQReplay has sent or dismissed messages, but the ledger has no entry for it. The replay history is lost, so nothing more is sent. Check what happened to the ledger topic. A new replay would send those messages again, unless it excludes the offsets in status.sent and status.uncertain";
         return Ok(Decision::Finish(Reason::LedgerLost, message.into()));
@@ -174,6 +178,10 @@ pub fn qualified_name(object: &DLQReplay) -> String {
     format!("{}/{}", object.namespace().unwrap_or_default(), object.name_any())
 }
 
+fn approved_by(object: &DLQReplay) -> Option<&str> {
+    object.status.as_ref()?.approval.as_ref()?.approved_by.as_deref()
+}
+
 /// The fields of the ledger's start entry that come from the object alone.
 fn start_entry(queue: &Queue, object: &DLQReplay, spec: &DLQReplaySpec, preview: &Preview) -> Start {
     Start {
@@ -185,6 +193,7 @@ fn start_entry(queue: &Queue, object: &DLQReplay, spec: &DLQReplaySpec, preview:
         spec_digest: digest(&object.spec),
         reason: object.spec.reason.clone(),
         requested_by: object.annotations().get(api::REPLAY_REQUESTED_BY).cloned(),
+        approved_by: approved_by(object).map(Into::into),
         automatic: object.auto_replay_run().is_some(),
         strategy: format!("{:?}", object.spec.strategy),
         dismisses: spec.action == Action::Dismiss,

@@ -9,7 +9,7 @@ pub use envelope::*;
 pub use format::*;
 pub use mapping::*;
 
-use crate::{AutoReplay, Canary, Kafka, PayloadSpec, ReplayTopic, ShareGroupDLQStatus, schema};
+use crate::{Approval, AutoReplay, Canary, Kafka, PayloadSpec, ReplayTopic, ShareGroupDLQStatus, schema};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -113,8 +113,8 @@ pub struct ConsumerGroupDLQSpec {
     #[schemars(range(min = 0, max = 21600))]
     pub grace_period_seconds: Option<i32>,
 
-    /// Where to find the schemas of Avro and Protobuf messages, in order to display and filter them. JSON and text need no
-    /// settings. A replay without filters sends the original bytes and needs no schemas.
+    /// Where to find the schemas of Avro and Protobuf messages, in order to display and filter them, and which values to mask.
+    /// JSON and text need no schemas. A replay without filters sends the original bytes and needs none either.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payload: Option<PayloadSpec>,
 
@@ -127,6 +127,11 @@ pub struct ConsumerGroupDLQSpec {
     /// any change to the spec requires the verbs replay and publish.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auto_replay: Option<Box<AutoReplay>>,
+
+    /// Make replays wait until a second person with the verb approve has approved them. Weakening it requires that verb, and so does
+    /// setting or changing autoReplay, whose replays do not wait.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub approval: Option<Approval>,
 
     /// Stop automatic replay.
     #[serde(default)]
@@ -175,6 +180,7 @@ impl ConsumerGroupDLQSpec {
             payload: None,
             replay_topic: None,
             auto_replay: None,
+            approval: None,
             suspend: false,
         }
     }

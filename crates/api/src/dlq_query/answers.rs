@@ -100,6 +100,9 @@ pub struct Message {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub closed_by: Option<Box<HistoryEntry>>,
     pub origin: Origin,
+    /// The queue has masks, so the key, the value and the headers are the text that those have left, and not the record's bytes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub masked: bool,
     /// `None` if the key is null or no longer available.
     pub key: Option<Content>,
     pub value: Option<Content>,
@@ -345,6 +348,8 @@ pub struct Activity {
     pub uid: String,
     pub action: crate::Action,
     pub by: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approved_by: Option<String>,
     /// Whether the operator started it for `spec.autoReplay`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub automatic: bool,

@@ -82,4 +82,7 @@ pub struct ActivityEdit {
     pub description: String,
     /// How many of the selected messages it changes.
     pub changed: u64,
+    /// Where it changes them, without names that look like data.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub paths: Vec<String>,
 }

@@ -95,6 +95,11 @@ pub struct DLQQuerySpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub discover: Option<DiscoverQuestion>,
 
+    /// Read and filter the true values, although the queue masks them. It requires the verb unmask on the queue, and the user's name
+    /// in the annotation redrive.dev/queried-by.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unmask: Option<Unmask>,
+
     /// A one-time X25519 public key (32 bytes in base64) to encrypt the answer to. Required for messages, message, export
     /// and why. If omitted, the answer is plain JSON.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -102,4 +107,29 @@ pub struct DLQQuerySpec {
     #[x_kube(validation = Rule::new("self.matches('^[A-Za-z0-9+/]{43}=$')")
         .message("not an X25519 public key: encode its 32 raw bytes in base64, which gives 44 characters"))]
     pub answer_to: Option<String>,
+}
+
+/// A request to see masked values.
+#[derive(schemars::JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+pub struct Unmask {
+    /// Why they are needed. It is recorded in the operator's log and in an Event.
+    #[schemars(length(min = 1, max = 512))]
+    pub reason: String,
+}
+
+impl DLQQuerySpec {
+    /// Returns the name of the field that holds the question.
+    pub fn query_type(&self) -> &'static str {
+        let types = [
+            ("messages", self.messages.is_some()),
+            ("message", self.message.is_some()),
+            ("export", self.export.is_some()),
+            ("groups", self.groups.is_some()),
+            ("why", self.why.is_some()),
+            ("activity", self.activity.is_some()),
+            ("sent", self.sent.is_some()),
+            ("discover", self.discover.is_some()),
+        ];
+        types.into_iter().find(|(_, is_set)| *is_set).map_or("unknown", |(name, _)| name)
+    }
 }

@@ -65,6 +65,7 @@ impl<Q: Question> QueryPager<Q> {
             activity: None,
             sent: None,
             discover: None,
+            unmask: None,
         };
         question.put(&mut spec);
         let metadata = kube::core::ObjectMeta { generate_name: Some("query-".into()), ..Default::default() };

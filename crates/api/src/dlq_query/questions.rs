@@ -52,6 +52,10 @@ pub struct MessagesQuestion {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub edit: Option<Edit>,
 
+    /// Return every change of the edit in full, instead of the start of the first 20.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub whole_diff: bool,
+
     /// The status.cursor of the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 65536))]

@@ -60,6 +60,8 @@ pub enum QueryReason {
     /// The answers of the last minute have used up the etcd write budget.
     Throttled,
     InvalidQuery,
+    /// The query asks for masked values, but the API server does not check who may see them.
+    PoliciesMissing,
     DLQNotFound,
     DLQNotReady,
     MessageNotFound,

@@ -144,6 +144,12 @@ pub struct EditPreview {
     #[schemars(length(min = 1, max = 20), extend("x-kubernetes-list-type" = "atomic"))]
     pub changed_sample: Vec<PartitionRanges>,
 
+    /// The dead letters of all changed messages, for an approver. Omitted unless the queue requires approval, or if they are too
+    /// scattered to list.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 1000), extend("x-kubernetes-list-type" = "atomic"))]
+    pub changed_offsets: Vec<PartitionRanges>,
+
     /// The dead letters of the first 20 messages that cannot be edited.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 20), extend("x-kubernetes-list-type" = "atomic"))]

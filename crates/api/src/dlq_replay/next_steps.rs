@@ -56,6 +56,7 @@ pub struct NextStep {
 #[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NextStepType {
     Resume,
+    Approve,
     ShowQueue,
     /// Replay the unsent and the returned messages, or continue a dismissal.
     SendRest,
@@ -145,11 +146,14 @@ pub struct Advice {
 }
 
 impl Advice {
-    /// Advises on a paused or finished replay, of which `left` is still open. `queue` is the queue's name in commands.
+    /// Advises on a waiting or finished replay, of which `left` is still open. `queue` is the queue's name in commands.
     pub fn new(replay: &DLQReplay, queue: &str, left: Leftovers) -> Self {
         let mut adviser = Adviser { replay, name: replay.name_any(), queue, left, advice: Self::default() };
         if reason(replay) == Some(Reason::Suspended) {
             adviser.step(NextStepType::Resume, "To resume", left.unsent, format!("resume {}", adviser.name));
+        } else if reason(replay) == Some(Reason::AwaitingApproval) {
+            let command = format!("approve {}", adviser.name);
+            adviser.step(NextStepType::Approve, "Ask another user to run", progress(replay).selected, command);
         } else if status::is_finished(replay) && replay.spec.action != Action::Preview {
             adviser.unsettled();
             adviser.unconfirmed();

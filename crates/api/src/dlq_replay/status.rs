@@ -50,6 +50,10 @@ pub struct DLQReplayStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preview: Option<Preview>,
 
+    /// Set once the replay has been started, if its queue requires an approval for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub approval: Option<crate::ApprovalStatus>,
+
     /// Message counts by state.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub progress: Option<Progress>,

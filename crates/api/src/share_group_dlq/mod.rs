@@ -18,7 +18,7 @@ pub use reason::DlqReason;
 pub use status::*;
 
 use super::{Condition, schema};
-use crate::ReplayTopic;
+use crate::{Approval, ReplayTopic};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -88,8 +88,8 @@ pub struct ShareGroupDLQSpec {
     #[schemars(schema_with = "configs::group_schema")]
     pub group_config: BTreeMap<String, String>,
 
-    /// Where to find the schemas of Avro and Protobuf messages, in order to display and filter them. JSON and text need no
-    /// settings. A replay without filters sends the original bytes and needs no schemas.
+    /// Where to find the schemas of Avro and Protobuf messages, in order to display and filter them, and which values to mask.
+    /// JSON and text need no schemas. A replay without filters sends the original bytes and needs none either.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payload: Option<PayloadSpec>,
 
@@ -102,6 +102,11 @@ pub struct ShareGroupDLQSpec {
     /// any change to the spec requires the verbs replay and publish.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auto_replay: Option<Box<AutoReplay>>,
+
+    /// Make replays wait until a second person with the verb approve has approved them. Weakening it requires that verb, and so does
+    /// setting or changing autoReplay, whose replays do not wait.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub approval: Option<Approval>,
 
     /// What happens in Kafka when this object is deleted. Retain keeps the topic and the group configs. Delete resets the
     /// group configs and deletes the topic with all its dead letters, provided that Redrive created or adopted it and nothing

@@ -1,11 +1,11 @@
-//! Where a ShareGroupDLQ finds the schemas of its messages.
+//! Where a queue finds the schemas of its messages, and what it masks in them.
 
 use super::{CaSecret, ClientSecret, Oauth, schema};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Where to find the schemas of Avro and Protobuf messages.
+/// Where to find the schemas of Avro and Protobuf messages, and which values to mask.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct PayloadSpec {
@@ -20,6 +20,41 @@ pub struct PayloadSpec {
         extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["topic", "part"])
     )]
     pub schemas: Vec<TopicSchema>,
+
+    /// Values to hide from everyone who reads messages, at most 64. Replays still send them. Once there is a mask, removing it or
+    /// changing how messages are decoded requires the verb unmask.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 64), extend("x-kubernetes-list-type" = "atomic"))]
+    pub mask: Vec<Mask>,
+}
+
+/// Values to hide. Set either path or field.
+#[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = Rule::new("has(self.path) != has(self.field)")
+    .message("set either path, such as .card.pan, or field, such as pan"))]
+pub struct Mask {
+    /// A path such as .payment.card.pan, .items[].iban, $key or $headers.authorization, in any letter case.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::MaskPath>")]
+    pub path: Option<String>,
+
+    /// The name of a field at any depth, or of a header, in any letter case.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::MaskField>")]
+    pub field: Option<String>,
+
+    /// How many characters to show at the end. A value with fewer than twice as many shows none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 8))]
+    pub keep_last: Option<i32>,
+}
+
+impl Mask {
+    /// The path or the field.
+    pub fn target(&self) -> &str {
+        self.path.as_deref().or(self.field.as_deref()).unwrap_or_default()
+    }
 }
 
 /// A Confluent-compatible or Apicurio schema registry.

@@ -116,6 +116,8 @@ pub enum DlqReason {
     CountHeldBack,
     /// ACLs may hide groups that would also receive replayed messages.
     HiddenReaders,
+    /// No recent message has what a mask names.
+    MaskUnused,
     NoWarnings,
     // Reconciling
     Progressing,

@@ -2,12 +2,15 @@
 
 use crate::api::{LeftOut, PartitionRanges};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
+use crate::scan::edit::EditResult;
 use crate::scan::result::ScanResult;
 use crate::scan::scope::PreviewSkips;
 
 /// These limits apply to each of the two lists and keep the status small.
 const MAX_PARTITIONS: usize = 256;
 const MAX_RANGE_BYTES: usize = 8 << 10;
+/// This is enough for about 8,000 messages of which no two are adjacent.
+const MAX_CHANGED_BYTES: usize = 60 << 10;
 
 /// Returns `None` if the scan skipped nothing, or more than fits in a status.
 pub fn record(scan: &ScanResult) -> Option<LeftOut> {
@@ -30,8 +33,17 @@ fn encode(offsets: &PartitionSets) -> Option<Vec<PartitionRanges>> {
 
 /// Returns as many ranges as fit in a status, and whether that is all of them.
 pub fn first_ranges(offsets: &PartitionSets) -> (Vec<PartitionRanges>, bool) {
+    ranges_within(offsets, MAX_RANGE_BYTES)
+}
+
+/// Returns the ranges for an approver, who must see every changed message. It is empty if they do not fit.
+pub fn all_changed(edit: &EditResult) -> Vec<PartitionRanges> {
+    let (list, is_complete) = ranges_within(&edit.changed, MAX_CHANGED_BYTES);
+    if is_complete { list } else { Vec::new() }
+}
+
+fn ranges_within(offsets: &PartitionSets, mut bytes_left: usize) -> (Vec<PartitionRanges>, bool) {
     let mut list = Vec::new();
-    let mut bytes_left = MAX_RANGE_BYTES;
     for (&partition, set) in offsets.iter().take(MAX_PARTITIONS) {
         let (ranges, is_complete) = set.ranges_within(bytes_left);
         bytes_left = bytes_left.saturating_sub(ranges.len());

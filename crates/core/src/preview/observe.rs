@@ -160,7 +160,7 @@ pub async fn observe(
     let committed = add_redeliveries(&mut past, backlogs, queue, &log).await?;
     let scope = Scope { committed: Some(&committed), ..scope };
     let name = queue_name(&queue.connector.namespace, dead_letter_topic.id, &queue.group);
-    let editor = edit.map(|(edit, key)| Editor::new(edit, key, &name)).transpose()?;
+    let editor = edit.map(|(edit, key)| Editor::new(edit, key, &name, &queue.masks)).transpose()?;
     let (scanner, skipped) = Box::pin(scan(&scope, matcher.clone(), editor, &past, spans.clone())).await?;
     let topics = scanner.classifier.topics;
     let scan = scanner.result;

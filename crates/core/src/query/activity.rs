@@ -33,11 +33,12 @@ pub async fn answer(
         cursor: replays.get(rows).map(|replay| replay.start().uid.clone()),
         scanned: rows as i64,
         remaining: (total - rows) as i64,
+        messages: 0,
     })
 }
 
-pub fn edit(Edit { by, digest, description, changed }: Edit) -> ActivityEdit {
-    ActivityEdit { by, digest, description, changed }
+pub fn edit(Edit { by, digest, description, changed, paths }: Edit) -> ActivityEdit {
+    ActivityEdit { by, digest, description, changed, paths }
 }
 
 fn row(replay: &StartedReplay) -> Activity {
@@ -50,6 +51,7 @@ fn row(replay: &StartedReplay) -> Activity {
         uid: start.uid.clone(),
         action: if start.dismisses { Action::Dismiss } else { Action::Replay },
         by: start.requested_by.clone(),
+        approved_by: start.approved_by.clone(),
         automatic: start.automatic,
         reason: start.reason.clone(),
         started_at: time(start.at),

@@ -40,6 +40,7 @@ pub async fn answer(
     Box::pin(topics::add(admin, settings, request.dead_letter_topic.as_deref(), &ids, &mut groups)).await?;
     history::add(admin, &mut groups, request.group_id.is_some()).await?;
     fit(recipient, groups.len(), |rows| Page {
+        messages: 0,
         answer: DiscoverAnswer {
             cluster_id: cluster.id.clone(),
             supports_share_group_dlq,

@@ -3,16 +3,14 @@
 use super::view::Decoding;
 use crate::api::clip;
 use crate::api::dlq_query::{Change, Content, Draft, EditDiff};
-use crate::kafka::record::Record;
+use crate::kafka::record::{Header, Headers, Record};
 use crate::scan::edit::{Applied, EditFailure, Editable, Editor};
 use crate::scan::scanner::incremental::ResolvedMessage;
 use crate::schemas::PayloadError;
-use redrive_payload::edit::{self, MAX_DIFF_CHARS};
-use redrive_payload::{Decoder, quote};
+use redrive_payload::edit::{self, DiffLimits};
+use redrive_payload::{DecodedMessage, HIDDEN, MaskedRecord, Masks, quote};
 use std::collections::BTreeSet;
 
-/// Limits the changed fields that are listed for one message.
-const MAX_CHANGES: usize = 20;
 const NO_PAYLOAD: &str = "its original record cannot be read, and its dead letter has no embedded payload";
 
 fn editable(resolved: &ResolvedMessage<Record>) -> Option<Editable> {
@@ -36,20 +34,26 @@ pub fn draft(resolved: &ResolvedMessage<Record>, decoding: &Decoding, key: Strin
     Draft { key, queue, document: document.ok().map(|text| Content::excerpt(text.as_bytes(), usize::MAX)), error }
 }
 
-pub fn diff(editor: &Editor, resolved: &ResolvedMessage<Record>, decoding: &Decoding) -> EditDiff {
+pub fn diff(editor: &Editor, resolved: &ResolvedMessage<Record>, decoding: &Decoding, limits: DiffLimits) -> EditDiff {
     let failed = |error| EditDiff { error: Some(error), ..EditDiff::default() };
     let Some(editable) = editable(resolved) else { return failed(NO_PAYLOAD.into()) };
-    match editor.apply(&decoding.decoder, &editable) {
-        Ok(Applied::Unchanged | Applied::AlreadyEdited) => EditDiff::default(),
-        Ok(Applied::Changed(record)) => {
-            let edited = Editable { record, topic: editable.topic.clone(), replay: None, ..editable };
-            let mut diff = value_diff(&editable, &edited, &decoding.decoder);
-            diff.changes.extend(header_changes(&editable.record, &edited.record));
-            diff
-        }
-        Err(EditFailure::Value(failure)) => failed(explain(&failure, decoding)),
-        Err(other) => failed(other.to_string()),
-    }
+    let record = match editor.apply(&decoding.decoder, &editable) {
+        Ok(Applied::Changed(record)) => record,
+        Ok(Applied::Unchanged | Applied::AlreadyEdited) => return EditDiff::default(),
+        Err(EditFailure::Value(failure)) => return failed(explain(&failure, decoding)),
+        Err(other) => return failed(other.to_string()),
+    };
+    let edited = Editable { record, topic: editable.topic.clone(), replay: None, ..editable };
+    let [old, new] = [&editable, &edited].map(|editable| editable.decode(&decoding.decoder));
+    decoding.masks.read(&old, |shown| {
+        let edit::Diff { changes, omitted } = match editor.rules() {
+            _ if !shown.is_masked() => value_diff(&old, &new, limits),
+            Some(rules) => rule_diff(rules, shown, limits),
+            None => replacement_diff(&decoding.masks, shown, [&old, &new], limits),
+        };
+        let changes = changes.into_iter().map(|edit::Change { path, before, after }| Change { path, before, after });
+        EditDiff { changes: changes.chain(header_changes(editor, shown, limits)).collect(), omitted, error: None }
+    })
 }
 
 /// Without its schema, a sound record looks undecodable.
@@ -59,38 +63,69 @@ fn explain(failure: &edit::Failure, decoding: &Decoding) -> String {
 }
 
 /// Compares the fields if it can. Otherwise, or if only the layout or encoding has changed, it compares the bytes as text.
-fn value_diff(old: &Editable, new: &Editable, decoder: &Decoder) -> EditDiff {
-    if old.record.value == new.record.value {
-        return EditDiff::default();
+fn value_diff(old: &DecodedMessage<'_>, new: &DecodedMessage<'_>, limits: DiffLimits) -> edit::Diff {
+    if old.raw_value() == new.raw_value() {
+        return edit::Diff::default();
     }
-    let fields = match (&old.decode(decoder).value().value, &new.decode(decoder).value().value) {
-        (Ok(before), Ok(after)) => Some(edit::diff(before, after, MAX_CHANGES)),
+    let fields = match (&old.value().value, &new.value().value) {
+        (Ok(before), Ok(after)) => Some(edit::diff(before, after, limits)),
         _ => None,
     };
-    let edit::Diff { changes, omitted } = fields.filter(|diff| !diff.changes.is_empty()).unwrap_or_else(|| {
-        let [before, after] = [old, new].map(|editable| visible(editable.record.value.as_deref().unwrap_or_default()));
-        edit::diff_text(".", &before, &after, MAX_CHANGES)
-    });
-    let change = |edit::Change { path, before, after }| Change { path, before, after };
-    EditDiff { changes: changes.into_iter().map(change).collect(), omitted, error: None }
+    fields.filter(|diff| !diff.changes.is_empty()).unwrap_or_else(|| {
+        let [before, after] = [old, new].map(|message| visible(message.raw_value().unwrap_or_default()));
+        edit::diff_text(".", &before, &after, limits)
+    })
+}
+
+/// The result of a rule is not masked again. A copy that vanished from it would confirm the author's guess at a masked value.
+fn rule_diff(rules: &edit::Edit, shown: &DecodedMessage<'_>, limits: DiffLimits) -> edit::Diff {
+    match (&shown.value().value, rules.result(shown)) {
+        (Ok(before), Ok(after)) => edit::diff(before, &after, limits),
+        _ => unreachable!("the rules have just been applied to the same masked value"),
+    }
+}
+
+/// The author of a new value has seen the old one unmasked, and the reader may not. So both are masked, and the diff says if that hides a
+/// change.
+fn replacement_diff(
+    masks: &Masks,
+    shown: &DecodedMessage<'_>,
+    [old, new]: [&DecodedMessage<'_>; 2],
+    limits: DiffLimits,
+) -> edit::Diff {
+    if old.raw_value() == new.raw_value() {
+        return edit::Diff::default();
+    }
+    let masked = MaskedRecord::after_replacement(masks, new, old);
+    let mut diff = value_diff(shown, &masked.message(), limits);
+    let paths = |old, new| {
+        BTreeSet::from_iter(value_diff(old, new, DiffLimits::WHOLE).changes.into_iter().map(|change| change.path))
+    };
+    if !paths(old, new).is_subset(&paths(shown, &masked.message())) {
+        let [before, after] = [HIDDEN.to_owned(), format!("{HIDDEN} (changed)")].map(Some);
+        diff.changes.push(edit::Change { path: "(masked values)".into(), before, after });
+    }
+    diff
 }
 
 fn visible(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).replace('\u{feff}', "\\ufeff").replace('\n', "\\n")
 }
 
-fn header_changes(old: &Record, new: &Record) -> Vec<Change> {
-    let before: BTreeSet<_> = old.headers.iter().map(|header| (header.key, header.value)).collect();
-    let after: BTreeSet<_> = new.headers.iter().map(|header| (header.key, header.value)).collect();
+fn header_changes(editor: &Editor, message: &DecodedMessage<'_>, limits: DiffLimits) -> Vec<Change> {
+    let old: Headers = message.raw_headers().iter().map(|&(key, value)| Header { key, value }).collect();
+    let Some(new) = editor.edit_headers(&old) else { return Vec::new() };
+    let [before, after] =
+        [&old, &new].map(|headers| BTreeSet::from_iter(headers.iter().map(|header| (header.key, header.value))));
     let names: BTreeSet<_> = before.symmetric_difference(&after).map(|(name, _)| *name).collect();
-    let last_value = |record: &Record, name: &[u8]| {
-        let header = record.headers.iter().filter(|header| header.key == name).last()?;
-        Some(header.value.map_or("null".into(), |value| quote(&clip(&visible(value), MAX_DIFF_CHARS))))
+    let last_value = |headers: &Headers, name: &[u8]| {
+        let header = headers.iter().filter(|header| header.key == name).last()?;
+        Some(header.value.map_or("null".into(), |value| quote(&clip(&visible(value), limits.chars))))
     };
     let change = |name: &[u8]| Change {
         path: format!("$headers[{}]", quote(&String::from_utf8_lossy(name))),
-        before: last_value(old, name),
-        after: last_value(new, name),
+        before: last_value(&old, name),
+        after: last_value(&new, name),
     };
     names.into_iter().map(change).collect()
 }

@@ -19,6 +19,10 @@ pub enum QueryError {
     InvalidSelection(#[from] ParseSelectionError),
     #[error(transparent)]
     InvalidEdit(#[from] InvalidEdit),
+    #[error(transparent)]
+    MaskedFilter(ScanError),
+    #[error("nothing is unmasked, because {0}")]
+    PoliciesMissing(String),
     #[error("contains and selection.payloadContains are the same filter: set only one of them")]
     DuplicateSearch,
     #[error("columns[{index}] is not valid: {source}")]
@@ -68,6 +72,7 @@ impl From<ScanError> for QueryError {
         match error {
             ScanError::ReplayNotFound(name) => Self::ReplayNotFound(name),
             ScanError::DismissalNotFound(name) => Self::ReplayNotFound(name),
+            ScanError::MaskedFilter(_) => Self::MaskedFilter(error),
             ScanError::LoadSchemas(error) => Self::SchemasUnavailable(error),
             error => Self::ReadFailed(error),
         }
@@ -86,11 +91,13 @@ impl QueryError {
             Self::InvalidSpec(_)
             | Self::InvalidSelection(_)
             | Self::InvalidEdit(_)
+            | Self::MaskedFilter(_)
             | Self::DuplicateSearch
             | Self::InvalidColumn { .. }
             | Self::SupersededUnknown
             | Self::InvalidCursor
             | Self::InvalidRecipient(_) => QueryReason::InvalidQuery,
+            Self::PoliciesMissing(_) => QueryReason::PoliciesMissing,
             Self::QueueNotFound { .. } => QueryReason::DLQNotFound,
             Self::QueueNotReady { .. } => QueryReason::DLQNotReady,
             Self::MessageNotFound { .. } | Self::MessageChanged => QueryReason::MessageNotFound,

@@ -39,7 +39,8 @@ pub async fn answer(
     let mut full_message = view.message(&resolved, &decoding)?;
     full_message.states_unknown = snapshot.are_states_unknown();
     if request.draft {
-        full_message.draft = Some(edit::draft(&resolved, &decoding, snapshot.edit_key.public(), snapshot.queue_name()));
+        full_message.draft =
+            Some(edit::draft(&resolved, &decoding, snapshot.edit_key.public(), snapshot.name_for_new_value()?));
     }
     if request.cursor.is_none() {
         let (attempts, dead_letters) = attempts(snapshot, &mut scanner, &resolved).await?;
@@ -52,7 +53,7 @@ pub async fn answer(
     let from = request.cursor.as_deref().map_or(Ok(0), |cursor| parse_cursor(cursor, size))?;
     fit(Some(recipient), MAX_PART_BYTES.min(size - from), |bytes| {
         let cursor = (from + bytes < size).then(|| format!("{}/{size}", from + bytes));
-        Page { answer: take_part(full_message.clone(), from, bytes), cursor, scanned: 1, remaining: 0 }
+        Page { answer: take_part(full_message.clone(), from, bytes), cursor, scanned: 1, remaining: 0, messages: 1 }
     })
 }
 

@@ -9,9 +9,9 @@ use super::view::{View, parse_columns};
 use super::{edit, history};
 use crate::api::Selection;
 use crate::api::dlq_query::{DEFAULT_LIMIT, Message, MessagesAnswer, MessagesQuestion, Recipient};
-use crate::scan::edit::Editor;
 use crate::scan::select::Matcher;
 use redrive_payload::Column;
+use redrive_payload::edit::DiffLimits;
 
 /// The excerpt size for a key, and the default for a value.
 const EXCERPT_BYTES: usize = 200;
@@ -27,13 +27,13 @@ pub async fn answer(
         Some(name) => Some(snapshot.replay(name).await?),
         None => None,
     };
-    let editor = |edit| Editor::new(edit, snapshot.edit_key, &snapshot.queue_name());
-    let editor = request.edit.as_ref().map(editor).transpose()?;
+    let editor = request.edit.as_ref().map(|edit| snapshot.editor(edit)).transpose()?;
+    let limits = if request.whole_diff { DiffLimits::WHOLE } else { DiffLimits::BRIEF };
     let rows = async {
         let scan = OrderedScan::start(snapshot, &selection, request.order, request.cursor.as_deref()).await?;
         let limit = request.limit.unwrap_or(DEFAULT_LIMIT) as usize;
         Rows::read(snapshot, scan, limit, replay.as_ref(), |resolved, decoding| {
-            let edit = editor.as_ref().map(|editor| edit::diff(editor, resolved, decoding));
+            let edit = editor.as_ref().map(|editor| edit::diff(editor, resolved, decoding, limits));
             let closed_by = history::closed_by(&snapshot.past, &resolved.message).map(Box::new);
             Ok(Message { edit, closed_by, ..view.row(resolved, decoding)? })
         })

@@ -67,7 +67,7 @@ pub struct Position {
 
 impl Position {
     pub fn page<A>(&self, answer: A) -> Page<A> {
-        Page { answer, cursor: self.cursor.clone(), scanned: self.scanned, remaining: self.remaining }
+        Page { answer, cursor: self.cursor.clone(), scanned: self.scanned, remaining: self.remaining, messages: 0 }
     }
 }
 

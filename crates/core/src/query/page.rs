@@ -16,6 +16,8 @@ pub struct Page<A = String> {
     pub cursor: Option<String>,
     pub scanned: i64,
     pub remaining: i64,
+    /// How many messages the page has contents of, for the record of reads.
+    pub messages: usize,
 }
 
 /// Builds a page of `rows` rows, halving that until the page fits. The page is encrypted if there is a recipient.
@@ -25,9 +27,9 @@ pub fn fit<A: Serialize>(
     build_page: impl Fn(usize) -> Page<A>,
 ) -> Result<Page, QueryError> {
     loop {
-        let Page { answer, cursor, scanned, remaining } = build_page(rows);
+        let Page { answer, cursor, scanned, remaining, messages } = build_page(rows);
         if let Some(answer) = encode(recipient, &answer)? {
-            return Ok(Page { answer, cursor, scanned, remaining });
+            return Ok(Page { answer, cursor, scanned, remaining, messages });
         }
         rows /= 2;
         if rows == 0 {

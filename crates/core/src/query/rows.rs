@@ -80,8 +80,8 @@ impl<T: Serialize> Rows<T> {
     {
         fit(Some(recipient), self.rows.len(), |count| {
             let position = if count < self.rows.len() { &self.rows[count - 1].1 } else { &self.end };
-            let rows = self.rows[..count].iter().filter_map(|(row, _)| row.clone()).collect();
-            position.page(answer(rows, position))
+            let rows: Vec<_> = self.rows[..count].iter().filter_map(|(row, _)| row.clone()).collect();
+            Page { messages: rows.len(), ..position.page(answer(rows, position)) }
         })
     }
 }

@@ -38,7 +38,7 @@ pub async fn answer(
             .flat_map(|span| replay.sent_moves().flat_map(|(entry, ..)| sent_within(entry, span)))
             .collect();
         let answer = SentAnswer { sent, unsent: ranges(&unsent, &spans), uncertain: ranges(&uncertain, &spans) };
-        Page { answer, cursor, scanned: page_size as i64, remaining: count as i64 - page_size as i64 }
+        Page { answer, cursor, scanned: page_size as i64, remaining: count as i64 - page_size as i64, messages: 0 }
     })
 }
 

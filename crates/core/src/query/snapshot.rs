@@ -5,15 +5,15 @@ use super::page::first_ranges;
 use super::superseded::SupersededCache;
 use super::time;
 use super::view::Decoding;
-use crate::api::Time;
 use crate::api::dlq_query::{OpenCount, Uncertain};
+use crate::api::{Edit, Time};
 use crate::backlog::{Backlogs, LastCount, OpenMessages};
 use crate::kafka::record::Record;
 use crate::kafka::share_groups::ShareOffsets;
 use crate::kafka::{Coordinates, ErrorKind, Span, TopicId};
 use crate::ledger::{Ledger, LedgerError, LedgerSnapshot, StartedReplay};
 use crate::queue::Queue;
-use crate::scan::edit::{self, EditKey};
+use crate::scan::edit::{self, EditKey, Editor, InvalidEdit};
 use crate::scan::past::Past;
 use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
 use crate::scan::scope::{ScanError, Scope};
@@ -105,13 +105,13 @@ async fn source_topics(queue: &Queue) -> Result<BTreeSet<String>, ScanError> {
 impl<'a> Snapshot<'a> {
     pub async fn read(
         queue: &'a Queue,
+        scope: Scope<'a>,
         backlogs: &'a Backlogs,
         last_count: &'a LastCount,
         superseded: &'a SupersededCache,
         edit_key: &'a EditKey,
         needs_ledger: bool,
     ) -> Result<Self, ScanError> {
-        let scope = Scope::new(queue);
         let topic = find_dead_letter_topic(&scope).await?;
         let past = read_past(queue, topic.id, needs_ledger);
         let (log, sources, (mut past, ledger)) =
@@ -151,11 +151,29 @@ impl<'a> Snapshot<'a> {
             records.extend(resolved.record.as_ref().map(|record| RecordRef::new(topic, record)));
         }
         let (decoder, failure) = self.queue.payloads.load(records).await;
-        Decoding { decoder, failure, has_original_timestamps: self.has_original_timestamps }
+        Decoding {
+            decoder,
+            failure,
+            masks: self.scope.masks.clone(),
+            has_original_timestamps: self.has_original_timestamps,
+        }
+    }
+
+    /// An edit works on the masked message even in an unmasked query, as it does in the replay.
+    pub fn editor(&self, edit: &Edit) -> Result<Editor, InvalidEdit> {
+        Editor::new(edit, self.edit_key, &self.queue_name(), &self.queue.masks)
     }
 
     /// The name that binds a new value to this queue.
-    pub fn queue_name(&self) -> String {
+    pub fn name_for_new_value(&self) -> Result<String, InvalidEdit> {
+        if !self.scope.masks.is_empty() {
+            return Err(InvalidEdit::NeedsUnmask);
+        }
+        let name = self.queue_name();
+        Ok(if self.queue.masks.is_empty() { name } else { self.edit_key.unmasked_name(&name) })
+    }
+
+    fn queue_name(&self) -> String {
         edit::queue_name(&self.queue.connector.namespace, self.past.dlq_id, self.scope.group)
     }
 

@@ -7,13 +7,13 @@ use crate::api::dlq_query::{
 };
 use crate::api::{MAX_QUOTED_CHARS, clip};
 use crate::kafka::Coordinates;
-use crate::kafka::record::{Header, Record};
+use crate::kafka::record::Record;
 use crate::scan::message::State;
 use crate::scan::resolve::PayloadSource;
 use crate::scan::scanner::incremental::ResolvedMessage;
 use crate::scan::select::cause;
 use crate::schemas::PayloadError;
-use redrive_payload::{Column, DecodeError, DecodedMessage, Decoder, Search, Value};
+use redrive_payload::{Column, DecodeError, DecodedMessage, Decoder, Header, Masks, Search, Value};
 
 /// Limits the columns of one message, each of which can repeat its whole value.
 const MAX_COLUMN_BYTES: usize = 64 << 20;
@@ -31,6 +31,7 @@ pub struct View {
 pub struct Decoding {
     pub decoder: Decoder,
     pub failure: Option<PayloadError>,
+    pub masks: Masks,
     /// Whether their dead letters have the timestamps of the original records.
     pub has_original_timestamps: bool,
 }
@@ -58,14 +59,11 @@ impl View {
         let is_original = resolved.message.resolution.payload == PayloadSource::Original
             && resolved.message.dead_letter.source.is_known();
         let original = if is_original { resolved.record.as_ref() } else { None };
-        let header = |header: Header<'_>| MessageHeader {
-            name: String::from_utf8_lossy(header.key).into(),
-            value: header.value.map(|value| Content::excerpt(value, usize::MAX)),
-        };
+        let (message, headers) = self.row_with(resolved, decoding, headers)?;
         Ok(MessageAnswer {
-            message: self.row(resolved, decoding)?,
+            message,
             produced_at: original.filter(|record| record.timestamp >= 0).map(|record| time(record.timestamp)),
-            headers: resolved.record.iter().flat_map(|record| record.headers.iter()).map(header).collect(),
+            headers,
             trace: resolved.error.trace.clone(),
             attempts: Vec::new(),
             history: Vec::new(),
@@ -76,23 +74,47 @@ impl View {
     }
 
     pub fn row(&self, resolved: &ResolvedMessage<Record>, decoding: &Decoding) -> Result<Message, QueryError> {
-        let row = Message { original_timestamp: decoding.has_original_timestamps, ..without_payload(resolved) };
-        let Some(record) = &resolved.record else {
-            return Ok(Message { columns: vec![None; self.columns.len()], ..row });
+        Ok(self.row_with(resolved, decoding, |_| ())?.0)
+    }
+
+    /// Also returns what `extract` takes from the payload. No other code here sees the record without its masks.
+    fn row_with<T: Default>(
+        &self,
+        resolved: &ResolvedMessage<Record>,
+        decoding: &Decoding,
+        extract: fn(&DecodedMessage<'_>) -> T,
+    ) -> Result<(Message, T), QueryError> {
+        let row = Message {
+            original_timestamp: decoding.has_original_timestamps,
+            masked: !decoding.masks.is_empty(),
+            ..without_payload(resolved)
         };
-        let (key, value) = (record.key.as_deref(), record.value.as_deref());
+        let Some(record) = &resolved.record else {
+            return Ok((Message { columns: vec![None; self.columns.len()], ..row }, T::default()));
+        };
         let headers = record.headers.iter().map(|header| (header.key, header.value));
-        let payload = decoding.decoder.message(resolved.message.main_topic(), key, value, headers);
-        let found = self.searches.iter().filter_map(|search| search.find(&payload));
+        let topic = resolved.message.main_topic();
+        let real = decoding.decoder.message(topic, record.key.as_deref(), record.value.as_deref(), headers);
+        decoding.masks.read(&real, |shown| Ok((self.with_payload(row, shown, decoding)?, extract(shown))))
+    }
+
+    fn with_payload(
+        &self,
+        row: Message,
+        payload: &DecodedMessage<'_>,
+        decoding: &Decoding,
+    ) -> Result<Message, QueryError> {
+        let (key, value) = (payload.raw_key(), payload.raw_value());
+        let found = self.searches.iter().filter_map(|search| search.find(payload));
         let shows_value = value.is_some() && self.max_value_bytes > 0;
         Ok(Message {
             key: key.map(|key| Content::excerpt(key, self.max_key_bytes)),
             value: value.map(|value| Content::excerpt(value, self.max_value_bytes)),
             decoded_key: key.map(|_| decoding.describe(payload.key(), self.max_key_bytes)),
             decoded_value: shows_value.then(|| decoding.describe(payload.value(), self.max_value_bytes)),
-            columns: self.cells(&payload)?,
+            columns: self.cells(payload)?,
             matches: found.map(|excerpt| Content::excerpt(excerpt.to_string().as_bytes(), usize::MAX)).collect(),
-            ..row.clone()
+            ..row
         })
     }
 
@@ -113,6 +135,14 @@ impl View {
     }
 }
 
+fn headers(payload: &DecodedMessage<'_>) -> Vec<MessageHeader> {
+    let header = |(name, value): &Header<'_>| MessageHeader {
+        name: String::from_utf8_lossy(name).into(),
+        value: value.map(|value| Content::excerpt(value, usize::MAX)),
+    };
+    payload.raw_headers().iter().map(header).collect()
+}
+
 fn json(value: &Value, max_bytes: usize) -> Content {
     Content::excerpt(value.to_json().as_bytes(), max_bytes)
 }
@@ -123,7 +153,12 @@ impl Decoding {
         // Without its schema, a sound record looks like binary data.
         let may_lack_schema = !matches!(
             error,
-            None | Some(DecodeError::Malformed { .. } | DecodeError::SchemaMissing(_) | DecodeError::Limit(_))
+            None | Some(
+                DecodeError::Malformed { .. }
+                    | DecodeError::MalformedAndHidden { .. }
+                    | DecodeError::SchemaMissing(_)
+                    | DecodeError::Limit(_)
+            )
         );
         let failure = if may_lack_schema { self.failure.as_ref() } else { None };
         Decoded {
@@ -169,6 +204,7 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
             PayloadSource::Unavailable if resolved.is_read_denied => Origin::Forbidden,
             PayloadSource::Unavailable => Origin::Gone,
         },
+        masked: false,
         key: None,
         value: None,
         decoded_key: None,

@@ -50,7 +50,8 @@ pub async fn answer(snapshot: &Snapshot<'_>, request: &WhyQuestion, recipient: &
         ..build_answer(&choice, &loaded, explain_loaded(&loaded, &logs))
     };
     let answer = crate::task::spawn_blocking(compare).await;
-    fit(Some(recipient), 1, |_| Page { answer: &answer, cursor: None, scanned, remaining: 0 })
+    let messages = (answer.failed + answer.others) as usize;
+    fit(Some(recipient), 1, |_| Page { answer: &answer, cursor: None, scanned, remaining: 0, messages })
 }
 
 fn explain_loaded(loaded: &Loaded, logs: &SourceLogs) -> Explanation {

@@ -11,7 +11,7 @@ pub mod infer;
 mod json;
 mod mapped;
 
-pub use self::exception::Exception;
+use self::exception::{Exception, classes_and_frames};
 use self::mapped::MappedFormat;
 use crate::api::{ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, DeadLetterTime};
 use crate::evidence::Answer;
@@ -20,6 +20,8 @@ use crate::kafka::Isolation;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::record::{Headers, Record};
 use crate::ledger::dead_letter::DeadLetter;
+use redrive_payload::HIDDEN;
+use std::borrow::Cow;
 use std::hash::{DefaultHasher, Hasher};
 use std::sync::Arc;
 
@@ -59,6 +61,11 @@ pub struct Format(Option<Arc<MappedFormat>>);
 impl Format {
     pub fn of_application(spec: &ConsumerGroupDLQSpec) -> Self {
         Self(Some(Arc::new(MappedFormat::new(spec))))
+    }
+
+    /// Returns the format without the masking of exceptions.
+    pub fn unmasked(&self) -> Self {
+        Self(self.0.as_ref().map(|mapped| Arc::new(mapped.unmasked())))
     }
 
     /// Returns `None` for the format of brokers.
@@ -188,14 +195,28 @@ impl Format {
         if self.0.is_some() { Isolation::ReadCommitted } else { Isolation::ReadUncommitted }
     }
 
-    /// Returns the application's exception. Its message and trace may hold payload data.
-    pub fn exception<'r>(&self, dead_letter: &'r Record) -> Exception<'r> {
-        self.0.as_ref().map(|mapped| mapped.exception(dead_letter)).unwrap_or_default()
+    /// Returns the message of the application's root exception. It may hold payload data, so a queue with masks hides it.
+    pub fn error_message<'r>(&self, dead_letter: &'r Record) -> Option<&'r [u8]> {
+        let mapped = self.0.as_ref()?;
+        mapped.exception(dead_letter).message.map(|text| if mapped.is_masked { HIDDEN.as_bytes() } else { text })
     }
 
-    /// Returns the values of all headers that describe the application's error.
+    /// Returns the application's stack trace. A queue with masks shows only its classes and frames.
+    pub fn trace<'r>(&self, dead_letter: &'r Record) -> Option<Cow<'r, [u8]>> {
+        let mapped = self.0.as_ref()?;
+        let trace = mapped.exception(dead_letter).trace?;
+        Some(if mapped.is_masked {
+            Vec::from_iter(classes_and_frames(trace)).join(&b'\n').into()
+        } else {
+            trace.into()
+        })
+    }
+
+    /// Returns what may be searched of the headers that describe the application's error.
     pub fn error_texts<'r>(&'r self, dead_letter: &'r Record) -> impl Iterator<Item = &'r [u8]> {
-        self.0.iter().flat_map(|mapped| mapped.error_texts(dead_letter))
+        let all = self.0.iter().filter(|mapped| !mapped.is_masked).flat_map(|mapped| mapped.error_texts(dead_letter));
+        let masked = self.0.iter().filter(|mapped| mapped.is_masked);
+        all.chain(masked.filter_map(|mapped| mapped.exception(dead_letter).trace).flat_map(classes_and_frames))
     }
 }
 

@@ -14,10 +14,12 @@ use crate::ledger::ReplayRef;
 use crate::schemas::{PayloadError, Payloads, RecordRef};
 use futures::stream::{self, BoxStream, StreamExt};
 use redrive_payload::edit::{self, Outcome};
-use redrive_payload::{DecodedMessage, Decoder};
+use redrive_payload::{DecodedMessage, Decoder, Masks};
 use serde_json::json;
 use sha2::{Digest, Sha256};
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
+use uuid::Uuid;
 
 /// Records are edited in parallel tasks of this many. With the number of tasks, it bounds the results held in memory.
 const RECORDS_PER_TASK: usize = 32;
@@ -25,19 +27,28 @@ const MAX_TASKS: usize = 4;
 /// A task yields after a record of this size, so that it does not hold up a worker thread for long.
 const LARGE_RECORD_BYTES: usize = 64 << 10;
 
+const MAX_PATHS: usize = 32;
+
 /// The key that new values are encrypted to. It exists only in the memory of one leader, for one term.
 #[derive(Clone)]
-pub struct EditKey(Arc<AnswerKey>);
+pub struct EditKey(Arc<AnswerKey>, Arc<OnceLock<Uuid>>);
 
 impl Default for EditKey {
     fn default() -> Self {
-        Self(Arc::new(AnswerKey::generate()))
+        Self(Arc::new(AnswerKey::generate()), Arc::default())
     }
 }
 
 impl EditKey {
     pub fn public(&self) -> String {
         self.0.public()
+    }
+
+    /// Returns what a new value must name in place of the [`queue_name`] if the queue has masks. It cannot be guessed, and only an
+    /// unmasked query returns it, so it shows that the value's author had the verb `unmask`.
+    pub fn unmasked_name(&self, queue: &str) -> String {
+        let secret = self.1.get_or_init(Uuid::new_v4);
+        hex::encode(Sha256::digest(json!([queue, secret]).to_string()))
     }
 }
 
@@ -61,6 +72,14 @@ pub enum InvalidEdit {
         "the new value was written for another queue, or the dead-letter topic was recreated; nothing is sent. Edit the message again"
     )]
     OtherQueue,
+    #[error(
+        "the edit names {0}, which the queue masks; nothing is sent. Change only other fields, or replace a whole value with kubectl redrive edit --unmask"
+    )]
+    Masked(String),
+    #[error(
+        "the queue has masks, so replacing a whole value needs the verb unmask; nothing is sent. Use a rule, or kubectl redrive edit --unmask"
+    )]
+    NeedsUnmask,
 }
 
 /// Why one message cannot be edited. It never quotes the payload.
@@ -105,7 +124,16 @@ pub enum Applied {
     Changed(Record),
 }
 
-type SharedTypoCheck = Arc<parking_lot::Mutex<edit::TypoCheck>>;
+/// What a preview learns about an edit besides the result for each message.
+#[derive(Default)]
+pub struct Findings {
+    /// `None` unless the edit has rules.
+    typos: Option<edit::TypoCheck>,
+    /// Where the edit changes messages, without names that look like data.
+    paths: BTreeSet<String>,
+}
+
+type SharedFindings = Arc<parking_lot::Mutex<Findings>>;
 
 enum ValueChange {
     Keep,
@@ -117,6 +145,7 @@ enum ValueChange {
 pub struct Editor {
     pub digest: String,
     value: ValueChange,
+    masks: Masks,
     set_headers: Vec<NewHeader>,
     remove_headers: Vec<String>,
 }
@@ -129,22 +158,31 @@ impl Editor {
     }
 
     /// `queue` is the [`queue_name`].
-    pub fn new(spec: &api::Edit, key: &EditKey, queue: &str) -> Result<Self, InvalidEdit> {
+    pub fn new(spec: &api::Edit, key: &EditKey, queue: &str, masks: &Masks) -> Result<Self, InvalidEdit> {
         let rules = Self::validate(spec)?;
+        if let Some(path) = rules.masked_path(masks) {
+            return Err(InvalidEdit::Masked(path.redacted()));
+        }
+        let mut headers = spec.set_headers.iter().map(|header| &header.name).chain(&spec.remove_headers);
+        if let Some(name) = headers.find(|name| masks.covers_header(name)) {
+            return Err(InvalidEdit::Masked(format!("the header {name}")));
+        }
         let open = |sealed: &String| NewValue::open(sealed, &key.0).ok_or(InvalidEdit::KeyLost);
         let new_value = spec.sealed_value.as_ref().map(open).transpose()?;
         let salted = new_value.as_ref().map(|new| [&new.salt, &new.document]);
         let normalized = edit::normalize(&spec.rules);
         let digest = Sha256::digest(json!([salted, normalized, spec.set_headers, spec.remove_headers]).to_string());
         let value = match new_value {
-            Some(new) if new.queue != queue => return Err(InvalidEdit::OtherQueue),
-            Some(new) => ValueChange::Replace(new),
+            Some(new) if new.queue == queue && !masks.is_empty() => return Err(InvalidEdit::NeedsUnmask),
+            Some(new) if new.queue == queue || new.queue == key.unmasked_name(queue) => ValueChange::Replace(new),
+            Some(_) => return Err(InvalidEdit::OtherQueue),
             None if spec.rules.is_empty() => ValueChange::Keep,
             None => ValueChange::Rules(rules),
         };
         Ok(Self {
             digest: hex::encode(digest),
             value,
+            masks: masks.clone(),
             set_headers: spec.set_headers.clone(),
             remove_headers: spec.remove_headers.clone(),
         })
@@ -152,48 +190,74 @@ impl Editor {
 
     /// Stands in for the edit of a started replay that this process cannot reproduce. It fails every message.
     pub fn unavailable(digest: &str) -> Self {
-        Self { digest: digest.into(), value: ValueChange::Unavailable, set_headers: vec![], remove_headers: vec![] }
+        Self {
+            digest: digest.into(),
+            value: ValueChange::Unavailable,
+            masks: Masks::default(),
+            set_headers: vec![],
+            remove_headers: vec![],
+        }
     }
 
     pub fn apply(&self, decoder: &Decoder, editable: &Editable) -> Result<Applied, EditFailure> {
         self.apply_and_check(decoder, editable, None)
     }
 
-    /// Returns `None` unless the edit has rules.
-    fn typo_check(&self) -> Option<SharedTypoCheck> {
-        let ValueChange::Rules(rules) = &self.value else { return None };
-        Some(Arc::new(edit::TypoCheck::new(rules).into()))
+    pub fn rules(&self) -> Option<&edit::Edit> {
+        if let ValueChange::Rules(rules) = &self.value { Some(rules) } else { None }
+    }
+
+    /// Returns `None` if nothing changes.
+    pub fn edit_headers(&self, headers: &Headers) -> Option<Headers> {
+        edit_headers(headers, &self.set_headers, &self.remove_headers)
+    }
+
+    fn findings(&self) -> SharedFindings {
+        let headers = self.set_headers.iter().map(|header| &header.name).chain(&self.remove_headers);
+        let paths = headers.map(|name| format!("$headers[{}]", redrive_payload::quote(name))).collect();
+        Arc::new(Findings { typos: self.rules().map(edit::TypoCheck::new), paths }.into())
+    }
+
+    fn apply_rules(&self, rules: &edit::Edit, real: &DecodedMessage<'_>, findings: Option<&SharedFindings>) -> Outcome {
+        self.masks.read(real, |shown| {
+            let outcome = if shown.is_masked() { rules.apply_masked(shown, real) } else { rules.apply(real) };
+            if let Some(findings) = findings
+                && let Some(typos) = &mut findings.lock().typos
+            {
+                typos.observe(shown, &outcome);
+            }
+            outcome
+        })
     }
 
     fn apply_and_check(
         &self,
         decoder: &Decoder,
         editable: &Editable,
-        typos: Option<&SharedTypoCheck>,
+        findings: Option<&SharedFindings>,
     ) -> Result<Applied, EditFailure> {
         if self.has_edited(editable) {
             return Ok(Applied::AlreadyEdited);
         }
         let outcome = match &self.value {
             ValueChange::Keep => Outcome::Unchanged,
-            ValueChange::Rules(rules) => {
-                let message = editable.decode(decoder);
-                let outcome = rules.apply(&message);
-                if let Some(typos) = typos {
-                    typos.lock().observe(&message, &outcome);
-                }
-                outcome
-            }
+            ValueChange::Rules(rules) => self.apply_rules(rules, &editable.decode(decoder), findings),
             ValueChange::Replace(new) if (new.partition, new.offset) == editable.dead_letter => {
                 edit::replace(&editable.decode(decoder), &new.document)
             }
             ValueChange::Replace(_) => return Err(EditFailure::OtherMessage),
             ValueChange::Unavailable => return Err(EditFailure::Unavailable),
         };
-        let headers = edit_headers(&editable.record.headers, &self.set_headers, &self.remove_headers);
+        if let (Some(findings), Outcome::Changed(edited)) = (findings, &outcome) {
+            let paths = &mut findings.lock().paths;
+            paths.extend(edited.paths.iter().take(MAX_PATHS.saturating_sub(paths.len())).map(|path| path.redacted()));
+        }
+        let headers = self.edit_headers(&editable.record.headers);
+        // A header may hold a copy of a masked value, so the result must not show whether the new value is the same.
+        let may_be_unchanged = self.masks.is_empty() || self.set_headers.is_empty();
         let value = match outcome {
             Outcome::Failed(failure) => return Err(EditFailure::Value(failure)),
-            Outcome::Unchanged if headers.is_none() => return Ok(Applied::Unchanged),
+            Outcome::Unchanged if headers.is_none() && may_be_unchanged => return Ok(Applied::Unchanged),
             Outcome::Unchanged => editable.record.value.clone(),
             Outcome::Changed(edited) => Some(edited.bytes.into()),
         };
@@ -215,20 +279,21 @@ impl Editor {
         self: &Arc<Self>,
         payloads: &Payloads,
         editables: Vec<Editable>,
-        typos: Option<SharedTypoCheck>,
+        findings: Option<SharedFindings>,
         extract: impl Fn(Editable, Result<Applied, EditFailure>) -> T + Clone + Send + Sync + 'static,
     ) -> Result<BoxStream<'static, T>, PayloadError> {
         let decoder = self.decoder(payloads, &editables).await?;
         let editor = self.clone();
         let spawn = move |editables: Vec<Editable>| {
-            let (editor, decoder, typos, extract) = (editor.clone(), decoder.clone(), typos.clone(), extract.clone());
+            let (editor, decoder, findings, extract) =
+                (editor.clone(), decoder.clone(), findings.clone(), extract.clone());
             crate::task::spawn(async move {
                 let mut results = Vec::with_capacity(editables.len());
                 for editable in editables {
                     if editable.record.size() > LARGE_RECORD_BYTES {
                         tokio::task::yield_now().await;
                     }
-                    let applied = editor.apply_and_check(&decoder, &editable, typos.as_ref());
+                    let applied = editor.apply_and_check(&decoder, &editable, findings.as_ref());
                     results.push(extract(editable, applied));
                 }
                 results
@@ -245,7 +310,8 @@ impl Editor {
         }
         let mut values = Vec::with_capacity(editables.len());
         for editable in editables {
-            values.push(RecordRef { key: None, ..RecordRef::new(&editable.topic, &editable.record) });
+            let record = RecordRef::new(&editable.topic, &editable.record);
+            values.push(RecordRef { key: record.key.filter(|_| !self.masks.is_empty()), ..record });
         }
         payloads.decoder(values).await
     }

@@ -112,7 +112,7 @@ impl<'a> Scanner<'a> {
                 .dismissed_by()
                 .map(|name| find_dismissal(&past.history, scope.group, name))
                 .transpose()?,
-            content: ContentScan::new(&matcher),
+            content: ContentScan::new(&matcher, scope.masks)?,
             matcher,
             limit: None,
             excluded: MessageSet::default(),

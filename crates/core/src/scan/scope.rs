@@ -17,6 +17,7 @@ use crate::queue::routing::Routing;
 use crate::queue::settlement::SettlementRule;
 use crate::schemas::{PayloadError, Payloads};
 use crate::time::Millis;
+use redrive_payload::Masks;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ScanError {
@@ -30,6 +31,10 @@ pub enum ScanError {
     InvalidSelection(#[from] ParseSelectionError),
     #[error(transparent)]
     InvalidEdit(#[from] InvalidEdit),
+    #[error(
+        "the queue masks {0}, so a filter can only compare it with null or test its type. Filter by other fields or, with the verb unmask, add --unmask and --reason to the command"
+    )]
+    MaskedFilter(String),
     #[error("cannot load the schemas that the filters need: {0}")]
     LoadSchemas(#[from] PayloadError),
     #[error("cannot load the schemas that the edit needs: {0}")]
@@ -69,6 +74,8 @@ pub struct Scope<'a> {
     /// The group's committed offsets, if the scan is to find the messages that it has not passed.
     pub committed: Option<&'a ShareOffsets>,
     pub payloads: &'a Payloads,
+    /// What filters and results must not see.
+    pub masks: &'a Masks,
     pub memory: ClusterMemory,
     /// The recorded IDs of the source topics.
     pub sources: &'a [SourceStatus],
@@ -116,6 +123,7 @@ impl<'a> Scope<'a> {
             settlement: &queue.settlement,
             committed: None,
             payloads: &queue.payloads,
+            masks: &queue.masks,
             memory: queue.memory(),
             sources: &queue.sources,
             sources_checked_at: queue.sources_checked_at,

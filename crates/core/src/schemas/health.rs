@@ -10,6 +10,8 @@ pub struct SchemaHealth {
     pub errors: Vec<PayloadError>,
     /// Whether the registry has yet to respond to its first check.
     pub is_pending: bool,
+    /// The paths and fields of the masks that match nothing.
+    pub unused_masks: Vec<String>,
 }
 
 impl SchemaStore {
@@ -26,6 +28,6 @@ impl SchemaStore {
         let (registry, local) = tokio::join!(registry, local);
         let is_pending = registry.is_none();
         let errors = registry.and_then(Result::err).into_iter().chain(local.into_iter().filter_map(Result::err));
-        SchemaHealth { errors: errors.collect(), is_pending }
+        SchemaHealth { errors: errors.collect(), is_pending, unused_masks: Vec::new() }
     }
 }

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use http::header::{ACCEPT, AUTHORIZATION, USER_AGENT};
 use http::{Method, StatusCode};
 use parking_lot::Mutex;
-use redrive_payload::{Schema, SchemaError, SchemaFile, SchemaId, SchemaKind};
+use redrive_payload::{Encryption, Schema, SchemaError, SchemaFile, SchemaId, SchemaKind};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
@@ -123,8 +123,7 @@ impl RegistryClient {
             Err(error) => return Err(error),
         };
         let Some(kind) = main.kind else { return Ok(invalid("it is not Avro, Protobuf or JSON Schema")) };
-        // JSON describes itself, so its schema's references are never read.
-        let mut pending = if kind == SchemaKind::Json { VecDeque::new() } else { VecDeque::from(main.references) };
+        let mut pending = VecDeque::from(main.references);
         let mut names = HashSet::new();
         let mut files = Vec::new();
         let mut source_bytes = main.text.len();
@@ -133,6 +132,10 @@ impl RegistryClient {
                 continue;
             }
             let Some(document) = self.fetch_reference(&reference).await? else {
+                // JSON describes itself, so it can be read without them.
+                if kind == SchemaKind::Json {
+                    continue;
+                }
                 return Ok(invalid("it refers to a schema that is not in the registry"));
             };
             source_bytes += document.text.len() + document.references.iter().map(Reference::size).sum::<usize>();
@@ -142,7 +145,11 @@ impl RegistryClient {
             pending.extend(document.references);
             files.push(SchemaFile { name: reference.name, text: document.text });
         }
-        Ok(Lookup::compile(source_bytes, move || Schema::compile(kind, &main.text, &files)).await)
+        let compile = move || {
+            let texts = files.iter().map(|file| file.text.as_str()).chain([main.text.as_str()]);
+            Ok(Schema::compile(kind, &main.text, &files)?.with_encryption(&main.encryption, texts))
+        };
+        Ok(Lookup::compile(source_bytes, compile).await)
     }
 
     /// The subject selects the context that the ID belongs to. A schema may also be registered under another name.
@@ -183,7 +190,12 @@ impl RegistryClient {
                 let Some(references) = self.get_json(references).await? else { return Ok(None) };
                 let Some(content) = self.get(content, Some).await? else { return Ok(None) };
                 let text = String::from_utf8_lossy(&content).into_owned();
-                Ok(Some(Document { kind: Some(SchemaKind::detect(&text)), text, references }))
+                Ok(Some(Document {
+                    kind: Some(SchemaKind::detect(&text)),
+                    text,
+                    references,
+                    encryption: Encryption::default(),
+                }))
             }
         }
     }

@@ -7,6 +7,7 @@ use super::metrics::RegistryMetrics;
 use super::registry::RegistryClient;
 use crate::api::{SchemaRegistry, TopicSchema};
 use crate::cache::{Cache, IdleCache};
+use crate::masks::MaskChecks;
 use crate::queue::resolver::{RegistrySettings, Resolver};
 use redrive_payload::{Schema, SchemaId};
 use sha2::{Digest, Sha256};
@@ -23,6 +24,7 @@ struct Shared {
     schemas: SchemaCache,
     /// Merges the checks of queues that are reconciled together, by namespace and entry of `spec.payload.schemas`.
     local_checks: Cache<(String, TopicSchema), Result<(), PayloadError>>,
+    mask_checks: MaskChecks,
 }
 
 impl SchemaStore {
@@ -33,7 +35,12 @@ impl SchemaStore {
             registries: IdleCache::default(),
             schemas: SchemaCache::default(),
             local_checks: Cache::default(),
+            mask_checks: MaskChecks::default(),
         }))
+    }
+
+    pub fn mask_checks(&self) -> &MaskChecks {
+        &self.0.mask_checks
     }
 
     /// Returns the client for the registry's URL and its current credentials.

@@ -160,5 +160,18 @@ fn other_queues(context: &Context, object: &dyn QueueResource) -> Vec<(i64, Opti
 
 pub async fn schema_health(context: &Context, object: &dyn QueueResource) -> SchemaHealth {
     let Some(spec) = object.payload() else { return SchemaHealth::default() };
-    Box::pin(context.schemas.health(object.queue_namespace(), spec)).await
+    let check = async {
+        let (health, unused_masks) =
+            tokio::join!(context.schemas.health(object.queue_namespace(), spec), unused_masks(context, object));
+        SchemaHealth { unused_masks: unused_masks.unwrap_or_default(), ..health }
+    };
+    Box::pin(check).await
+}
+
+async fn unused_masks(context: &Context, object: &dyn QueueResource) -> Option<Vec<String>> {
+    object.masks().first()?;
+    let topic = object.queue_status()?.topic.as_ref()?.name.clone();
+    let settings = context.connections.resolve(&context.client, object.queue_namespace(), object.kafka()).await.ok()?;
+    let queue = Queue::resolve(object, topic, settings, context.services())?;
+    Some(context.schemas.mask_checks().unused(object, &queue).await)
 }

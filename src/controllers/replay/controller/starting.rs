@@ -5,7 +5,9 @@ use super::{Controller, RUNNING_REQUEUE, ReconcileError, referring_to};
 use crate::api::outcome::Reason;
 use crate::api::text::counted;
 use crate::api::{DLQReplay, DLQReplayStatus, Preview, QueueResource};
+use crate::controllers::policies;
 use crate::controllers::replay::CONTROLLER;
+use crate::controllers::replay::approval::{self, Verdict};
 use crate::controllers::replay::reference::{self, ReferencedPreview};
 use crate::controllers::replay::start::{self, Decision, StartError};
 use crate::controllers::replay::status::report;
@@ -17,6 +19,7 @@ use kube::runtime::controller::Action;
 use kube::{Resource, ResourceExt};
 use redrive_core::engine::{self, requests};
 use redrive_core::queue::Queue;
+use std::ops::ControlFlow;
 
 impl Controller {
     pub(super) async fn start(
@@ -36,6 +39,16 @@ impl Controller {
         if !started && let Some((reason, message)) = wait_reason(object, dlq) {
             return self.wait(object, reason, &message).await;
         }
+        let approved;
+        let object = if !started && approval::is_required(object, dlq) {
+            approved = match self.check_approval(object, dlq, &referenced.preview).await? {
+                ControlFlow::Continue(approved) => approved,
+                ControlFlow::Break(action) => return Ok(action),
+            };
+            &approved
+        } else {
+            object
+        };
         // A replay that an earlier process started goes first. Otherwise both would send its remaining messages.
         let unfinished = if started { None } else { self.find_unfinished(object) };
         let claimed = match unfinished {
@@ -59,6 +72,32 @@ impl Controller {
                 self.clean_up(&self.write(object, status, Reason::Blocked, &cause).await?).await
             }
             Err(error) => self.report_start_error(object, &error).await,
+        }
+    }
+
+    /// Continues with the object whose status names the approver.
+    async fn check_approval(
+        &self,
+        object: &DLQReplay,
+        dlq: &dyn QueueResource,
+        preview: &Preview,
+    ) -> Result<ControlFlow<Action, DLQReplay>, ReconcileError> {
+        if let Err(cause) = policies::check(&self.context, dlq).await {
+            let message = format!("the queue requires an approval, but none can be accepted, because {cause}");
+            return self.wait(object, Reason::WaitingForDLQ, &message).await.map(ControlFlow::Break);
+        }
+        let mut status = object.status.clone().unwrap_or_default();
+        match approval::judge(object, preview) {
+            Verdict::Proceed(approval) => {
+                status.approval = approval;
+                Ok(ControlFlow::Continue(DLQReplay { status: Some(status), ..object.clone() }))
+            }
+            Verdict::Wait(approval, message) => {
+                status.approval = Some(approval);
+                self.write(object, status, Reason::AwaitingApproval, message).await?;
+                Ok(ControlFlow::Break(Action::await_change()))
+            }
+            Verdict::Block(message) => self.finish(object, Reason::Blocked, message).await.map(ControlFlow::Break),
         }
     }
 
@@ -102,6 +141,14 @@ impl Controller {
         if let Some(edit) = job.start.edit.as_ref().filter(|_| !job.is_started) {
             self.report_edit(&object, edit);
         }
+        if let Some(approver) = job.start.approved_by.as_ref().filter(|_| !job.is_started) {
+            self.context.events.normal(
+                &object.object_ref(&()),
+                "Approved",
+                "Replay",
+                format!("approved by {approver}"),
+            );
+        }
         self.objects.backoff.reset(&object);
         let requests = requests::from_spec(&object.spec, requests::dlq_state(Some(dlq)));
         self.runs.start(self.context.clone(), object, queue.clone(), slot, job, requests);
@@ -109,9 +156,11 @@ impl Controller {
     }
 
     fn report_edit(&self, object: &DLQReplay, edit: &ledger::Edit) {
-        let ledger::Edit { by, digest, description, changed } = edit;
+        let ledger::Edit { by, digest, description, changed, paths } = edit;
         let by = by.as_ref().map(|user| format!(" by {user}")).unwrap_or_default();
-        let note = format!("the edit{by} ({description}, digest {digest}) changes {}", counted(*changed, "message"));
+        let paths = if paths.is_empty() { String::new() } else { format!(" at {}", paths.join(", ")) };
+        let note =
+            format!("the edit{by} ({description}, digest {digest}) changes {}{paths}", counted(*changed, "message"));
         tracing::info!(replay = %object.name_any(), "{note}");
         self.context.events.normal(&object.object_ref(&()), "Editing", "Replay", note);
     }

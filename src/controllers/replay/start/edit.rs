@@ -11,7 +11,7 @@ use redrive_core::scan::edit::{Editor, InvalidEdit, queue_name};
 use std::sync::Arc;
 
 fn editor(context: &Context, queue: &Queue, topic: TopicId, edit: &api::Edit) -> Result<Editor, InvalidEdit> {
-    Editor::new(edit, &context.edit_key, &queue_name(&queue.connector.namespace, topic, &queue.group))
+    Editor::new(edit, &context.edit_key, &queue_name(&queue.connector.namespace, topic, &queue.group), &queue.masks)
 }
 
 /// Explains why the edit no longer does what the preview showed, which a changed schema can cause.
@@ -33,6 +33,7 @@ pub fn ledger_entry(object: &DLQReplay, observed: &PreviewObservation) -> Option
         digest: result.digest.clone(),
         description: edit.describe(),
         changed: result.changed.count(),
+        paths: result.paths.clone(),
     })
 }
 

@@ -38,6 +38,7 @@ impl StartError {
             self,
             Self::Scan(
                 ScanError::InvalidEdit(_)
+                    | ScanError::MaskedFilter(_)
                     | ScanError::TooManySources { .. }
                     | ScanError::ReplayNotFound(_)
                     | ScanError::DismissalNotFound(_)

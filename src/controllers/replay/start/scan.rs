@@ -139,6 +139,9 @@ impl PreviewScan<'_> {
         };
         let mut planned = plan::plan(&input, &observed)?;
         planned.preview.left_out = left_out::record(&observed.scan);
+        if let (Some(_), Some(edit), Some(result)) = (queue.approval, &mut planned.preview.edit, &observed.scan.edit) {
+            edit.changed_offsets = left_out::all_changed(result);
+        }
         Ok((observed, planned))
     }
 }

@@ -19,6 +19,7 @@ pub fn preview(edit: &EditResult) -> EditPreview {
         failed: signed(edit.failed.count()),
         failures: edit.causes_by_count().into_iter().take(MAX_EDIT_FAILURES).map(failure).collect(),
         changed_sample: sample(&edit.changed),
+        changed_offsets: Vec::new(),
         failed_sample: sample(&edit.failed),
     }
 }

@@ -29,7 +29,8 @@ pub async fn group(snapshot: &Snapshot<'_>, messages: &[Message]) -> Result<Vec<
     let fetcher = format.fetcher(Fetcher::new(snapshot.scope.settings));
     let mut texts = fetcher
         .fetch_as(&wanted, |record, _| {
-            format.exception(&record).message.map(|text| Content::excerpt(text, MAX_ERROR_MESSAGE_BYTES))
+            let text = format.error_message(&record).filter(|_| snapshot.scope.masks.is_empty());
+            text.map(|text| Content::excerpt(text, MAX_ERROR_MESSAGE_BYTES))
         })
         .await?;
 

@@ -11,7 +11,7 @@ use crate::scan::select::{Matcher, Verdict};
 use crate::schemas::RecordRef;
 use bytes::BytesMut;
 use redrive_payload::explain::{Position, neighbors_per_side};
-use redrive_payload::{Decoded, DecodedMessage, Decoder, Part, Value};
+use redrive_payload::{Decoded, DecodedMessage, Decoder, MaskedRecord, Masks, Part, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::time::{Duration, Instant};
@@ -62,20 +62,30 @@ pub struct Payload {
     record: Record,
     key: Decoded,
     value: Decoded,
+    /// If the queue has masks, only this is read.
+    masked: Option<MaskedRecord>,
 }
 
 impl Payload {
-    fn decode(decoder: &Decoder, topic: &str, record: Record) -> Self {
+    fn decode(decoder: &Decoder, masks: &Masks, topic: &str, record: Record) -> Self {
         let headers: Vec<_> = record.headers.iter().map(|header| (header.key, header.value)).collect();
         let decode = |part, bytes: Option<&[u8]>| {
             bytes.map_or_else(Decoded::null, |bytes| decoder.decode(topic, part, bytes, &headers))
         };
         let key = decode(Part::Key, record.key.as_deref());
         let value = decode(Part::Value, record.value.as_deref());
-        Self { record, key, value }
+        let mut payload = Self { record, key, value, masked: None };
+        if !masks.is_empty() {
+            let masked = masks.apply(&payload.message());
+            payload.masked = masked;
+        }
+        payload
     }
 
     pub fn message(&self) -> DecodedMessage<'_> {
+        if let Some(masked) = &self.masked {
+            return masked.message();
+        }
         let headers = self.record.headers.iter().map(|header| (header.key, header.value));
         DecodedMessage::new(self.record.key.as_deref(), self.record.value.as_deref(), headers)
             .with_decoded(Part::Key, self.key.clone())
@@ -197,7 +207,7 @@ impl<'a> Loader<'a> {
             if self.failed_bytes >= MAX_DECODED_BYTES / 2 {
                 break;
             }
-            let payload = Payload::decode(&decoder, message.main_topic(), record);
+            let payload = Payload::decode(&decoder, self.snapshot.scope.masks, message.main_topic(), record);
             self.failed_bytes += payload.memory();
             self.loaded.failed.push(FailedMessage {
                 payload,
@@ -277,7 +287,7 @@ impl<'a> Loader<'a> {
             return;
         }
         let topic = self.logs.coordinates(position).topic;
-        let payload = Payload::decode(decoder, &topic, record);
+        let payload = Payload::decode(decoder, self.snapshot.scope.masks, &topic, record);
         if self.matches_filters(&payload) {
             self.others_bytes += payload.memory();
             self.loaded.others.insert(position, payload);

@@ -1,6 +1,7 @@
 //! Finds the root exception of a dead letter. The one in its headers is usually a framework's wrapper. Pure.
 
 use memchr::memmem::FinderRev;
+use regex::bytes::Regex;
 use std::sync::LazyLock;
 
 /// Suppressed exceptions are indented, so this finds only the main chain of a Java stack trace.
@@ -8,6 +9,17 @@ const CAUSED_BY: &str = "\nCaused by: ";
 const MAX_CLASS_BYTES: usize = 200;
 
 static LAST_CAUSE: LazyLock<FinderRev<'static>> = LazyLock::new(|| FinderRev::new(CAUSED_BY));
+
+/// The start of a line that cannot quote a payload: a class, or a frame of Java, .NET, Node or Python.
+static CLASS_OR_FRAME: LazyLock<Regex> = LazyLock::new(|| {
+    let patterns = [
+        r"^(?<class>\s*(Caused by: |Suppressed: )?([A-Za-z_][\w$]*\.)*([A-Z][\w$]*)?(Exception|Error))(:|\s*$)",
+        r"^\s+at [\w$/@<>`+|\[\]-]+(\.[\w$/@<>`+|\[\]-]+)+ ?\([^()]*\)",
+        r"^\s+\.\.\. \d+ (more|common frames omitted)",
+        r#"^\s+File "[^"]+", line \d+, in [\w<>]+"#,
+    ];
+    Regex::new(&format!("(?-u){}", patterns.join("|"))).expect("the patterns are valid")
+});
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub struct Exception<'r> {
@@ -25,6 +37,14 @@ impl<'r> Exception<'r> {
             None => Self { class: class.and_then(leading_class_name).unwrap_or_default(), message, trace },
         }
     }
+}
+
+/// Returns the lines of a trace without the text of its exceptions.
+pub fn classes_and_frames(trace: &[u8]) -> impl Iterator<Item = &[u8]> {
+    trace.split(|byte| *byte == b'\n').filter_map(|line| {
+        let found = CLASS_OR_FRAME.captures(line)?;
+        Some(found.name("class").or(found.get(0))?.as_bytes())
+    })
 }
 
 /// Splits `Caused by: CLASS: MESSAGE`. The message ends at the first stack frame, and may span lines.
@@ -76,5 +96,15 @@ mod tests {
         for text in ["", "Jane: 1", "iban is null", "4111111111111111", "{\"id\":1}"] {
             assert_eq!(root(text, "").0, "");
         }
+    }
+
+    #[test]
+    fn masked_trace_has_only_classes_and_frames() {
+        let trace = "org.x.FailedException: card 4111\n\tat org.x.Listener.on(Listener.java:12)\nCaused by: java.lang.IllegalStateException: for\njane.Doe\n  at home (Zurich)\n\t... 3 more\n  File \"app.py\", line 7, in pay\n    pay('4111')\nValueError: 4111";
+        let lines = Vec::from_iter(classes_and_frames(trace.as_bytes())).join(&b'|');
+        assert_eq!(
+            String::from_utf8_lossy(&lines),
+            "org.x.FailedException|\tat org.x.Listener.on(Listener.java:12)|Caused by: java.lang.IllegalStateException|\t... 3 more|  File \"app.py\", line 7, in pay|ValueError"
+        );
     }
 }

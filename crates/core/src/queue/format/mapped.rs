@@ -51,12 +51,14 @@ struct TimestampHeaders {
     kind: &'static str,
 }
 
-#[derive(Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct MappedFormat {
     pub name: DeadLetterFormat,
     pub mapping: HeaderMapping,
     /// The dead-letter topic.
     pub topic: String,
+    /// Whether the queue has masks.
+    pub is_masked: bool,
     group: String,
     /// The declared source and retry topics. If there are any, no others are the application's.
     declared: Vec<String>,
@@ -92,6 +94,7 @@ impl MappedFormat {
         Self {
             name: spec.format,
             topic: spec.topic.name.clone(),
+            is_masked: spec.payload.as_ref().is_some_and(|payload| !payload.mask.is_empty()),
             group: spec.group_id.clone(),
             declared,
             replay_topic: spec.replay_topic.clone(),
@@ -100,6 +103,10 @@ impl MappedFormat {
             context_prefixes: prefixes.into_iter().map(|prefix| prefix.trim_end_matches('*').to_owned()).collect(),
             mapping,
         }
+    }
+
+    pub fn unmasked(&self) -> Self {
+        Self { is_masked: false, ..self.clone() }
     }
 
     pub fn is_context_header(&self, key: &[u8]) -> bool {

@@ -16,7 +16,8 @@ fn editable(value: &str, headers: &[(&str, &str)]) -> Editable {
 }
 
 fn editor(spec: serde_json::Value) -> Editor {
-    Editor::new(&serde_json::from_value(spec).expect("an edit"), &EditKey::default(), QUEUE).expect("a valid edit")
+    Editor::new(&serde_json::from_value(spec).expect("an edit"), &EditKey::default(), QUEUE, &Masks::default())
+        .expect("a valid edit")
 }
 
 fn changed(editor: &Editor, editable: &Editable) -> Option<Record> {
@@ -63,13 +64,16 @@ fn spacing_does_not_make_another_edit() {
 fn new_value_is_bound_to_its_leader_queue_and_message() {
     let key = EditKey::default();
     let spec = sealed(&key, "salt");
-    assert!(matches!(Editor::new(&spec, &EditKey::default(), QUEUE), Err(InvalidEdit::KeyLost)));
-    assert!(matches!(Editor::new(&spec, &key, "other/1/billing"), Err(InvalidEdit::OtherQueue)));
-    let editor = Editor::new(&spec, &key, QUEUE).expect("the right key and queue");
+    assert!(matches!(Editor::new(&spec, &EditKey::default(), QUEUE, &Masks::default()), Err(InvalidEdit::KeyLost)));
+    assert!(matches!(Editor::new(&spec, &key, "other/1/billing", &Masks::default()), Err(InvalidEdit::OtherQueue)));
+    let editor = Editor::new(&spec, &key, QUEUE, &Masks::default()).expect("the right key and queue");
     assert_eq!(changed(&editor, &editable("{\"cut", &[])), Some(editable("{}", &[]).record));
     let other = Editable { dead_letter: (0, 4), ..editable("{\"cut", &[]) };
     assert!(matches!(editor.apply(&Decoder::default(), &other), Err(EditFailure::OtherMessage)));
-    assert_ne!(editor.digest, Editor::new(&sealed(&key, "pepper"), &key, QUEUE).expect("valid").digest);
+    assert_ne!(
+        editor.digest,
+        Editor::new(&sealed(&key, "pepper"), &key, QUEUE, &Masks::default()).expect("valid").digest
+    );
 }
 
 #[tokio::test]
@@ -78,4 +82,15 @@ async fn parallel_results_keep_their_order() {
     let editables = (0..500).map(|offset| Editable { dead_letter: (0, offset), ..editable("{}", &[]) }).collect();
     let offsets = editor.apply_all(&Payloads::default(), editables, None, |editable, _| editable.dead_letter.1).await;
     assert_eq!(offsets.expect("no schemas are needed").collect::<Vec<_>>().await, Vec::from_iter(0..500));
+}
+
+#[test]
+fn new_value_for_a_masked_queue_needs_the_unmasked_name() {
+    let (key, masks) = (EditKey::default(), Masks::all());
+    assert!(matches!(Editor::new(&sealed(&key, "salt"), &key, QUEUE, &masks), Err(InvalidEdit::NeedsUnmask)));
+    let queue = key.unmasked_name(QUEUE);
+    let value = NewValue { salt: "salt".into(), queue, partition: 0, offset: 3, document: "{}".into() };
+    let spec = api::Edit { sealed_value: value.seal(&key.public()).ok(), ..api::Edit::default() };
+    assert!(Editor::new(&spec, &key, QUEUE, &masks).is_ok());
+    assert!(matches!(Editor::new(&spec, &key, "other/1/billing", &masks), Err(InvalidEdit::OtherQueue)));
 }

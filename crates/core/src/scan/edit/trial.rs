@@ -1,6 +1,6 @@
 //! Tries an edit on every selected message, for a preview. Only the offsets of each outcome are kept.
 
-use super::{Applied, EditFailure, Editable, Editor, SharedTypoCheck};
+use super::{Applied, EditFailure, Editable, Editor, SharedFindings};
 use crate::kafka::Coordinates;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Fetcher;
@@ -16,7 +16,7 @@ use crate::scan::topics::TopicInfo;
 use bytes::BytesMut;
 use futures::StreamExt;
 use parking_lot::Mutex;
-use redrive_payload::edit::Typo;
+use redrive_payload::edit::{Typo, TypoCheck};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -40,6 +40,8 @@ pub struct EditResult {
     /// The number of failed messages by cause.
     pub causes: BTreeMap<String, u64>,
     pub typos: Vec<Typo>,
+    /// Where the edit changes messages, without names that look like data.
+    pub paths: Vec<String>,
 }
 
 enum Verdict {
@@ -69,7 +71,7 @@ pub struct EditTrial {
     /// The originals of the current batch, and their size.
     originals: Mutex<(Vec<Record>, usize)>,
     selected: Vec<Selected>,
-    typos: Option<SharedTypoCheck>,
+    findings: SharedFindings,
     pub result: EditResult,
 }
 
@@ -77,11 +79,11 @@ impl EditTrial {
     pub fn new(editor: Arc<Editor>, scope: &Scope<'_>) -> Self {
         let result = EditResult { digest: editor.digest.clone(), ..EditResult::default() };
         let fetcher = scope.format.fetcher(Fetcher::new(scope.settings));
-        Self { typos: editor.typo_check(), editor, fetcher, originals: Mutex::default(), selected: Vec::new(), result }
+        Self { findings: editor.findings(), editor, fetcher, originals: Mutex::default(), selected: Vec::new(), result }
     }
 
     pub fn start_over(&mut self) {
-        self.typos = self.editor.typo_check();
+        self.findings = self.editor.findings();
         self.result = EditResult { digest: self.editor.digest.clone(), ..EditResult::default() };
     }
 
@@ -138,7 +140,8 @@ impl EditTrial {
                 let record = record.map_or_else(|source| originals.take(&source), Some);
                 editables.extend(record.map(|record| Editable { dead_letter, topic, record, replay }));
             }
-            let verdicts = self.editor.apply_all(scope.payloads, editables, self.typos.clone(), judge.clone()).await;
+            let verdicts =
+                self.editor.apply_all(scope.payloads, editables, Some(self.findings.clone()), judge.clone()).await;
             let mut verdicts = verdicts.map_err(ScanError::LoadEditSchemas)?;
             while let Some((dead_letter, verdict)) = verdicts.next().await {
                 self.result.add(dead_letter, verdict);
@@ -146,7 +149,9 @@ impl EditTrial {
             // One large message must not slow down all that follow it.
             max_count = max_count.saturating_add(max_count / 8 + 1);
         }
-        self.result.typos = self.typos.as_ref().map(|check| check.lock().typos()).unwrap_or_default();
+        let findings = self.findings.lock();
+        self.result.typos = findings.typos.as_ref().map(TypoCheck::typos).unwrap_or_default();
+        self.result.paths = findings.paths.iter().cloned().collect();
         Ok(())
     }
 }

@@ -19,7 +19,7 @@ use crate::schemas::{PayloadError, Payloads};
 use crate::signed;
 use parking_lot::Mutex;
 use redrive_payload::filter::{Comparisons, Coverage, Root};
-use redrive_payload::{DecodedMessage, Decoder, Format, Part};
+use redrive_payload::{DecodedMessage, Decoder, Format, Masks, Part};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Binary keys can look like any schema ID, so the IDs of earlier batches are forgotten once there are this many.
@@ -30,6 +30,8 @@ const NEGATED_ITEMS: &str = "not applies to each item of [] on its own, so a mes
     To select the messages without such an item, write any(.items[]; CONDITION) | not";
 const MALFORMED_BINARY: &str = "$malformed includes binary values that may be valid with the right schema. If the topic holds Avro or \
     Protobuf, set or check spec.payload in the queue first";
+
+const MASKED: &str = "the queue masks some values, and a search finds neither them nor their copies";
 
 /// Who may read a [`FilterReport`].
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -42,6 +44,7 @@ pub enum Audience {
 
 pub struct ContentScan {
     matcher: ContentMatcher,
+    masks: Masks,
     has_payload_filters: bool,
     negates_items: bool,
     reads_malformed: bool,
@@ -67,15 +70,21 @@ struct FilterFindings {
 }
 
 impl ContentScan {
-    pub fn new(matcher: &Matcher) -> Self {
+    pub fn new(matcher: &Matcher, masks: &Masks) -> Result<Self, ScanError> {
         let content = matcher.content();
+        if let Some(masked) = content.masked_value(masks) {
+            return Err(ScanError::MaskedFilter(masked));
+        }
+        // The masked values of each part are removed from the others, so any filter needs all of them decoded.
+        let is_masked = !masks.is_empty() && !content.is_empty();
         let mut paths = matcher.filters().iter().flat_map(redrive_payload::Filter::paths);
-        Self {
+        Ok(Self {
             matcher: content.clone(),
-            has_payload_filters: !matcher.filters().is_empty() || !matcher.searches().is_empty(),
+            masks: masks.clone(),
+            has_payload_filters: is_masked || !matcher.filters().is_empty() || !matcher.searches().is_empty(),
             negates_items: matcher.filters().iter().any(redrive_payload::Filter::negates_items),
             reads_malformed: paths.any(|path| path.root == Root::Malformed),
-            parts: [Part::Key, Part::Value].into_iter().filter(|part| content.decodes(*part)).collect(),
+            parts: [Part::Key, Part::Value].into_iter().filter(|part| is_masked || content.decodes(*part)).collect(),
             decoder: Decoder::default(),
             topics: BTreeSet::new(),
             schemas: NeededSchemas::default(),
@@ -85,7 +94,7 @@ impl ContentScan {
                 ..FilterFindings::default()
             }
             .into(),
-        }
+        })
     }
 
     pub fn decodes(&self) -> bool {
@@ -142,14 +151,18 @@ impl ContentScan {
         if !self.has_schemas(topic, &message) {
             return Verdict::Unknown;
         }
-        if let Some(filter) = self.matcher.exact_miss(&message, lacks_headers) {
+        self.masks.read(&message, |shown| self.judge(shown, lacks_headers))
+    }
+
+    fn judge(&self, message: &DecodedMessage<'_>, lacks_headers: bool) -> Verdict {
+        if let Some(filter) = self.matcher.exact_miss(message, lacks_headers) {
             return Verdict::Miss(filter);
         }
-        let verdict = self.matcher.verdict(&message, lacks_headers);
+        let verdict = self.matcher.verdict(message, lacks_headers);
         let mut findings = self.findings.lock();
         if verdict != Verdict::Unknown {
-            findings.coverage.observe(&message);
-            findings.comparisons.observe(&message);
+            findings.coverage.observe(message);
+            findings.comparisons.observe(message);
         }
         if self.reads_malformed && verdict == Verdict::Match {
             findings.has_malformed_binary |= message.is_malformed() && message.value().format != Format::Json;
@@ -178,7 +191,7 @@ impl ContentScan {
         self.findings.lock().similar_header.clone()
     }
 
-    /// Returns `None` if the selection has neither `where` nor `contains`.
+    /// Returns `None` if the selection has neither `where` nor `contains`, nor any filter that masks affect.
     pub fn report(&self, misses: &Misses, audience: Audience) -> Option<FilterReport> {
         if !self.has_payload_filters {
             return None;
@@ -196,7 +209,13 @@ impl ContentScan {
             };
             MissingPath { path: short(path), nearest: nearest.map(short), unchecked: !missing.was_checked() }
         };
-        let cautions = [(self.negates_items, NEGATED_ITEMS), (findings.has_malformed_binary, MALFORMED_BINARY)];
+        let searches = [Filter::Keys, Filter::HeaderValues, Filter::PayloadContains, Filter::Contains];
+        let may_miss_masked = !self.masks.is_empty() && searches.into_iter().any(|filter| misses.count(filter) > 0);
+        let cautions = [
+            (self.negates_items, NEGATED_ITEMS),
+            (findings.has_malformed_binary, MALFORMED_BINARY),
+            (may_miss_masked, MASKED),
+        ];
         let cautions = cautions.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.into());
         Some(FilterReport {
             cautions: cautions

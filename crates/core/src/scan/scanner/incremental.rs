@@ -11,7 +11,7 @@ use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
 use crate::ledger::PositionSet;
 use crate::ledger::dead_letter::DeadLetter;
-use crate::queue::format::Exception;
+use crate::queue::format::Format;
 use crate::scan::classifier::{Fetch, Originals, Rules};
 use crate::scan::identity::MessageSet;
 use crate::scan::message::Message;
@@ -67,10 +67,11 @@ pub struct ErrorDetails {
 }
 
 impl ErrorDetails {
-    fn new(exception: Exception<'_>, keeps_trace: bool) -> Self {
+    fn new(format: &Format, dead_letter: &Record, keeps_trace: bool) -> Self {
+        let trace = if keeps_trace { format.trace(dead_letter) } else { None };
         Self {
-            message: exception.message.map(|message| Content::excerpt(message, MAX_ERROR_MESSAGE_BYTES)),
-            trace: exception.trace.filter(|_| keeps_trace).map(|trace| Content::excerpt(trace, usize::MAX)),
+            message: format.error_message(dead_letter).map(|text| Content::excerpt(text, MAX_ERROR_MESSAGE_BYTES)),
+            trace: trace.map(|trace| Content::excerpt(&trace, usize::MAX)),
         }
     }
 }
@@ -199,7 +200,7 @@ impl<'a> IncrementalScanner<'a> {
         let read = |record: Record, _: &mut BytesMut| {
             let dead_letter = format.parse(&record).ok().filter(|dead_letter| dead_letter.group == group)?;
             let embedded = dead_letter.has_payload.then(|| fingerprint(&record));
-            let error = ErrorDetails::new(format.exception(&record), keeps_traces);
+            let error = ErrorDetails::new(format, &record, keeps_traces);
             Some((dead_letter, (embedded, format.embedded(&record).as_ref().map(&extract), error)))
         };
         let mut fetched = self.dead_letter_fetcher.fetch_as(offsets, read).await?;

@@ -7,7 +7,8 @@ use crate::queue::format::broker::CONTEXT_PREFIX;
 use crate::scan::prepare::REDRIVE_PREFIX;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
-use redrive_payload::{DecodeError, DecodedMessage, Exact, Outcome, Part, RawSearch, Search};
+use redrive_payload::filter::Root;
+use redrive_payload::{DecodeError, DecodedMessage, Exact, Masks, Outcome, Part, RawSearch, Search};
 use std::collections::BTreeSet;
 
 #[derive(Clone, Debug, Default)]
@@ -73,6 +74,16 @@ impl ContentMatcher {
             && self.in_payload.is_none()
             && self.filters.is_empty()
             && self.searches.is_empty()
+    }
+
+    /// Names the first masked value that a filter tests, which would silently match nothing.
+    pub fn masked_value(&self, masks: &Masks) -> Option<String> {
+        if !matches!(self.keys, Keys::Any) && masks.covers(&Root::Key.into()) {
+            return Some("the key".into());
+        }
+        let header = self.headers.iter().find(|(name, _)| masks.covers_header(name));
+        let path = self.filters.iter().find_map(|filter| filter.masked_path(masks));
+        header.map(|(name, _)| format!("the header {name}")).or(path.map(|path| path.redacted()))
     }
 
     /// Whether matching may decode this part of a record, and so needs its schema.

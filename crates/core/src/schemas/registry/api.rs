@@ -4,7 +4,7 @@ use crate::schemas::RegistryError;
 use bytes::Bytes;
 use http::StatusCode;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use redrive_payload::{SchemaError, SchemaId, SchemaKind};
+use redrive_payload::{Encryption, SchemaError, SchemaId, SchemaKind};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -109,6 +109,7 @@ pub struct Document {
     pub kind: Option<SchemaKind>,
     pub text: String,
     pub references: Vec<Reference>,
+    pub encryption: Encryption,
 }
 
 impl Document {
@@ -151,6 +152,25 @@ pub struct ConfluentSchema {
     subject: Option<String>,
     schema_type: Option<String>,
     references: Option<Vec<Reference>>,
+    #[serde(default)]
+    rule_set: Value,
+    #[serde(default)]
+    metadata: Value,
+}
+
+impl ConfluentSchema {
+    fn encryption(&self) -> Encryption {
+        let tags = |tags: &Value| {
+            tags.as_array().into_iter().flatten().filter_map(|tag| Some(tag.as_str()?.to_owned())).collect()
+        };
+        let rules = self.rule_set["domainRules"].as_array().into_iter().flatten();
+        let rules = rules.filter(|rule| rule["type"] == "ENCRYPT" && rule["disabled"] != true);
+        let tagged = self.metadata["tags"].as_object().into_iter().flatten();
+        Encryption {
+            rules: rules.map(|rule| tags(&rule["tags"])).collect(),
+            tags: tagged.map(|(pattern, list)| (pattern.clone(), tags(list))).collect(),
+        }
+    }
 }
 
 impl From<ConfluentSchema> for Document {
@@ -161,9 +181,10 @@ impl From<ConfluentSchema> for Document {
             Some("JSON") => Some(SchemaKind::Json),
             Some(_) => None,
         };
+        let encryption = response.encryption();
         let mut references = response.references.unwrap_or_default();
         qualify(&mut references, &response.subject.unwrap_or_default());
-        Self { kind, text: response.schema, references }
+        Self { kind, text: response.schema, references, encryption }
     }
 }
 
@@ -250,5 +271,14 @@ mod tests {
                 prop_assert!(!["", ".", ".."].contains(&segment.as_str()));
             }
         }
+    }
+
+    #[test]
+    fn encryption_rules_are_read() {
+        let response = r#"{"schema": "{}", "metadata": {"tags": {"**.ssn": ["PII"]}}, "ruleSet": {"domainRules": [
+            {"type": "ENCRYPT", "tags": ["PII"]}, {"type": "ENCRYPT", "disabled": true}, {"type": "CEL"}]}}"#;
+        let document = Document::from(serde_json::from_str::<ConfluentSchema>(response).expect("a schema"));
+        assert_eq!(document.encryption.rules, [["PII"]]);
+        assert_eq!(document.encryption.tags["**.ssn"], ["PII"]);
     }
 }

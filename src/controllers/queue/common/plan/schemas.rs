@@ -8,9 +8,12 @@ use redrive_core::schemas::SchemaHealth;
 const IMPACT: &str = "Until then, affected messages are shown as bytes and filters on them fail. Replays without such filters \
     still work";
 
-/// Returns the SchemasReady condition, or `None` if the queue has no `spec.payload`.
+/// Returns the SchemasReady condition, or `None` if the queue has no schemas in `spec.payload`.
 pub fn check(object: &dyn QueueResource, health: &SchemaHealth) -> Option<Check> {
     let spec = object.payload()?;
+    if !spec.mask.is_empty() && spec.schema_registry.is_none() && spec.schemas.is_empty() {
+        return None;
+    }
     // A mistake in the configuration provides the reason, because it will not go away by itself.
     if let Some(first) = health.errors.iter().min_by_key(|error| error.is_transient()) {
         let causes: Vec<_> = health.errors.iter().map(ToString::to_string).collect();
@@ -34,6 +37,16 @@ fn unread_topic(object: &dyn QueueResource, spec: &PayloadSpec) -> Option<String
 pub fn unavailable(object: &dyn QueueResource, health: &SchemaHealth) -> Option<Warning> {
     let check = check(object, health).filter(|check| check.status == ConditionStatus::False)?;
     Some(Warning { reason: check.reason, message: check.message })
+}
+
+pub fn unused_masks(health: &SchemaHealth) -> Option<Warning> {
+    (!health.unused_masks.is_empty()).then(|| Warning {
+        reason: Reason::MaskUnused,
+        message: format!(
+            "none of the newest messages has {}, so nothing is hidden there. Unless it is rare, correct spec.payload.mask",
+            health.unused_masks.join(" or ")
+        ),
+    })
 }
 
 pub fn cleartext_credentials(object: &dyn QueueResource) -> Option<Warning> {

@@ -33,6 +33,7 @@ pub fn collect(
         backlog.and_then(|backlog| expiry::expires_soon(object, &state, backlog, observed.now)),
         cleartext.map(|message| Warning { reason: Reason::CredentialsInClearText, message }),
         schemas::cleartext_credentials(object),
+        schemas::unused_masks(&observed.schemas),
         size_below_source(kafka),
         backlog.and_then(|backlog| expiry::messages_lost(object, backlog)),
         backlog.and_then(|backlog| uncounted::expired(&state, backlog)),

@@ -42,6 +42,7 @@ pub fn collect(
         backlog.and_then(|backlog| expiry::expires_soon(object, &kafka.state(), backlog, observed.now)),
         cleartext_credentials(kafka),
         schemas::cleartext_credentials(object),
+        schemas::unused_masks(&observed.schemas),
         limits::size_below_source(object, kafka),
         backlog.and_then(|backlog| expiry::messages_lost(object, backlog)),
         backlog.and_then(|backlog| uncounted::expired(&kafka.state(), backlog)),

@@ -73,7 +73,10 @@ fn schema_problems_warn_but_leave_the_queue_ready() {
         (vec![down.clone()], false, Reason::SchemaRegistryUnavailable, Reason::SchemaRegistryUnavailable),
         (vec![down, broken], false, Reason::PayloadConfigInvalid, Reason::PayloadConfigInvalid),
     ] {
-        let observed = ShareQueueObservation { schemas: SchemaHealth { errors, is_pending }, ..fixtures::in_sync() };
+        let observed = ShareQueueObservation {
+            schemas: SchemaHealth { errors, is_pending, ..SchemaHealth::default() },
+            ..fixtures::in_sync()
+        };
         let planned = plan(&object, &observed).checks.conditions();
         let reason_of = |type_| planned.iter().find(|planned| planned.type_ == type_).map(|planned| planned.reason);
         let reasons = [conditions::READY, conditions::SCHEMAS_READY, conditions::DEGRADED].map(reason_of);

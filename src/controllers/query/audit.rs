@@ -1,0 +1,89 @@
+//! Records who read which queue's messages. No line or Event has payload data or a filter.
+
+use crate::api::dlq_query::DLQQuerySpec;
+use crate::api::{QUERIED_BY, QueueResource};
+use crate::controllers::context::Context;
+use crate::controllers::policies;
+use crate::runtime::telemetry::AUDIT_TARGET;
+use kube::core::ObjectMeta;
+use parking_lot::Mutex;
+use std::collections::HashMap;
+use tokio::time::{Duration, Instant};
+
+/// An export has many pages. They share one Event and one check of the policies for this long.
+const REPEAT_AFTER: Duration = Duration::from_secs(60);
+
+/// A query that is about to be answered.
+pub struct Read<'a> {
+    pub query: &'a ObjectMeta,
+    pub spec: &'a DLQQuerySpec,
+    pub dlq: &'a dyn QueueResource,
+    pub messages: usize,
+}
+
+#[derive(Default)]
+pub struct Audit {
+    /// When each Event was last published, by the queue's UID and the note.
+    events: Mutex<HashMap<(Option<String>, String), Instant>>,
+    /// Whether the API server verifies names, by namespace.
+    verified: Mutex<HashMap<String, (Instant, bool)>>,
+}
+
+impl Audit {
+    pub async fn record(&self, context: &Context, Read { query, spec, dlq, messages }: Read<'_>) {
+        let unmask = spec.unmask.as_ref().filter(|_| !dlq.masks().is_empty());
+        if messages == 0 && unmask.is_none() {
+            return;
+        }
+        let user = query.annotations.as_ref().and_then(|annotations| annotations.get(QUERIED_BY));
+        let verified = user.is_some() && (unmask.is_some() || self.are_names_verified(context, dlq).await);
+        let kind = spec.query_type();
+        tracing::info!(
+            target: AUDIT_TARGET,
+            parent: None,
+            user = user.map(String::as_str),
+            verified,
+            namespace = dlq.queue_namespace(),
+            queue_kind = %dlq.queue_kind(),
+            queue = dlq.queue_name(),
+            query = query.name.as_deref(),
+            kind,
+            messages,
+            unmasked = unmask.is_some(),
+            reason = unmask.map(|unmask| unmask.reason.as_str()),
+            "messages were read"
+        );
+        context.metrics.messages_read(kind, unmask.is_some(), messages);
+        let who = match user {
+            Some(user) if verified => user.clone(),
+            Some(user) => format!("{user} (not verified)"),
+            None => "a user whose client sent no name".into(),
+        };
+        match unmask {
+            Some(unmask) => {
+                self.publish(context, dlq, "Unmasked", format!("{who} ran {kind} unmasked: {}", unmask.reason))
+            }
+            None if spec.export.is_some() => self.publish(context, dlq, "Exported", format!("{who} exported messages")),
+            None => {}
+        }
+    }
+
+    fn publish(&self, context: &Context, dlq: &dyn QueueResource, reason: &str, note: String) {
+        let mut events = self.events.lock();
+        events.retain(|_, published_at| published_at.elapsed() < REPEAT_AFTER);
+        events.entry((dlq.object_meta().uid.clone(), note.clone())).or_insert_with(|| {
+            context.events.normal(&dlq.object_reference(), reason, "Read", note);
+            Instant::now()
+        });
+    }
+
+    async fn are_names_verified(&self, context: &Context, dlq: &dyn QueueResource) -> bool {
+        self.verified.lock().retain(|_, (checked_at, _)| checked_at.elapsed() < REPEAT_AFTER);
+        if let Some((_, verified)) = self.verified.lock().get(dlq.queue_namespace()) {
+            return *verified;
+        }
+        let verified = policies::check(context, dlq).await.is_ok();
+        self.verified.lock().insert(dlq.queue_namespace().into(), (Instant::now(), verified));
+        verified
+    }
+}
