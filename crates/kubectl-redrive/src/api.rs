@@ -1,5 +1,6 @@
 //! All calls to Kubernetes, shared by the commands and the dashboard. Nothing here prints or renders.
 
+mod approval;
 mod check;
 mod cluster;
 pub mod connect;
@@ -22,8 +23,10 @@ mod remainder;
 mod replay;
 mod report;
 pub mod status;
+mod unmask;
 mod watch;
 
+pub use approval::SharedDiff;
 pub use cluster::{Cluster, OPERATOR_TIMEOUT, Object, Scope, call, object_json, qualified_name};
 pub use edit::{Checked, MAX_DOCUMENT_BYTES, MessageToEdit};
 pub use find::{Coverage, Search, SearchPage};

@@ -11,10 +11,11 @@ pub mod mistakes;
 mod name;
 mod replay;
 pub mod time;
+pub mod unmask;
 mod values;
 mod why;
 
-pub use address::{Address, OffsetRange, by_partition, resolve_dead_letter_topic};
+pub use address::{Address, OffsetRange, by_partition, offset_ranges, resolve_dead_letter_topic};
 pub use columns::ColumnsFlag;
 pub use connection::{ConnectionFlags, invalid_kubeconfig};
 pub use create::{CreateArgs, KafkaFlags, is_topic_name};
@@ -28,6 +29,7 @@ pub use why::{TypedFilters, WhyArgs};
 
 use clap::{Arg, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum, value_parser};
 use name::replay_name;
+use redrive_api::dlq_query::Unmask;
 use std::path::PathBuf;
 use values::{rate, seconds};
 
@@ -67,6 +69,9 @@ pub struct Cli {
     pub no_headers: bool,
     #[command(subcommand)]
     pub command: Option<Command>,
+    /// See [`unmask`].
+    #[arg(skip)]
+    pub unmask: Option<Unmask>,
 }
 
 impl Cli {
@@ -82,7 +87,7 @@ impl Cli {
             let is_taken = command.get_arguments().any(|argument| argument.get_long() == Some("token"));
             if is_taken { command } else { command.arg(&token) }
         };
-        with_token(Self::command().mut_subcommands(with_token))
+        with_token(Self::command().mut_subcommands(|command| with_token(unmask::add_flags(command))))
     }
 
     pub fn from_command_line() -> Result<Self, clap::Error> {
@@ -90,6 +95,7 @@ impl Cli {
         let mut cli = Self::from_arg_matches(&matches)?;
         let mut levels = matches.subcommand().map(|(_, matches)| matches).into_iter().chain([&matches]);
         cli.connection.token = levels.find_map(|level| level.try_get_one(BEARER_TOKEN).ok()?.cloned());
+        cli.unmask = unmask::from_matches(&matches)?;
         Ok(cli)
     }
 }
@@ -137,6 +143,13 @@ pub enum Command {
     },
     /// Start an existing preview
     Start(StartArgs),
+    /// Review a replay that another user has started, and let it run
+    Approve {
+        #[command(flatten)]
+        replay: ReplayArg,
+        #[command(flatten)]
+        script: ScriptFlags,
+    },
     /// Replay the unsent and returned messages of a finished replay
     #[command(after_help = "The edit, rate, step and tolerance flags default to the values of the finished replay.")]
     Rest(RestArgs),

@@ -6,6 +6,7 @@
 
 mod actions;
 mod activity;
+mod approval;
 mod assets;
 mod auth;
 mod charts;
@@ -40,6 +41,7 @@ mod routes;
 mod security;
 mod syntax;
 mod timeline;
+mod unmask;
 mod value;
 mod view;
 

@@ -1,5 +1,6 @@
 //! The commands. Each calls the [`Cluster`] and prints the result as a [`Page`] or as structured data.
 
+mod approve;
 mod check;
 pub mod complete;
 mod control;
@@ -40,7 +41,7 @@ use crate::dashboard;
 use crate::failure::Failure;
 use crate::views::text::number;
 use output::Printer;
-use redrive_api::dlq_query::{QueryPager, Question};
+use redrive_api::dlq_query::{QueryPager, Question, Unmask};
 use redrive_api::outcome::{Reason, Stage};
 use redrive_api::{DLQReplay, DlqRef};
 use std::cell::Cell;
@@ -65,6 +66,7 @@ impl Exit {
             _ if status::has_stopped_with_returns(replay) => Self::Returned,
             Some(Stage::Succeeded) => Self::Success,
             _ if status::is_finished(replay) => Self::Incomplete,
+            _ if status::awaited_approval(replay).is_some() => Self::NeedsUser,
             // Right after a start, the status still describes the preview.
             Some(Stage::Resting) if status::is_observed(replay) && !is_resuming_or_canceling(replay) => Self::NeedsUser,
             _ => Self::StillRunning,
@@ -86,13 +88,13 @@ struct Session {
 }
 
 pub async fn run(cli: Cli) -> Result<Exit, Failure> {
-    let Cli { connection, all_namespaces, output, no_headers, command } = cli;
+    let Cli { connection, all_namespaces, output, no_headers, command, unmask } = cli;
     let command = command.unwrap_or(Command::Queues);
     let printer = Printer { output, no_headers };
     validate_global_flags(&command, all_namespaces, printer)?;
     let scope = if all_namespaces { Scope::AllNamespaces } else { Scope::Namespace };
     // The future is lazy, so commands that do not await it never connect.
-    let session = Session::open(&connection, scope, printer);
+    let session = Session::open(&connection, scope, printer, unmask);
     match command {
         Command::Queues => queues::list(&session.await?).await,
         Command::Create(args) => create::create(&session.await?, &args).await,
@@ -105,6 +107,7 @@ pub async fn run(cli: Cli) -> Result<Exit, Failure> {
         Command::Preview(args) => replay::preview(&session.await?, &args).await,
         Command::Replay { args, script } => replay::replay(&session.await?, &args, script).await,
         Command::Start(args) => replay::start(&session.await?, &args).await,
+        Command::Approve { replay, script } => approve::approve(&session.await?, &replay.name, script).await,
         Command::Rest(args) => replay::rest(&session.await?, &args).await,
         Command::Edit(args) => edit::edit(&session.await?, &args).await,
         Command::Dismiss(args) => replay::dismiss(&session.await?, &args).await,
@@ -150,16 +153,17 @@ fn validate_global_flags(command: &Command, all_namespaces: bool, printer: Print
 }
 
 impl Session {
-    async fn open(connection: &ConnectionFlags, scope: Scope, printer: Printer) -> Result<Self, Failure> {
+    async fn open(
+        connection: &ConnectionFlags,
+        scope: Scope,
+        printer: Printer,
+        unmask: Option<Unmask>,
+    ) -> Result<Self, Failure> {
         // Pinning the context makes a reconnect reach the same cluster, even if the user switches contexts meanwhile.
         let pinned = ConnectionFlags { context: connect::context_name(connection).await, ..connection.clone() };
-        Ok(Self {
-            cluster: Cluster::connect(connection).await?,
-            connection: pinned,
-            scope,
-            printer,
-            last_liveness: Cell::new(None),
-        })
+        let mut cluster = Cluster::connect(connection).await?;
+        cluster.unmask = unmask;
+        Ok(Self { cluster, connection: pinned, scope, printer, last_liveness: Cell::new(None) })
     }
 
     /// Returns a warning if the replay has had no update for `idle` and the operator may be down.

@@ -3,6 +3,7 @@
 
 pub mod activity;
 pub mod application;
+pub mod approval;
 pub mod auto_replay;
 pub mod causes;
 pub mod check;
@@ -42,9 +43,14 @@ impl Tone {
     pub fn for_reason(reason: Option<Reason>) -> Self {
         match reason.map(|reason| (reason, reason.stage())) {
             Some((Reason::AllSettled | Reason::WithinTolerance, _)) => Self::Good,
-            Some((Reason::Suspended | Reason::DLQNotReady | Reason::WaitingForDLQ | Reason::KafkaUnreachable, _)) => {
-                Self::Attention
-            }
+            Some((
+                Reason::Suspended
+                | Reason::AwaitingApproval
+                | Reason::DLQNotReady
+                | Reason::WaitingForDLQ
+                | Reason::KafkaUnreachable,
+                _,
+            )) => Self::Attention,
             Some((_, Stage::Failed)) => Self::Attention,
             Some((_, Stage::Working)) => Self::Running,
             _ => Self::Plain,

@@ -6,8 +6,8 @@ use crate::failure::{Failure, FailureKind};
 use crate::views::check::{self, CheckResult, QUERY_CHECK, VERSION, Verdict};
 use k8s_openapi::api::apps::v1::Deployment;
 use kube::Api;
-use kube::api::ListParams;
-use redrive_api::{DlqRef, QueueKind};
+use kube::api::{ListParams, PostParams};
+use redrive_api::{DlqRef, POLICIES_MISSING, QueueKind, is_probe_denial, policy_probe};
 use serde_json::{Value, json};
 
 pub(super) const OPERATOR_SELECTOR: &str = "app.kubernetes.io/name=redrive";
@@ -33,10 +33,16 @@ impl Cluster {
         };
         results.push(self.check_query(named.as_ref()).await);
         results.extend(check::schemas(&queues));
-        results.extend(check::replayable(queues.as_deref().unwrap_or_default()));
-        let subjects = named.map_or_else(|| kinds_in_use(queues.as_deref().unwrap_or_default()), |queue| vec![queue]);
+        let queues = queues.unwrap_or_default();
+        results.extend(check::replayable(&queues));
+        let masking = queues.iter().find(|queue| queue.has_masks());
+        let approving = queues.iter().find(|queue| queue.approval().is_some());
+        if let Some(queue) = masking.or(approving) {
+            results.push(self.check_policies(queue.id()).await);
+        }
+        let subjects = named.map_or_else(|| kinds_in_use(&queues), |queue| vec![queue]);
         results.push(Verdict::Ok.of("login", format!("{} in namespace {}", self.whoami().await?, self.namespace)));
-        for permission in [
+        let always = [
             Permission::View,
             Permission::ReadMessages,
             Permission::Preview,
@@ -44,10 +50,33 @@ impl Cluster {
             Permission::Replay,
             Permission::ReplayTo(""),
             Permission::Edit,
-        ] {
+        ];
+        for permission in
+            always.into_iter().chain(masking.map(|_| Permission::Unmask)).chain(approving.map(|_| Permission::Approve))
+        {
             results.push(self.check_permission(permission, &subjects).await?);
         }
         Ok(results)
+    }
+
+    /// Runs the test on which the operator relies before it unmasks a value or accepts an approval.
+    async fn check_policies(&self, queue: &DlqRef) -> CheckResult {
+        let probe = async {
+            match self.api().create(&PostParams { dry_run: true, ..PostParams::default() }, &policy_probe(queue)).await
+            {
+                Err(kube::Error::Api(status)) if is_probe_denial(&status) => Ok(true),
+                result => result.map(|_| false),
+            }
+        };
+        match call("test the policies", probe).await {
+            Ok(true) => Verdict::Ok.of("policies", "verify who unmasks and approves"),
+            Ok(false) => Verdict::Failed
+                .of("policies", format!("nothing can be unmasked or approved, because {POLICIES_MISSING}")),
+            Err(failure) if failure.kind == FailureKind::Forbidden => {
+                Verdict::Unknown.of("policies", "testing them requires the role redrive-previewer")
+            }
+            Err(failure) => Verdict::Unknown.of("policies", failure.message),
+        }
     }
 
     async fn check_permission(&self, permission: Permission<'_>, queues: &[DlqRef]) -> Result<CheckResult, Failure> {

@@ -11,12 +11,14 @@ use kube::api::{ListParams, PostParams, WatchEvent, WatchParams};
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Resource, ResourceExt};
 use redrive_api::DLQReplay;
+use redrive_api::dlq_query::Unmask;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use std::cmp::Reverse;
 use std::fmt::Debug;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tokio::sync::OnceCell;
 use tokio::time::{sleep, timeout};
 
 /// The name must not start with "kubectl", because Flux reverts changes made by such field managers.
@@ -68,6 +70,10 @@ pub struct Cluster {
     pub flags: String,
     /// Whether the user is in a browser, and so cannot follow advice to add a flag.
     pub is_for_dashboard: bool,
+    /// If set, queries read the values that queues mask.
+    pub unmask: Option<Unmask>,
+    /// See [`Self::known_user`].
+    pub(super) user: Arc<OnceCell<Option<String>>>,
     /// The context's default namespace, which printed commands can omit.
     implied_namespace: Option<String>,
     pub(super) ambiguous: AmbiguousNames,
@@ -80,6 +86,8 @@ impl Cluster {
             namespace: namespace.into(),
             flags: flags.into(),
             is_for_dashboard: false,
+            unmask: None,
+            user: Arc::default(),
             implied_namespace: None,
             ambiguous: AmbiguousNames::default(),
         }

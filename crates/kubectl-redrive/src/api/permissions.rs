@@ -21,6 +21,8 @@ pub enum Permission<'a> {
     Edit,
     /// Replay to this topic, or to any topic if it is empty.
     ReplayTo(&'a str),
+    Unmask,
+    Approve,
 }
 
 impl<'a> Permission<'a> {
@@ -43,6 +45,8 @@ impl<'a> Permission<'a> {
             Self::Dismiss => "dismiss messages".into(),
             Self::Replay => "replay messages".into(),
             Self::Edit => "edit messages".into(),
+            Self::Unmask => "unmask values".into(),
+            Self::Approve => "approve replays".into(),
             Self::ReplayTo("") => "replay to any topic".into(),
             Self::ReplayTo(topic) => format!("replay to topic {topic}"),
         }
@@ -55,6 +59,8 @@ impl<'a> Permission<'a> {
             Self::ReadMessages | Self::Preview => "redrive-previewer",
             Self::Dismiss | Self::Replay => "redrive-replayer",
             Self::Edit => "redrive-editor",
+            Self::Unmask => "redrive-unmasker",
+            Self::Approve => "redrive-approver",
             Self::ReplayTo(_) => "redrive-admin",
         }
     }
@@ -73,6 +79,8 @@ impl<'a> Permission<'a> {
             Self::Dismiss => vec![on_queue("preview"), on_queue("replay"), ["patch", "dlqreplays", ""]],
             Self::Replay => [Self::Dismiss.required_rules(queue), vec![on_queue("publish")]].concat(),
             Self::Edit => vec![on_queue("edit")],
+            Self::Unmask => vec![on_queue("unmask")],
+            Self::Approve => vec![on_queue("approve"), ["patch", "dlqreplays", ""]],
             Self::ReplayTo(topic) => {
                 [Self::Dismiss.required_rules(queue), vec![["publish", "targettopics", topic]]].concat()
             }
@@ -131,6 +139,15 @@ impl Cluster {
             "You are not allowed to create queues. Ask for the role redrive-admin in namespace {}.",
             self.namespace
         )))
+    }
+
+    /// Returns the user's name, or `None` if the API server does not tell. It is looked up once.
+    pub(super) async fn known_user(&self) -> Result<Option<&str>, Failure> {
+        let look_up = async || match self.whoami().await {
+            Err(failure) if failure.is_invisible() => Ok(None),
+            name => name.map(Some),
+        };
+        Ok(self.user.get_or_try_init(look_up).await?.as_deref())
     }
 
     pub async fn whoami(&self) -> Result<String, Failure> {

@@ -6,8 +6,8 @@ use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::DeleteParams;
 use redrive_api::dlq_query::{MessagesQuestion, PagerError, QueryPager, Question, WhyAnswer, WhyQuestion};
-use redrive_api::{DLQQuery, DlqRef, QueueKind, Selection};
-use serde_json::json;
+use redrive_api::{DLQQuery, DlqRef, QUERIED_BY, QueueKind, Selection};
+use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
 /// How long a query may stay queued after the operator has observed it.
@@ -47,15 +47,25 @@ impl Cluster {
         pager: &mut QueryPager<Q>,
         on_wait: impl FnMut(&str),
     ) -> Result<bool, Failure> {
-        let Some(query) = pager.next_query() else { return Ok(false) };
+        let Some(mut query) = pager.next_query() else { return Ok(false) };
+        // An older API server cannot record the name itself, but it verifies this one.
+        if let Some(user) = self.known_user().await? {
+            query.annotations_mut().insert(QUERIED_BY.into(), user.into());
+        }
+        let has_contents = matches!(query.spec.query_type(), "messages" | "message" | "export" | "groups" | "why");
+        query.spec.unmask = self.unmask.clone().filter(|_| has_contents);
         let queue = query.spec.dlq_ref.clone();
-        let requested = selection(&query).cloned();
-        reject_share_group_filters(&queue, requested.as_ref())?;
+        let requested = optional_fields(&query);
+        reject_share_group_filters(&queue, selection(&query))?;
         let created = self.create(&format!("query {}", queue.name), &queue.name, query).await;
-        let created = self.explain_denial(created, Permission::ReadMessages, &queue).await?;
+        let mut created = self.explain_denial(created, Permission::ReadMessages, &queue).await;
+        if self.unmask.is_some() {
+            created = self.explain_denial(created, Permission::Unmask, &queue).await;
+        }
+        let created = created?;
         let name = created.name_any();
         // The API server drops fields that the CRD lacks, and a dropped filter or kind would match other messages.
-        let result = if created.spec.dlq_ref == queue && json!(selection(&created)) == json!(requested) {
+        let result = if optional_fields(&created) == requested {
             self.wait_for_result(created, on_wait).await
         } else {
             Err(Failure::outdated_crds())
@@ -123,6 +133,12 @@ fn reject_share_group_filters(queue: &DlqRef, selection: Option<&Selection>) -> 
         "--cause and --min-deliveries apply only to share groups, and {} belongs to a consumer group. Use --error-contains to select by exception.",
         queue.name
     )))
+}
+
+/// Returns the fields that an older CRD may lack.
+fn optional_fields(query: &DLQQuery) -> Value {
+    let spec = &query.spec;
+    json!([spec.dlq_ref, selection(query), spec.unmask, spec.messages.as_ref().map(|question| question.whole_diff)])
 }
 
 fn selection(query: &DLQQuery) -> Option<&Selection> {

@@ -7,9 +7,9 @@ use crate::failure::Failure;
 use jiff::Timestamp;
 use redrive_api::outcome::Reason;
 use redrive_api::{
-    Action, AutoReplay, AutoReplayStatus, Backlog, BrokerStatus, Condition, ConsumerGroupDLQ, CopyFidelity, DLQReplay,
-    DLQReplaySpec, DeadLetterFormat, DeadLetterTime, Kafka, Provisioner, QueueResource, ReplayTopic, ReplayTopicStatus,
-    Selection, ShareGroupDLQ, ShareGroupDLQStatus, conditions,
+    Action, Approval, AutoReplay, AutoReplayStatus, Backlog, BrokerStatus, Condition, ConsumerGroupDLQ, CopyFidelity,
+    DLQReplay, DLQReplaySpec, DeadLetterFormat, DeadLetterTime, Kafka, Provisioner, QueueResource, ReplayTopic,
+    ReplayTopicStatus, Selection, ShareGroupDLQ, ShareGroupDLQStatus, conditions,
 };
 use serde_json::Value;
 use std::borrow::Cow;
@@ -65,6 +65,14 @@ impl QueueView {
 
     pub fn replay_topic(&self) -> Option<&ReplayTopic> {
         self.object.resource().replay_topic()
+    }
+
+    pub fn approval(&self) -> Option<Approval> {
+        self.object.resource().approval()
+    }
+
+    pub fn has_masks(&self) -> bool {
+        !self.object.resource().masks().is_empty()
     }
 
     pub fn replay_topics(&self) -> &[ReplayTopicStatus] {

@@ -7,7 +7,7 @@ use crate::args::Overrides;
 use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
-use redrive_api::{Action, DLQReplay, DLQReplaySpec, Operation};
+use redrive_api::{Action, DLQReplay, DLQReplaySpec, EDITED_BY, Operation, REPLAY_REQUESTED_BY, VERIFY_NAMES};
 use serde_json::{Value, json};
 
 /// A preview that is never started is deleted after an hour.
@@ -42,11 +42,19 @@ impl Cluster {
         if spec.selection.as_ref().is_some_and(names_topics) {
             spec.selection = self.queue(&queue).await?.resolve(spec.selection)?;
         }
+        if let Some(selection) = spec.selection.take() {
+            spec.selection = Some(self.without_unmasked_filters(&queue, selection).await?);
+        }
         let edit = spec.edit.clone();
         let requested = optional_fields(&spec);
         let ttl_seconds_after_finished = Some(PREVIEW_TTL_SECONDS);
         let mut object = DLQReplay::new("", DLQReplaySpec { ttl_seconds_after_finished, ..spec });
         object.labels_mut().insert(MANAGED_BY.into(), FIELD_MANAGER.into());
+        // An older API server cannot record names itself, but it verifies the ones that a client states.
+        if let Some(user) = self.known_user().await? {
+            object.annotations_mut().insert(VERIFY_NAMES.into(), "true".into());
+            object.annotations_mut().extend(edit.as_ref().map(|_| (EDITED_BY.into(), user.into())));
+        }
         let created = self.create(&format!("preview a replay of {}", queue.name), &queue.name, object).await;
         let created = self.explain_denial(created, Permission::Preview, &queue).await?;
         // The API server drops fields that the CRD lacks, which would send messages unedited, or select more of them.
@@ -177,7 +185,14 @@ impl Cluster {
         let is_stop = spec["suspend"] == true || spec["cancel"] == true;
         let sends_edit = action == Action::Replay && replay.spec.edit.is_some() && !is_stop;
         // The UID keeps the patch from applying to a recreated object with the same name.
-        let patch = Patch::Merge(json!({"metadata": {"uid": replay.uid()}, "spec": spec}));
+        let mut patch = json!({"metadata": {"uid": replay.uid()}, "spec": spec});
+        if action != replay.spec.action
+            && replay.annotations().contains_key(VERIFY_NAMES)
+            && let Some(user) = self.known_user().await?
+        {
+            patch["metadata"]["annotations"] = json!({REPLAY_REQUESTED_BY: user});
+        }
+        let patch = Patch::Merge(patch);
         let name = replay.name_any();
         let patched = call(&format!("update {name}"), self.api().patch(&name, &params, &patch)).await;
         let queue = &replay.spec.dlq_ref;

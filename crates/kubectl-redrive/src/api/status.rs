@@ -5,8 +5,8 @@ use crate::views::text::shell_quote;
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::Reason;
+use redrive_api::{APPROVAL_ID, APPROVED_BY, EDITED_BY, REPLAY_REQUESTED_BY, SettlementStrength, conditions};
 use redrive_api::{Action, Condition, DLQReplay, DLQReplaySpec, Preview, Progress, Selection, Step, Strategy};
-use redrive_api::{REPLAY_REQUESTED_BY, SettlementStrength, conditions};
 use std::time::Duration;
 
 pub use redrive_api::replay_status::*;
@@ -82,7 +82,27 @@ pub fn requested_by(replay: &DLQReplay) -> Option<&str> {
     if replay.auto_replay_run().is_some() {
         return Some(AUTOMATIC);
     }
-    replay.metadata.annotations.as_ref()?.get(REPLAY_REQUESTED_BY).map(String::as_str)
+    annotation(replay, REPLAY_REQUESTED_BY)
+}
+
+pub fn edited_by(replay: &DLQReplay) -> Option<&str> {
+    annotation(replay, EDITED_BY).filter(|name| !name.is_empty())
+}
+
+pub fn approved_by(replay: &DLQReplay) -> Option<&str> {
+    replay.status.as_ref()?.approval.as_ref()?.approved_by.as_deref()
+}
+
+/// Returns the ID to approve, if the replay waits for that and nobody has approved it yet.
+pub fn awaited_approval(replay: &DLQReplay) -> Option<&str> {
+    let id = replay.status.as_ref()?.approval.as_ref()?.id.as_str();
+    let is_waiting = reason(replay) == Some(Reason::AwaitingApproval) && is_observed(replay) && !replay.spec.cancel;
+    let is_approved = annotation(replay, APPROVAL_ID) == Some(id) && annotation(replay, APPROVED_BY).is_some();
+    (is_waiting && !is_approved).then_some(id)
+}
+
+fn annotation<'a>(replay: &'a DLQReplay, name: &str) -> Option<&'a str> {
+    replay.metadata.annotations.as_ref()?.get(name).map(String::as_str)
 }
 
 pub fn is_blocked(preview: &Preview) -> bool {

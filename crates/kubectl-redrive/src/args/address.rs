@@ -127,6 +127,14 @@ pub fn resolve_dead_letter_topic(selection: &mut Selection, topic: &str) {
     move_over(&mut selection.exclude_source_offsets, &mut selection.exclude_offsets);
 }
 
+/// Joins adjacent positions, each a partition and an offset, into sorted ranges.
+pub fn offset_ranges(positions: impl IntoIterator<Item = (i32, i64)>) -> Vec<OffsetRange> {
+    let mut positions = Vec::from_iter(positions);
+    positions.sort_unstable();
+    let runs = positions.chunk_by(|previous, next| *next == (previous.0, previous.1 + 1));
+    runs.map(|run| OffsetRange { partition: run[0].0, first: run[0].1, last: run[run.len() - 1].1 }).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

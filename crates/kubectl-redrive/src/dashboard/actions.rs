@@ -4,7 +4,7 @@ use super::context::RequestContext;
 use super::params::Params;
 use super::{edit, flags, view};
 use crate::api::{Control, narrow_remainder, status};
-use crate::args::{Filters, OffsetRange, Overrides, StepFlags, TargetFlags, by_partition};
+use crate::args::{Filters, Overrides, StepFlags, TargetFlags, by_partition, offset_ranges};
 use crate::failure::Failure;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
@@ -48,15 +48,12 @@ pub async fn dismiss_lost(context: RequestContext) -> ActionResult {
     };
     let messages = context.cluster.search(&context.queue, question).await?.answer.unwrap_or_default().messages;
     let lost = messages.iter().filter(|message| message.origin == Origin::Gone);
-    let mut lost: Vec<_> = lost.map(|message| (message.partition, message.offset)).collect();
+    let lost: Vec<_> = lost.map(|message| (message.partition, message.offset)).collect();
     if lost.is_empty() {
         let searched = view::messages(messages.len() as i64);
         return Err(Failure::new(format!("None of the oldest {searched} is lost. Replay or dismiss those first.")));
     }
-    lost.sort_unstable();
-    let runs = lost.chunk_by(|previous, next| *next == (previous.0, previous.1 + 1));
-    let ranges =
-        runs.map(|run| OffsetRange { partition: run[0].0, first: run[0].1, last: run[run.len() - 1].1 }.ranges());
+    let ranges = offset_ranges(lost).into_iter().map(|range| range.ranges());
     let selection = Selection { offsets: by_partition(ranges), ..Selection::default() };
     let spec = DLQReplaySpec { selection: Some(selection), ..context.cluster.preview_spec(&context.queue).await? };
     show_preview(&context, spec, Operation::Dismiss).await
@@ -200,7 +197,7 @@ pub fn url_with(replay: &DLQReplay, action: &str, params: Params) -> String {
     params.with("uid", replay.uid().unwrap_or_default()).url(&format!("{}/{action}", view::replay_path(replay)))
 }
 
-async fn displayed_replay(context: &RequestContext) -> Result<DLQReplay, Failure> {
+pub async fn displayed_replay(context: &RequestContext) -> Result<DLQReplay, Failure> {
     let replay = context.cluster.replay(&context.name).await?;
     if replay.uid().as_deref() != context.params.get("uid") {
         return Err(Failure::new(format!(
@@ -242,6 +239,6 @@ async fn create_and_show(context: &RequestContext, spec: DLQReplaySpec, params: 
     Ok([("hx-redirect", params.url(&view::replay_path(&created)))].into_response())
 }
 
-fn refresh() -> Response {
+pub fn refresh() -> Response {
     (StatusCode::NO_CONTENT, [("hx-trigger", r#"{"acted": {"target": "body"}}"#)]).into_response()
 }

@@ -130,8 +130,12 @@ fn card(step: &NextStep, replay: &DLQReplay) -> Option<(&'static str, &'static s
             "Close <it|them> if the consumer's log shows that it processed <it|them>.".into(),
             Control::Preview("Dismiss", unconfirmed),
         ),
-        // The page has a Resume button, and the list of new messages has the others.
-        NextStepType::Resume | NextStepType::SendNew | NextStepType::DismissNew | NextStepType::Unknown => return None,
+        // The page has buttons to resume and to approve, and the list of new messages has the others.
+        NextStepType::Resume
+        | NextStepType::Approve
+        | NextStepType::SendNew
+        | NextStepType::DismissNew
+        | NextStepType::Unknown => return None,
     })
 }
 

@@ -4,7 +4,7 @@ use super::auth::{Auth, Login};
 use super::params::Params;
 use super::view;
 use crate::api::{Cluster, Permission, QueueId, QueueList, QueueView, Scope, call};
-use crate::args::TypedName;
+use crate::args::{TypedName, unmask};
 use crate::failure::{Failure, FailureKind, unless_forbidden};
 use axum::extract::{FromRequestParts, Path};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -20,6 +20,8 @@ use std::time::{Duration, Instant};
 const PERMISSION_CACHE_TTL: Duration = Duration::from_secs(10);
 /// How many namespaces are tried for a user who cannot list queues cluster-wide.
 const MAX_PROBED_NAMESPACES: u32 = 100;
+/// The parameter `unmask` holds a reason. It applies only to one message or one review at a time.
+const UNMASKABLE_ROUTES: [&str; 4] = ["/message", "/value", "/edit", "/approval"];
 pub const MAX_CONCURRENT_REQUESTS: usize = 8;
 
 pub struct RequestContext {
@@ -57,6 +59,10 @@ impl FromRequestParts<Arc<Auth>> for RequestContext {
         };
         let mut cluster = login.cluster.in_namespace(&namespace);
         cluster.is_for_dashboard = true;
+        if UNMASKABLE_ROUTES.iter().any(|route| parts.uri.path().ends_with(route)) {
+            let unmask = params.get("unmask").map(unmask::with_reason).transpose();
+            cluster.unmask = unmask.map_err(|cause| Failure::new(format!("{cause}.")))?;
+        }
         let mut queue = DlqRef::from("").into();
         if parts.uri.path().starts_with("/queues/") {
             let typed = TypedName::from_url(&name);

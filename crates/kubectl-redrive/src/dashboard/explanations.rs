@@ -93,7 +93,7 @@ impl RequestContext {
     }
 
     fn start_query(&self, queue: &DlqRef) -> Pending {
-        let (cluster, queue) = (self.cluster.clone(), queue.clone());
+        let (cluster, queue) = (self.cluster.masked(), queue.clone());
         let query = async move { cluster.why(&queue, None).await.map(|answer| answer.map(Arc::new)) };
         let result = query.boxed().shared();
         // The query must finish and delete its object even if every request stops waiting for it.

@@ -52,7 +52,8 @@ async fn whole(context: &RequestContext, message: ExportedMessage) -> Result<Mes
         }
     };
     if let Some(cause) = payload::schema_failure(&answer.message) {
-        return Err(FailureKind::Unavailable.with_message(format!("Nothing was exported: {cause}. Retry later.")));
+        return Err(FailureKind::Unavailable
+            .with_message(format!("Nothing was exported: {cause}. Retry once the schema can be loaded.")));
     }
     Ok(answer)
 }

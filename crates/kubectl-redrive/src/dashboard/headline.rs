@@ -20,6 +20,11 @@ pub fn title(replay: &DLQReplay) -> String {
     let to = view::to_topics(&view::targets(replay));
     match (replay.spec.action, status::is_finished(replay)) {
         (_, false) if status::preview(replay).is_none() => "Preparing the preview".into(),
+        (action, false) if status::reason(replay) == Some(Reason::AwaitingApproval) => match action {
+            Action::Dismiss if replay.spec.reopen => format!("Reopen {}?", view::messages(selected)),
+            Action::Dismiss => format!("Dismiss {}?", view::messages(selected)),
+            _ => format!("Replay {}{to}?", view::messages(selected)),
+        },
         (Action::Preview, true) => "This preview has ended".into(),
         (Action::Dismiss, false) if replay.spec.reopen => format!("Reopening {}", view::messages(selected)),
         (Action::Dismiss, true) if replay.spec.reopen => format!("Reopened {}", view::messages(reopened.unwrap_or(0))),
@@ -43,7 +48,11 @@ fn is_unconfirmed(replay: &DLQReplay) -> bool {
 
 /// Returns whether the headline says all that the operator's status message would.
 pub fn explains_ending(replay: &DLQReplay) -> bool {
-    is_unconfirmed(replay) || matches!(status::reason(replay), Some(Reason::MessagesReturned | Reason::WithinTolerance))
+    is_unconfirmed(replay)
+        || matches!(
+            status::reason(replay),
+            Some(Reason::MessagesReturned | Reason::WithinTolerance | Reason::AwaitingApproval)
+        )
 }
 
 impl Headline {
@@ -60,6 +69,12 @@ impl Headline {
             }
             _ if !status::is_observed(replay) => plain("Waiting for the operator.", ""),
             (Some(Reason::Previewing), _) => plain("Nothing is sent yet.", ""),
+            (Some(Reason::AwaitingApproval), _) if status::awaited_approval(replay).is_none() => {
+                plain("Waiting for the operator.", "")
+            }
+            (Some(Reason::AwaitingApproval), _) => {
+                plain("Waiting for approval.", "Nothing changes until a second person has given it.")
+            }
             (Some(Reason::Suspended), _) => plain("Paused.", "Nothing more is sent until the replay is resumed."),
             (Some(Reason::AllSettled), _) if is_unproven => plain("Done.", &settlement::no_failure_seen(replay)),
             (Some(Reason::AllSettled), _) => plain("Done.", "No messages returned."),

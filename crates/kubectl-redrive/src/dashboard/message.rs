@@ -4,6 +4,7 @@ use super::context::RequestContext;
 use super::page::{Fragment, render};
 use super::params::Params;
 use super::syntax::Code;
+use super::unmask::UnmaskForm;
 use super::value::{self, Highlights, ValueView, View};
 use super::{columns, replace, view};
 use crate::api::Permission;
@@ -38,6 +39,7 @@ struct MessagePanel<'a> {
     dismiss_denial: Option<String>,
     is_dismissed: bool,
     value: Option<ValueView>,
+    unmask: Option<UnmaskForm>,
     /// The findings that are true for this message.
     findings: Vec<&'a Finding>,
     headers: Vec<(String, String)>,
@@ -71,7 +73,8 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         details: &details,
         key_warnings: Part::key(message).warnings(),
         preview_url: selection_params(message).url(&format!("{path}/preview")),
-        edit_url: replace::url(&path, position),
+        edit_url: replace::url_with(&path, position, params),
+        unmask: UnmaskForm::new(&context, id, message.masked, path.clone()).await?,
         preview_denial,
         is_dismissed: message.state == MessageState::Dismissed,
         dismiss_denial: if message.state == MessageState::Replayed {
@@ -97,6 +100,11 @@ pub async fn download(context: RequestContext) -> Result<Response, Failure> {
     let raw = part.raw.ok_or_else(missing)?;
     if let Some(view) = context.params.get("text") {
         return Ok(View::choose(view, part).to_text(part, raw).into_response());
+    }
+    if message.masked {
+        return Err(
+            FailureKind::Forbidden.with_message(format!("{} Unmask the message first.", payload::BYTES_WITHHELD))
+        );
     }
     let file = format!("attachment; filename=\"message-{}-{}.bin\"", message.partition, message.offset);
     Ok(([("content-disposition", file)], raw.bytes.clone()).into_response())

@@ -8,7 +8,7 @@ use super::{actions, events, messages, view};
 use crate::api::{Permission, QueueView, status};
 use crate::args::OffsetRange;
 use crate::failure::{Failure, unless_forbidden};
-use crate::views::{open, settlement, text, uncertain};
+use crate::views::{approval, open, settlement, text, uncertain};
 use askama::Template;
 use jiff::SignedDuration;
 use redrive_api::dlq_query::GroupsQuestion;
@@ -46,6 +46,7 @@ struct PreviewPage<'a> {
     received: Option<Received>,
     /// Whether the selection takes messages that consumers may have processed already.
     resends_unconfirmed: bool,
+    needs_approval: bool,
     /// How many open messages are not selected, and the URL of the queue.
     others: Option<(String, String)>,
     sample: Sample<'a>,
@@ -116,6 +117,7 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
         filter_notes: view::filter_notes(preview.filters.as_ref()),
         received: if sends_nothing { None } else { received(replay, preview, dismiss_denial) },
         resends_unconfirmed: !sends_nothing && spec.selection.as_ref().is_some_and(|selection| selection.unconfirmed),
+        needs_approval: cluster.needs_approval(spec, intent).await?,
         others: others(preview).map(|sentence| (sentence, context.queue_path_of(replay))),
         sample: sample(&context.queue_path_of(replay), spec, preview, can_read),
         newer_version: if can_read { newer_version(queue.as_ref(), preview) } else { None },

@@ -19,7 +19,7 @@ use jiff::Timestamp;
 use redrive_api::DLQReplay;
 
 /// The parameters that choose what is shown, and filter nothing.
-const VIEW_PARAMS: [&str; 6] = ["open", "as", "before", "columns", "range", "q"];
+const VIEW_PARAMS: [&str; 7] = ["open", "as", "unmask", "before", "columns", "range", "q"];
 
 #[derive(Template)]
 #[template(path = "queue.html")]
@@ -83,7 +83,7 @@ pub async fn page(context: RequestContext) -> Result<Response, Failure> {
     for notice in &mut notices {
         notice.text = cluster.with_connection_flags(&notice.text);
     }
-    let list_params = params.without(&["open", "as", "limit", "q"]);
+    let list_params = params.without(&["open", "as", "unmask", "limit", "q"]);
     let overview_params = list_params.without(&["before"]);
     let summary = QueueSummary::new(&queue, queue.open(None, false), Timestamp::now());
     let filter = FilterBar::new(&overview_params, params.text("q"), &path);

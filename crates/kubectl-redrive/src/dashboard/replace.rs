@@ -30,7 +30,12 @@ struct ReplacePage<'a> {
 }
 
 pub fn url(queue_path: &str, position: &str) -> String {
-    Params::default().with("open", position).url(&format!("{queue_path}/edit"))
+    url_with(queue_path, position, &Params::default())
+}
+
+/// The page is unmasked if the `current` one is.
+pub fn url_with(queue_path: &str, position: &str, current: &Params) -> String {
+    current.only(&["unmask"]).with("open", position).url(&format!("{queue_path}/edit"))
 }
 
 async fn open_message(context: &RequestContext) -> Result<MessageToEdit, Failure> {
@@ -44,7 +49,7 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
     let (message, denial) = tokio::try_join!(open_message(&context), cluster.missing_edit_permission(queue))?;
     let row = &message.answer.message;
     let unconfirmed = if message.is_unconfirmed() { " --unconfirmed" } else { "" };
-    let command = cluster.command(&format!("edit {queue} {}{unconfirmed}", position(row)));
+    let command = cluster.command(&format!("edit {queue} {}{unconfirmed}{}", position(row), cluster.unmask_flags()));
     let document =
         message.document().map_err(|cause| Failure::new(format!("This value cannot be edited here: {cause}.")))?;
     // A browser would change these characters, and pages escape them.
@@ -61,7 +66,7 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
         warnings: message.warnings(),
         is_unconfirmed: message.is_unconfirmed(),
         document,
-        url: url(&queue_path, &position(row)),
+        url: url_with(&queue_path, &position(row), &context.params),
         back_url: Params::default().with("open", position(row)).url(&queue_path),
         denial,
         commands: [command],

@@ -36,6 +36,8 @@ struct ReplayPage<'a> {
     strength: Option<String>,
     returned: Option<Returned>,
     ending: Option<Ending>,
+    /// The URL and version of the fragment in which a second person approves.
+    review: Option<(String, &'a str)>,
     counts: Vec<(Tone, &'static str, String)>,
     stopped_step: Option<String>,
     steps: Vec<StepRow>,
@@ -87,6 +89,7 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
     let is_taken_over = ending.as_ref().is_some_and(|ending| ending.is_taken_over);
     let headline = if is_taken_over { Headline::taken_over() } else { Headline::new(replay, now) };
     let (steps, later_steps) = progress::steps(replay);
+    let awaited = status::awaited_approval(replay);
     let controls = controls(replay);
     let undo = undo_url(replay, &context.queue_path_of(replay));
     let page = ReplayPage {
@@ -101,7 +104,9 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
         strength: settlement::in_result(replay),
         returned: returned(replay, &context.queue_path_of(replay), read_denial.is_none()),
         ending,
-        counts: progress::counts(replay),
+        review: awaited
+            .map(|id| (context.params.only(&["unmask"]).url(&format!("{}/approval", view::replay_path(replay))), id)),
+        counts: if awaited.is_some() { Vec::new() } else { progress::counts(replay) },
         stopped_step: stopped_step(replay),
         steps,
         later_steps,
@@ -173,6 +178,7 @@ fn properties(replay: &DLQReplay) -> Vec<(&'static str, String)> {
     let mut properties = vec![
         (if has_started { "Started" } else { "Created" }, view::started(replay)),
         ("Ended", ended.map(|time| view::ago(time.0)).unwrap_or_default()),
+        ("Approved by", status::approved_by(replay).unwrap_or_default().into()),
         ("Reason", spec.reason.clone().unwrap_or_default()),
     ];
     properties
@@ -206,6 +212,7 @@ fn controls(replay: &DLQReplay) -> Option<Controls> {
 fn commands(context: &RequestContext, replay: &DLQReplay, controls: Option<&Controls>) -> Vec<String> {
     let name = &context.name;
     let mut commands = vec![format!("status {name}")];
+    commands.extend(status::awaited_approval(replay).map(|_| format!("approve {name}")));
     if let Some(Controls { slower, .. }) = controls {
         let pause = if replay.spec.suspend { "resume" } else { "pause" };
         commands.extend([format!("{pause} {name}"), format!("rate {name} {slower}"), format!("cancel {name}")]);

@@ -3,8 +3,8 @@
 use super::auth::{self, Auth};
 use super::page::{self, Layout};
 use super::{
-    actions, activity, assets, check, edit, ending, events, export, find, findings, groups, message, messages,
-    operator, preview, queue, queues, replace, replay, security,
+    actions, activity, approval, assets, check, edit, ending, events, export, find, findings, groups, message,
+    messages, operator, preview, queue, queues, replace, replay, security,
 };
 use crate::api::MAX_DOCUMENT_BYTES;
 use crate::failure::FailureKind;
@@ -63,6 +63,7 @@ fn pages() -> Router<Arc<Auth>> {
         .route("/replays/{namespace}/{name}/changes", get(edit::changes))
         .route("/replays/{namespace}/{name}/again", post(actions::preview_again))
         .route("/replays/{namespace}/{name}/start", post(actions::start))
+        .route("/replays/{namespace}/{name}/approval", get(approval::fragment).post(approval::approve))
         .route("/replays/{namespace}/{name}/steer", post(actions::control))
         .route("/replays/{namespace}/{name}/rest", post(actions::rest))
         .route("/replays/{namespace}/{name}/ending", get(ending::fragment))

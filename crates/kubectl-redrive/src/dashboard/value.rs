@@ -30,7 +30,7 @@ pub enum View {
 pub struct ValueView {
     view: View,
     /// Each view, with its URL unless the value cannot be decoded.
-    views: [(View, Option<String>); 3],
+    views: Vec<(View, Option<String>)>,
     description: String,
     /// Why it cannot be decoded, and what is invisible in it.
     warnings: Vec<String>,
@@ -40,7 +40,8 @@ pub struct ValueView {
     /// Says that only the start is shown.
     truncation: Option<String>,
     copy: String,
-    download: String,
+    /// `None` if the bytes are withheld.
+    download: Option<String>,
 }
 
 /// What to highlight in a decoded value.
@@ -56,7 +57,7 @@ impl View {
     pub fn choose(requested: &str, part: Part<'_>) -> Self {
         let is_text = part.raw.is_some_and(|raw| payload::text(&raw.bytes, raw.is_truncated()).is_some());
         match requested.parse() {
-            Ok(view @ (Self::Raw | Self::Hex)) => view,
+            Ok(view @ (Self::Raw | Self::Hex)) if !part.is_masked => view,
             _ if is_decodable(part) => Self::Decoded,
             _ if is_text => Self::Raw,
             _ => Self::Hex,
@@ -87,18 +88,19 @@ impl ValueView {
             missing = missing_paths(&lines, highlights);
         }
         let link = |view| (view != View::Decoded || is_decodable(part)).then(|| params.with("as", view).url(path));
-        let size = text::counted(raw.size, "byte");
+        let views = if part.is_masked { vec![view] } else { vec![View::Decoded, View::Raw, View::Hex] };
+        let this_message = params.only(&["open", "unmask"]);
         let value_path = format!("{path}/value");
         Some(Self {
             view,
-            views: [View::Decoded, View::Raw, View::Hex].map(|view| (view, link(view))),
-            description: part.format().map_or(size.clone(), |format| format!("{format} · {size}")),
+            views: views.into_iter().map(|view| (view, link(view))).collect(),
+            description: part.description().join(" · "),
             warnings: part.warnings(),
             lines,
             missing,
             truncation,
-            copy: params.only(&["open"]).with("text", view).url(&value_path),
-            download: params.only(&["open"]).url(&value_path),
+            copy: this_message.with("text", view).url(&value_path),
+            download: (!part.is_masked).then(|| this_message.url(&value_path)),
         })
     }
 }

@@ -119,6 +119,7 @@ impl<'a> CommandLine<'a> {
             // The only flag that takes a replay is --remainder-of.
             _ if self.pending_flag.is_some() => !is_preview && status::is_finished(replay),
             "status" => true,
+            "approve" => status::awaited_approval(replay).is_some(),
             "start" => is_preview && !status::is_finished(replay),
             "rest" => !is_preview && status::is_finished(replay),
             _ => status::is_running(replay),

@@ -120,6 +120,9 @@ fn page(cluster: &Cluster, replay: &DLQReplay, control: Control) -> Page {
         _ if replay.spec.action == Action::Preview => {
             page.text(format!("{name} is a preview. The change takes effect when it starts."))
         }
+        _ if status::awaited_approval(replay).is_some() => {
+            page.text(format!("The change is saved. {name} is waiting for approval."))
+        }
         Control::Pause => {
             page.text(format!("{name} is paused: {counts}.\nResume:   {}", cluster.command(&format!("resume {name}"))))
         }

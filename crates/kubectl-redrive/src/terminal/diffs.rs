@@ -1,11 +1,12 @@
 //! Shows a preview's edit, and what it changes in a few messages.
 
 use super::hints;
-use crate::api::Cluster;
+use crate::api::{Cluster, SharedDiff};
 use crate::terminal::{Page, Tone};
+use crate::views::approval;
 use crate::views::edit::{self, ChangedMessage, EditSamples};
 use crate::views::text::{counted, number, sanitize};
-use redrive_api::dlq_query::Message;
+use redrive_api::dlq_query::{Change, Message};
 use redrive_api::{DLQReplaySpec, Preview};
 use redrive_payload::Column;
 use std::collections::BTreeSet;
@@ -39,13 +40,19 @@ pub fn add(page: &mut Page, cluster: &Cluster, spec: &DLQReplaySpec, preview: &P
     }
 }
 
-/// Says where the samples change, but not how.
-pub fn add_paths(page: &mut Page, samples: &[Message]) {
-    let changes = samples.iter().filter_map(|message| message.edit.as_ref()).flat_map(|diff| &diff.changes);
+/// Says where messages change, but not how.
+pub fn add_paths<'a>(page: &mut Page, subject: &str, changes: impl Iterator<Item = &'a Change>) {
     let paths = BTreeSet::from_iter(changes.map(|change| without_data(&change.path)));
     if !paths.is_empty() {
-        page.text(sanitize(&format!("In the first messages, the edit changes {}", Vec::from_iter(paths).join(", "))));
+        page.text(sanitize(&format!("{subject} {}", Vec::from_iter(paths).join(", "))));
     }
+}
+
+pub fn add_whole(page: &mut Page, diffs: &[SharedDiff]) {
+    for diff in diffs {
+        add_changes(page.blank_line().verbatim(approval::label(diff)), &diff.changes);
+    }
+    page.blank_line();
 }
 
 /// The names in an object that is keyed by customer are payload data.
@@ -56,16 +63,20 @@ fn without_data(path: &str) -> String {
 
 fn add_diff(page: &mut Page, ChangedMessage { label, diff }: &ChangedMessage<'_>) {
     page.blank_line().verbatim(format!("{}   {}   {}", label.position, label.source, label.key));
-    for change in &diff.changes {
+    add_changes(page, &diff.changes);
+    if diff.omitted > 0 {
+        page.text(format!("  and {}", counted(diff.omitted, "more change")));
+    }
+}
+
+fn add_changes(page: &mut Page, changes: &[Change]) {
+    for change in changes {
         let label = if change.path == "." { String::new() } else { format!("{}: ", change.path) };
         for (tone, sign, value) in [(Tone::Bad, '-', &change.before), (Tone::Good, '+', &change.after)] {
             if let Some(value) = value {
                 page.colored_verbatim(tone, sanitize(&format!("  {sign} {label}{value}")));
             }
         }
-    }
-    if diff.omitted > 0 {
-        page.text(format!("  and {}", counted(diff.omitted, "more change")));
     }
 }
 

@@ -100,7 +100,9 @@ impl EditSession<'_> {
         let unconfirmed = if self.args.unconfirmed { " --unconfirmed" } else { "" };
         let reason = self.args.overrides.reason.as_ref().map(|reason| format!(" --reason={}", shell_quote(reason)));
         let target = redrive_api::Setting::target_flags(self.target().as_ref());
-        let flags = format!("{unconfirmed}{target}{}{}", edit::flags(&self.headers), reason.unwrap_or_default());
+        let unmask = if self.session.cluster.unmask.is_some() { " --unmask" } else { "" };
+        let flags =
+            format!("{unconfirmed}{unmask}{target}{}{}", edit::flags(&self.headers), reason.unwrap_or_default());
         let words = format!("edit {queue} {partition}@{offset} --file {path}{flags}");
         format!(
             "Your edit is kept. If the message is still open, send it with:\n  {}",

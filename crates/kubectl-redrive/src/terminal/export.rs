@@ -80,6 +80,10 @@ pub async fn export(session: &Session, args: &ExportArgs) -> Result<Exit, Failur
     }
 }
 
+pub fn bytes_withheld() -> Failure {
+    Failure::new(format!("{} With the verb unmask, add --unmask and --reason.", payload::BYTES_WITHHELD))
+}
+
 fn incomplete(exported: i64, failure: &Failure) -> Failure {
     let cause = failure.message.clone();
     failure.kind.with_message(match exported {
@@ -173,11 +177,14 @@ impl Export<'_> {
     /// Fails if a schema could not be loaded, because a registry outage must not pass for malformed messages.
     fn count(&mut self, answer: &MessageAnswer) -> Result<(), Failure> {
         let message = &answer.message;
+        if message.masked && self.args.raw {
+            return Err(bytes_withheld());
+        }
         if let Some(cause) = payload::schema_failure(message)
             && !self.args.raw
         {
             return Err(FailureKind::Unavailable.with_message(format!(
-                "Could not decode {}: {cause}.\nRetry later, or export the bytes as JSON Lines with --raw.",
+                "Could not decode {}: {cause}.\nRetry once the schema can be loaded, or export the bytes as JSON Lines with --raw.",
                 position(message)
             )));
         }
@@ -210,8 +217,13 @@ impl Export<'_> {
             page.colored(Tone::Warning, STATES_UNKNOWN);
         }
         if undecodable > 0 {
-            let remedy =
-                if self.is_csv { "Export without -o csv for the reasons" } else { "See valueError and valueBase64" };
+            let remedy = if self.is_csv {
+                "Export without -o csv for the reasons"
+            } else if self.queue.has_masks() && self.session.cluster.unmask.is_none() {
+                "See valueError"
+            } else {
+                "See valueError and valueBase64"
+            };
             page.colored(Tone::Warning, format!("{} could not be decoded. {remedy}.", counted(undecodable, "value")));
         }
         if without_payload > 0 {

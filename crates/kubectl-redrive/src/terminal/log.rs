@@ -88,6 +88,7 @@ fn table(session: &Session, entries: &[LogEntry], has_several_queues: bool) -> T
         namespace,
         Name("REPLAY"),
         Optional("BY"),
+        Name("APPROVED BY").only_if(entries.iter().any(|entry| entry.row.approved_by.is_some())),
         Optional("WHEN"),
         Name("RESULT"),
         Optional("REASON"),
@@ -99,12 +100,13 @@ fn table(session: &Session, entries: &[LogEntry], has_several_queues: bool) -> T
 }
 
 impl LogEntry {
-    fn cells(&self) -> [String; 9] {
+    fn cells(&self) -> [String; 10] {
         let row = &self.row;
         [
             row.namespace.clone(),
             row.name.clone(),
             or_dash(row.by.as_ref()),
+            or_dash(row.approved_by.as_ref()),
             or_dash(row.started.map(|time| ago(time, Timestamp::now()))),
             if row.edit.is_some() { format!("{} (edited)", row.outcome) } else { row.outcome.clone() },
             or_dash(row.reason.as_ref()),

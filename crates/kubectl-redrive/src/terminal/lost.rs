@@ -2,7 +2,9 @@
 
 use super::hints::{self, Hint};
 use crate::api::Cluster;
+use crate::args::offset_ranges;
 use crate::terminal::{Page, Tone};
+use crate::views::messages::addresses;
 use crate::views::queue::QueueSummary;
 use crate::views::text::number;
 use redrive_api::dlq_query::{MessagesQuestion, Order, Origin};
@@ -51,15 +53,10 @@ pub async fn add(page: &mut Page, cluster: &Cluster, summary: &QueueSummary<'_>,
 }
 
 /// Returns a value for `--message`, and the number of messages that it covers.
-fn message_list(mut offsets: Vec<(i32, i64)>) -> (String, i64) {
-    offsets.sort_unstable();
-    let runs: Vec<_> =
-        offsets.chunk_by(|previous, next| *next == (previous.0, previous.1 + 1)).take(MAX_RANGES).collect();
-    let format_run = |run: &&[(i32, i64)]| match run {
-        [(partition, first), .., (_, last)] => format!("{partition}@{first}-{last}"),
-        _ => format!("{}@{}", run[0].0, run[0].1),
-    };
-    (runs.iter().map(format_run).collect::<Vec<_>>().join(","), runs.iter().map(|run| run.len() as i64).sum())
+fn message_list(offsets: Vec<(i32, i64)>) -> (String, i64) {
+    let mut ranges = offset_ranges(offsets);
+    ranges.truncate(MAX_RANGES);
+    (addresses(&ranges), ranges.iter().map(|range| range.last - range.first + 1).sum())
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Stream, Table, Tone};
 use crate::views::message::MessageDetails;
 use crate::views::payload::{self, Part, content_line, position};
-use crate::views::text::{ago, counted, exact_time, sanitize, without_unknown_times};
+use crate::views::text::{ago, exact_time, sanitize, without_unknown_times};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Message, MessageAnswer, MessageQuestion, Origin};
 use serde_json::json;
@@ -18,6 +18,9 @@ pub async fn show(session: &Session, args: &MessageArgs) -> Result<Exit, Failure
     let (partition, offset) = session.cluster.locate(&queue, &args.address).await?;
     let (answer, _) =
         session.query(queue.id(), MessageQuestion { partition, offset, ..MessageQuestion::default() }).await?;
+    if answer.message.masked && (args.raw || args.hex) {
+        return Err(super::export::bytes_withheld());
+    }
     if args.raw {
         raw(&answer.message)?;
     } else {
@@ -73,8 +76,8 @@ fn page(answer: &MessageAnswer, queue: &QueueView, as_hex: bool) -> Page {
     }
     let value = Part::value(message);
     page.blank_line();
-    if let (Some(format), Some(raw)) = (value.format(), value.raw) {
-        page.text(format!("Value: {format}, {}", counted(raw.size, "byte")));
+    if value.format().is_some() {
+        page.text(format!("Value: {}", value.description().join(", ")));
     }
     add_warnings(&mut page, value);
     page.verbatim(match value.raw {

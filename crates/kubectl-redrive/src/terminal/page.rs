@@ -48,6 +48,11 @@ impl Page {
         self.push(Block::Table(table))
     }
 
+    pub fn append(&mut self, other: Self) -> &mut Self {
+        self.0.extend(other.0);
+        self
+    }
+
     pub fn blank_line(&mut self) -> &mut Self {
         self.verbatim("\n")
     }

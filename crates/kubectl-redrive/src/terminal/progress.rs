@@ -47,10 +47,13 @@ pub fn line(cluster: &Cluster, replay: &DLQReplay) -> Page {
 
 fn heading(replay: &DLQReplay) -> String {
     let by = status::requested_by(replay).map(|by| format!("by {by}"));
+    let approver = status::approved_by(replay).map(|by| format!("approved by {by}"));
     let completion_time = replay.status.as_ref().and_then(|status| status.completion_time.as_ref());
     let when = completion_time.map(|time| format!("ended {}", ago(time.0, Timestamp::now())));
     let reason = replay.spec.reason.as_ref().map(|reason| format!("\"{reason}\""));
-    sanitize(&[Some(replay.name_any()), by, when, reason].into_iter().flatten().collect::<Vec<_>>().join(", "))
+    sanitize(
+        &[Some(replay.name_any()), by, approver, when, reason].into_iter().flatten().collect::<Vec<_>>().join(", "),
+    )
 }
 
 fn steps(replay: &DLQReplay, show_bars: bool) -> Vec<String> {
@@ -80,6 +83,16 @@ fn counts(replay: &DLQReplay) -> String {
 }
 
 fn add_progress(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
+    if status::awaited_approval(replay).is_some() {
+        let [approve, cancel] =
+            ["approve", "cancel"].map(|verb| cluster.command(&format!("{verb} {}", replay.name_any())));
+        page.colored(
+            Tone::Warning,
+            format!("Waiting for approval. Nothing changes until another user runs:\n  {approve}"),
+        );
+        page.text(format!("To withdraw it:\n  {cancel}"));
+        return;
+    }
     page.text(counts(replay));
     if Exit::for_replay(replay) == Exit::NeedsUser {
         page.colored(
@@ -105,7 +118,9 @@ fn status_note(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
         return Some(format!("The {request} request is saved, but the operator has not confirmed it yet."));
     }
     match (status::reason(replay), status::cause(replay)) {
-        (Some(Previewing | AwaitingReplay | Dismissing | Reopening | Suspended), _) | (_, "") => None,
+        (Some(Previewing | AwaitingReplay | AwaitingApproval | Dismissing | Reopening | Suspended), _) | (_, "") => {
+            None
+        }
         (_, message) => Some(text::sentence(&cluster.with_connection_flags(message))),
     }
 }

@@ -8,6 +8,7 @@ use crate::args::{
 use crate::failure::{Failure, FailureKind};
 use crate::signals::Interrupt;
 use crate::terminal::{self, LiveView, Page, Stream, Tone};
+use crate::views::approval;
 use crate::views::text::{counted, sentence};
 use jiff::Timestamp;
 use kube::ResourceExt;
@@ -38,7 +39,11 @@ pub async fn preview(session: &Session, args: &ReplayArgs) -> Result<Exit, Failu
     } else {
         ready.clone()
     };
-    session.printer.print_object(&preview::with_start_command(cluster, &shown, &listed), &ready)?;
+    let mut page = preview::with_start_command(cluster, &shown, &listed);
+    if preview::startable(&ready).is_some() && cluster.needs_approval(&ready.spec, Operation::Replay).await? {
+        page.text(approval::REQUIRED);
+    }
+    session.printer.print_object(&page, &ready)?;
     Ok(if preview::startable(&ready).is_some_and(|preview| !status::is_blocked(preview)) {
         Exit::Success
     } else {
@@ -280,14 +285,14 @@ impl Launch<'_> {
         }
         let is_needed = !self.script.yes || ready.spec.edit.is_some();
         let listed = if is_needed { sample::read(cluster, &ready, self.operation).await? } else { Vec::new() };
-        // Payload data stays out of the logs of unattended runs.
-        let shows_payloads = !self.script.yes || printer.stream().is_terminal();
+        let shows_payloads = shows_payloads(self.session, self.script);
         let described =
             if self.script.yes { ready.clone() } else { filter_notes::with_nearest_paths(cluster, &ready).await? };
         let mut page =
             preview::describe(cluster, &described, self.operation, if shows_payloads { &listed } else { &[] });
         if !shows_payloads {
-            diffs::add_paths(&mut page, &listed);
+            let changes = listed.iter().filter_map(|message| message.edit.as_ref()).flat_map(|diff| &diff.changes);
+            diffs::add_paths(&mut page, "In the first messages, the edit changes", changes);
         }
         let Some(shown) = preview::startable(&ready).filter(|shown| !(stop_if_blocked && status::is_blocked(shown)))
         else {
@@ -299,8 +304,10 @@ impl Launch<'_> {
         if self.operation == Operation::Replay {
             warn_about_delay(cluster, &ready).await?;
         }
-        // A user who is prompted must see the preview, even if stdout is redirected.
-        let stream = if self.script.yes || Stream::Out.is_terminal() { printer.stream() } else { Stream::Err };
+        if cluster.needs_approval(&ready.spec, self.operation).await? {
+            page.text(approval::REQUIRED);
+        }
+        let stream = prompt_stream(self.session, self.script);
         stream.show(&page)?;
         let token = self.token.unwrap_or(&shown.token).to_owned();
         cluster.dry_run_start(&ready, &token, self.operation, self.overrides).await?;
@@ -315,12 +322,31 @@ impl Launch<'_> {
     async fn start(&self, preview: &DLQReplay, token: &str, interrupt: &Interrupt) -> Result<Exit, Failure> {
         // Ctrl-C does not interrupt this request, or the user would not know whether the replay has started.
         let started = self.session.cluster.start(preview, token, self.operation, self.overrides).await?;
-        if self.script.no_wait {
-            follow::print_result(self.session, &started).await.map(|_| Exit::Success)
-        } else {
-            follow::follow(self.session, started, Duration::ZERO, self.script.timeout, interrupt).await
-        }
+        watch_started(self.session, started, self.script, interrupt).await
     }
+}
+
+pub async fn watch_started(
+    session: &Session,
+    started: DLQReplay,
+    script: ScriptFlags,
+    interrupt: &Interrupt,
+) -> Result<Exit, Failure> {
+    if script.no_wait {
+        follow::print_result(session, &started).await.map(|_| Exit::Success)
+    } else {
+        follow::follow(session, started, Duration::ZERO, script.timeout, interrupt).await
+    }
+}
+
+/// Payload data stays out of the logs of unattended runs.
+pub fn shows_payloads(session: &Session, script: ScriptFlags) -> bool {
+    !script.yes || session.printer.stream().is_terminal()
+}
+
+/// A user who is prompted must see the preview, even if stdout is redirected.
+pub fn prompt_stream(session: &Session, script: ScriptFlags) -> Stream {
+    if script.yes || Stream::Out.is_terminal() { session.printer.stream() } else { Stream::Err }
 }
 
 async fn warn_about_delay(cluster: &Cluster, preview: &DLQReplay) -> Result<(), Failure> {
@@ -328,7 +354,7 @@ async fn warn_about_delay(cluster: &Cluster, preview: &DLQReplay) -> Result<(), 
     Stream::Err.show(Page::new().colored(Tone::Warning, format!("Warning: {}", cluster.with_connection_flags(&reason))))
 }
 
-fn report_aborted() -> Result<Exit, Failure> {
+pub fn report_aborted() -> Result<Exit, Failure> {
     Stream::Err.show(Page::new().blank_line().text("Nothing was changed.")).map(|()| Exit::Incomplete)
 }
 

@@ -26,7 +26,7 @@ pub async fn why(session: &Session, args: &WhyArgs) -> Result<Exit, Failure> {
     let selection = view.resolve(args.filters.selection(Timestamp::now())?)?;
     let too_old = || Failure::new("The installed Redrive is too old for why. Upgrade its CRDs and its operator.");
     let answer = cluster.why(queue, selection).await?.ok_or_else(too_old)?;
-    let command = |words: &str| cluster.command(words);
+    let command = |words: &str| cluster.command(&format!("{words}{}", cluster.unmask_flags()));
     let report = WhyReport::new(&answer, &view, !args.typed.flags_without(&[]).is_empty(), exact_time);
     let suggestions = Suggestions { queue, filters: &args.typed, command: &command };
     session.printer.print(&page(&report, &suggestions), &json!(answer), [])?;

@@ -20,6 +20,8 @@ pub struct ActivityRow {
     pub queue: String,
     pub started: Option<Timestamp>,
     pub by: Option<String>,
+    pub edited_by: Option<String>,
+    pub approved_by: Option<String>,
     pub reason: Option<String>,
     /// What was done, such as `Replay of 3 messages to orders`.
     pub description: String,
@@ -41,6 +43,8 @@ impl ActivityRow {
             queue,
             started: status::start_time(replay),
             by: status::requested_by(replay).map(String::from),
+            edited_by: status::edited_by(replay).map(String::from),
+            approved_by: status::approved_by(replay).map(String::from),
             reason: spec.reason.clone(),
             description: describe(
                 spec.operation(),
@@ -67,6 +71,8 @@ impl ActivityRow {
             queue,
             started: Some(entry.started_at.0),
             by: status::recorded_requester(entry).map(String::from),
+            edited_by: entry.edit.as_ref().and_then(|edit| edit.by.clone()),
+            approved_by: entry.approved_by.clone(),
             reason: entry.reason.clone(),
             description: describe(
                 Operation::new(entry.action, entry.reopened.is_some()),

@@ -61,10 +61,16 @@ pub fn outcomes(edit: &EditPreview, skip_unchanged: bool) -> Vec<(Tone, &'static
     outcomes
 }
 
-/// Describes an edit from the ledger: `1 rule by alice, 24 changed, digest 3fa2c81b07de`.
+/// Describes an edit from the ledger: `1 rule by alice, 24 changed at .total, digest 3fa2c81b07de`.
 pub fn recorded(edit: &ActivityEdit) -> String {
     let by = edit.by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
-    format!("{}{by}, {} changed, digest {:.12}", edit.description, number(edit.changed.cast_signed()), edit.digest)
+    let paths = if edit.paths.is_empty() { String::new() } else { format!(" at {}", edit.paths.join(" ")) };
+    format!(
+        "{}{by}, {} changed{paths}, digest {:.12}",
+        edit.description,
+        number(edit.changed.cast_signed()),
+        edit.digest
+    )
 }
 
 /// Returns one line for each change that the edit makes.

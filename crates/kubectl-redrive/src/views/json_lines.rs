@@ -37,9 +37,10 @@ pub fn line(answer: &MessageAnswer, kind: QueueKind, columns: &[String], raw: bo
     line.add("failure", &failure(message, kind));
     line.add("state", &json!(message.state));
     line.add("origin", &json!(message.origin));
+    line.add_present("masked", json!(message.masked.then_some(true)));
     add_details(&mut line, "key", Part::key(message), raw);
     add_details(&mut line, "value", Part::value(message), raw);
-    if raw || (columns.is_empty() && !fits_object(&answer.headers)) {
+    if raw || (columns.is_empty() && !message.masked && !fits_object(&answer.headers)) {
         let header = |header: &MessageHeader| json!({"name": header.name, "value": header.value.as_ref().map(base64)});
         line.add("headersBase64", &answer.headers.iter().map(header).collect());
     }
@@ -73,7 +74,7 @@ fn add_details(line: &mut Object, prefix: &str, part: Part<'_>, raw: bool) {
             line.add(&format!("{prefix}Notes"), &json!(decoded.notes));
         }
     }
-    if raw || part.decoded.is_some_and(|decoded| decoded.error.is_some()) {
+    if raw || (!part.is_masked && part.decoded.is_some_and(|decoded| decoded.error.is_some())) {
         line.add(&format!("{prefix}Base64"), &json!(part.raw.map(base64)));
     }
 }

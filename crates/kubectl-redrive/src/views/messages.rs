@@ -4,6 +4,7 @@ use super::application;
 use super::open::STATES_UNKNOWN;
 use super::payload::{self, Part, position};
 use super::text::{self, counted, number, sentence};
+use crate::args::OffsetRange;
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Content, Decoded, Message, MessageState, MessagesAnswer, Origin};
 use redrive_api::{FilterReport, QueueKind};
@@ -136,6 +137,14 @@ impl<'a> MessageRow<'a> {
             decoding_error: value.decoded.and_then(|decoded| decoded.error.as_deref()).map(text::capitalize),
         }
     }
+}
+
+/// Formats ranges as `--message` takes them: `0@1-3,1@7`.
+pub fn addresses(ranges: &[OffsetRange]) -> String {
+    let address = |&OffsetRange { partition, first, last }: &OffsetRange| {
+        if first == last { format!("{partition}@{first}") } else { format!("{partition}@{first}-{last}") }
+    };
+    Vec::from_iter(ranges.iter().map(address)).join(",")
 }
 
 fn is_plain_binary(decoded: &Decoded) -> bool {

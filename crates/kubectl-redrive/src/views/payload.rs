@@ -1,6 +1,6 @@
 //! Formats keys, values and headers for display.
 
-use super::text::{sanitize, sentence};
+use super::text::{counted, sanitize, sentence};
 use redrive_api::dlq_query::{Content, Decoded, Message, Origin};
 use redrive_payload::visible;
 
@@ -10,21 +10,35 @@ const MAX_INDENT_DEPTH: usize = 20;
 /// The longest JSON escape is a surrogate pair.
 const MAX_ESCAPE_BYTES: usize = 12;
 
+pub const BYTES_WITHHELD: &str = "The queue masks values, so the exact bytes are withheld.";
+
 /// A key or a value, as bytes and decoded.
 #[derive(Clone, Copy)]
 pub struct Part<'a> {
     pub raw: Option<&'a Content>,
     pub decoded: Option<&'a Decoded>,
     origin: Origin,
+    /// Whether `raw` is only the text that the masks have left.
+    pub is_masked: bool,
 }
 
 impl<'a> Part<'a> {
     pub fn key(message: &'a Message) -> Self {
-        Self { raw: message.key.as_ref(), decoded: message.decoded_key.as_ref(), origin: message.origin }
+        Self {
+            raw: message.key.as_ref(),
+            decoded: message.decoded_key.as_ref(),
+            origin: message.origin,
+            is_masked: message.masked,
+        }
     }
 
     pub fn value(message: &'a Message) -> Self {
-        Self { raw: message.value.as_ref(), decoded: message.decoded_value.as_ref(), origin: message.origin }
+        Self {
+            raw: message.value.as_ref(),
+            decoded: message.decoded_value.as_ref(),
+            origin: message.origin,
+            is_masked: message.masked,
+        }
     }
 
     /// The decoded value as JSON text, if there is one.
@@ -64,6 +78,12 @@ impl<'a> Part<'a> {
     pub fn format(self) -> Option<String> {
         let Decoded { format, schema_id, .. } = self.decoded?;
         Some(schema_id.as_ref().map_or_else(|| format.clone(), |id| format!("{format}, schema {id}")))
+    }
+
+    /// Formats `Avro, schema 43` and `120 bytes`, as far as they are known.
+    pub fn description(self) -> Vec<String> {
+        let size = self.raw.map(|raw| if self.is_masked { "masked".into() } else { counted(raw.size, "byte") });
+        self.format().into_iter().chain(size).collect()
     }
 
     /// Returns a sentence for why it cannot be decoded, and one for each note.

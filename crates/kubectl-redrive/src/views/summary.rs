@@ -121,6 +121,7 @@ pub fn reason_label(reason: Reason) -> &'static str {
         Reason::Reopened => "reopened",
         Reason::Recovering => "recovering",
         Reason::AwaitingReplay => "not started",
+        Reason::AwaitingApproval => "waiting for approval",
         Reason::Suspended => "paused",
         Reason::AllSettled | Reason::WithinTolerance => "done",
         Reason::Unconfirmed => "unconfirmed",

@@ -1,0 +1,136 @@
+//! Shows a second person all that a waiting replay would change, and records their approval.
+
+use super::cluster::FIELD_MANAGER;
+use super::{Cluster, Permission, call, status};
+use crate::failure::{Failure, unless_forbidden};
+use crate::views::text::number;
+use kube::ResourceExt;
+use kube::api::{Patch, PatchParams};
+use redrive_api::dlq_query::{Change, MessagesQuestion, Order};
+use redrive_api::{APPROVAL_ID, APPROVED_BY, Action, DLQReplay, DLQReplaySpec, Operation, Selection};
+use serde_json::json;
+use std::collections::BTreeMap;
+
+const PAGE_SIZE: i32 = 1000;
+/// Nobody can review more than this, which also bounds the memory.
+const MAX_DIFF_BYTES: usize = 8 << 20;
+
+/// The messages in which an edit makes the same changes.
+pub struct SharedDiff {
+    pub changes: Vec<Change>,
+    /// The partition and offset of each dead letter.
+    pub positions: Vec<(i32, i64)>,
+}
+
+impl Cluster {
+    /// A user who may not see the queue finds out when they start.
+    pub async fn needs_approval(&self, spec: &DLQReplaySpec, operation: Operation) -> Result<bool, Failure> {
+        let approval = unless_forbidden(self.queue(&spec.dlq_ref).await)?.and_then(|queue| queue.approval());
+        Ok(approval.is_some_and(|approval| approval.covers(operation.action(), spec.edit.is_some())))
+    }
+
+    /// Returns why this user cannot approve the replay, if there is a reason.
+    pub async fn approval_denial(&self, replay: &DLQReplay) -> Result<Option<String>, Failure> {
+        let user = self.known_user().await?;
+        if user.is_some() && [status::requested_by(replay), status::edited_by(replay)].contains(&user) {
+            return Ok(Some("You started this or wrote its edit, so another user must approve it.".into()));
+        }
+        self.missing_permission(Permission::Approve, &replay.spec.dlq_ref).await
+    }
+
+    /// Returns every change of the replay's edit, the most common first. It fails rather than return a part.
+    pub async fn whole_diff(&self, replay: &DLQReplay) -> Result<Vec<SharedDiff>, Failure> {
+        let previewed = status::preview(replay).and_then(|preview| preview.edit.as_ref());
+        let Some(previewed) = previewed.filter(|edit| replay.spec.action == Action::Replay && edit.changed > 0) else {
+            return Ok(Vec::new());
+        };
+        let mut question = MessagesQuestion {
+            selection: Some(Selection {
+                offsets: previewed.changed_offsets.clone(),
+                include_replayed: true,
+                ..Selection::default()
+            }),
+            order: Order::Oldest,
+            limit: Some(PAGE_SIZE),
+            max_value_bytes: Some(0),
+            edit: replay.spec.edit.clone(),
+            whole_diff: true,
+            ..MessagesQuestion::default()
+        };
+        let mut diffs = Diffs::default();
+        loop {
+            let pager = self.query_pages(&replay.spec.dlq_ref, question.clone()).await?;
+            for message in pager.answer.unwrap_or_default().messages {
+                let (partition, offset) = (message.partition, message.offset);
+                let diff = message.edit.unwrap_or_default();
+                if let Some(cause) = diff.error {
+                    return Err(unreviewable(&format!("{partition}@{offset} can no longer be edited: {cause}")));
+                }
+                if diff.omitted > 0 {
+                    return Err(unreviewable(&format!("{partition}@{offset} has too many changes to show")));
+                }
+                diffs.add((partition, offset), diff.changes)?;
+            }
+            question.cursor = pager.cursor;
+            if question.cursor.is_none() {
+                return diffs.finish(previewed.changed);
+            }
+        }
+    }
+
+    /// `id` comes from the status that the user has reviewed, so that a later change voids the approval.
+    pub async fn approve(&self, replay: &DLQReplay, id: &str) -> Result<DLQReplay, Failure> {
+        let name = replay.name_any();
+        let current = self.replay(&name).await?;
+        if status::awaited_approval(&current) != Some(id) {
+            return Err(self.failure_with_status_hint(
+                replay,
+                &format!("{name} has changed since you reviewed it. Nothing was approved."),
+            ));
+        }
+        let annotations = json!({APPROVED_BY: self.known_user().await?, APPROVAL_ID: id});
+        let patch = Patch::Merge(json!({"metadata": {"uid": replay.uid(), "annotations": annotations}}));
+        let params = PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
+        let patched = call(&format!("approve {name}"), self.api().patch(&name, &params, &patch)).await;
+        self.explain_denial(patched, Permission::Approve, &replay.spec.dlq_ref).await
+    }
+}
+
+#[derive(Default)]
+struct Diffs {
+    /// Keyed by the changes as JSON.
+    shared: BTreeMap<String, SharedDiff>,
+    bytes: usize,
+}
+
+impl Diffs {
+    fn add(&mut self, position: (i32, i64), changes: Vec<Change>) -> Result<(), Failure> {
+        let key = json!(changes).to_string();
+        self.bytes += size_of_val(&position) + if self.shared.contains_key(&key) { 0 } else { key.len() };
+        if self.bytes > MAX_DIFF_BYTES {
+            return Err(unreviewable(&format!("the diff is larger than {} MiB", MAX_DIFF_BYTES >> 20)));
+        }
+        self.shared.entry(key).or_insert(SharedDiff { changes, positions: Vec::new() }).positions.push(position);
+        Ok(())
+    }
+
+    fn finish(self, changed: i64) -> Result<Vec<SharedDiff>, Failure> {
+        let mut diffs = Vec::from_iter(self.shared.into_values());
+        let found = diffs.iter().map(|diff| diff.positions.len() as i64).sum();
+        if found != changed {
+            return Err(unreviewable(&format!(
+                "only {} of its {} changed messages can still be read",
+                number(found),
+                number(changed)
+            )));
+        }
+        diffs.sort_by_key(|diff| (std::cmp::Reverse(diff.positions.len()), diff.positions[0]));
+        Ok(diffs)
+    }
+}
+
+fn unreviewable(cause: &str) -> Failure {
+    Failure::new(format!(
+        "This replay cannot be reviewed, because {cause}. Its author must cancel it and start a new one."
+    ))
+}

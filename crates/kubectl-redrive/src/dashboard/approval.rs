@@ -1,0 +1,58 @@
+//! The review of a replay that waits for approval. The button comes with the whole diff, so that nobody can approve without it.
+
+use super::context::RequestContext;
+use super::page::{Fragment, render};
+use super::params::Params;
+use super::unmask::UnmaskForm;
+use super::{actions, messages, view};
+use crate::api::{SharedDiff, status};
+use crate::failure::{Failure, unless_forbidden};
+use crate::views::{approval, problems};
+use askama::Template;
+use axum::response::Response;
+
+#[derive(Template)]
+#[template(path = "approval.html")]
+struct Review<'a> {
+    id: &'a str,
+    properties: Vec<(&'static str, String)>,
+    warnings: Vec<String>,
+    diffs: Vec<SharedDiff>,
+    /// The URL of the fragment that lists the first messages, unless there is a diff.
+    sample: Option<String>,
+    unmask: Option<UnmaskForm>,
+    url: String,
+    denial: Option<String>,
+}
+
+pub async fn fragment(context: RequestContext) -> Fragment {
+    let cluster = &context.cluster;
+    let replay = cluster.replay(&context.name).await?;
+    let (Some(id), Some(preview)) = (status::awaited_approval(&replay), status::preview(&replay)) else {
+        return Ok(String::new().into());
+    };
+    let id_of_queue = &replay.spec.dlq_ref;
+    let (diffs, denial, queue) =
+        tokio::try_join!(cluster.whole_diff(&replay), cluster.approval_denial(&replay), async {
+            unless_forbidden(cluster.queue(id_of_queue).await)
+        })?;
+    let has_masked_diff = !diffs.is_empty() && queue.is_some_and(|queue| queue.has_masks());
+    let first = preview.sample.iter().map(|entry| (entry.partition, entry.offset)).filter(|_| diffs.is_empty());
+    let warnings = problems::of_preview(preview).filter(|_| replay.spec.action == redrive_api::Action::Replay);
+    render(&Review {
+        id,
+        properties: approval::request(&replay),
+        warnings: warnings.map(|problem| view::sentence(&problem.text)).collect(),
+        sample: messages::sample_url(&context.queue_path_of(&replay), first, replay.spec.selection.as_ref()),
+        diffs,
+        unmask: UnmaskForm::new(&context, id_of_queue, has_masked_diff, view::replay_path(&replay)).await?,
+        url: actions::url_with(&replay, "approval", Params::default()),
+        denial,
+    })
+}
+
+pub async fn approve(context: RequestContext, form: String) -> Result<Response, Failure> {
+    let replay = actions::displayed_replay(&context).await?;
+    context.cluster.approve(&replay, Params::parse(&form).text("id")).await?;
+    Ok(actions::refresh())
+}
