@@ -1,9 +1,13 @@
 //! Plants causes, or none, in seeded streams of orders, and measures how often the explanation is right.
 
+mod benchmark;
+mod bookings;
+mod log;
 mod orders;
 
 use super::*;
-use orders::{Order, Random, explain_log, orders};
+use log::Random;
+use orders::{Order, explain_log, orders};
 
 const SEEDS: u64 = 6;
 const QUIET_SEEDS: u64 = 8;

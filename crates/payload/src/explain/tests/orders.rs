@@ -1,32 +1,10 @@
-//! Generates streams of orders, and samples them as the operator does.
+//! Generates streams of orders.
 
-use crate::explain::{Explanation, Failed, Neighbor, Position, Sample, explain, neighbors_per_side};
-use crate::{Decoded, DecodedMessage, Format, Part, SchemaId, Value, quote};
-use std::collections::BTreeSet;
-use std::ops::Range;
+use super::log::{self, Random, Record};
+use crate::explain::Explanation;
+use crate::quote;
 
 const ORDERS: usize = 2000;
-const PARTITIONS: usize = 2;
-
-/// SplitMix64.
-pub struct Random(pub u64);
-
-impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
-    }
-
-    pub fn below(&mut self, limit: usize) -> usize {
-        (self.next() % limit as u64) as usize
-    }
-
-    pub fn fraction(&mut self) -> f64 {
-        (self.next() >> 11) as f64 / (1u64 << 53) as f64
-    }
-}
 
 pub struct Order {
     id: u64,
@@ -99,59 +77,12 @@ impl Order {
         if self.is_truncated {
             json.pop();
         }
-        Record { json, region: self.region, schema_id: self.schema_id }
+        let headers = vec![("region", self.region.into())];
+        Record { json: Some(json), key: None, headers, schema_id: self.schema_id }
     }
 }
 
-pub struct Record {
-    json: String,
-    region: &'static str,
-    schema_id: u32,
-}
-
-impl Record {
-    pub fn message(&self) -> DecodedMessage<'_> {
-        let value = Decoded::new(Format::Json, Value::parse_json(&self.json));
-        let headers = [(b"region".as_slice(), Some(self.region.as_bytes()))];
-        DecodedMessage::new(None, Some(self.json.as_bytes()), headers)
-            .with_decoded(Part::Value, Decoded { schema_id: Some(SchemaId::Id(self.schema_id)), ..value })
-    }
-}
-
-/// The orders go to the partitions in turn.
-fn position(index: usize) -> Position {
-    Position { partition: index % PARTITIONS, offset: (index / PARTITIONS) as i64 }
-}
-
-pub fn explain_log(log: &[Order]) -> Explanation {
-    let failed: Vec<_> = (0..log.len()).filter(|index| log[*index].has_failed()).collect();
-    let has_passed = |index: &usize| !log[*index].has_failed();
-    let runs = failed.iter().filter(|index| index.checked_sub(PARTITIONS).is_none_or(|before| has_passed(&before)));
-    let per_side = neighbors_per_side(runs.count());
-    let mut others = BTreeSet::new();
-    for &index in &failed {
-        others.extend((0..=index).rev().step_by(PARTITIONS).filter(has_passed).take(per_side));
-        others.extend((index..log.len()).step_by(PARTITIONS).filter(has_passed).take(per_side));
-    }
-    let failed: Vec<_> = failed.into_iter().map(|index| (index, log[index].record())).collect();
-    let others: Vec<_> = others.into_iter().map(|index| (position(index), log[index].record())).collect();
-    let count_failures = |partition: usize, offsets: Range<i64>| {
-        let orders = offsets.filter_map(|offset| log.get(usize::try_from(offset).ok()? * PARTITIONS + partition));
-        orders.filter(|order| order.has_failed()).count() as u64
-    };
-    let failed = failed.iter().map(|(index, record)| Failed {
-        message: record.message(),
-        position: position(*index),
-        time: log[*index].time,
-        has_neighbors: true,
-    });
-    explain(&Sample {
-        failed: failed.collect(),
-        others: others
-            .iter()
-            .map(|(position, record)| Neighbor { message: record.message(), position: *position })
-            .collect(),
-        passed: others.iter().map(|(position, _)| *position).collect(),
-        count_failures: &count_failures,
-    })
+pub fn explain_log(orders: &[Order]) -> Explanation {
+    let failures: Vec<_> = orders.iter().map(|order| order.has_failed().then_some(order.time)).collect();
+    log::explain_log(&failures, |index| orders[index].record())
 }
