@@ -1,13 +1,21 @@
 //! Finds what failed messages have in common, by comparing them with neighbors that did not fail.
 //!
 //! - `fields` lists the paths of the messages, and `conditions` and `thresholds` propose conditions on each.
+//! - `columns` holds the values that `relations` compares between fields, and `duplicates` between messages.
 //! - `runs` groups consecutive failures, and recognizes outages.
 //! - `rules` combines conditions, and keeps those that `statistics` shows to be more than chance.
+//! - `coincidences` chooses among conditions that select the same messages.
+//! - `hints` describes failures that are too few for statistics.
 //!
 //! Messages are numbered as `rows`: first the failed ones, then the others.
 
+mod coincidences;
+mod columns;
 mod conditions;
+mod duplicates;
 mod fields;
+mod hints;
+mod relations;
 mod rows;
 mod rules;
 mod runs;
@@ -17,10 +25,11 @@ mod tests;
 mod thresholds;
 
 use crate::{DecodeError, DecodedMessage, Filter};
-use conditions::Conditions;
+use conditions::{Condition, Conditions};
 use rows::Rows;
 use rules::RuleSearch;
 use runs::Runs;
+use statistics::SIGNIFICANCE;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -66,6 +75,9 @@ pub struct Sample<'a> {
     pub passed: BTreeSet<Position>,
     /// Counts all failures in a range of a partition, including those outside the sample.
     pub count_failures: &'a dyn Fn(usize, Range<i64>) -> u64,
+    /// The number of further partitions in which the group processed records at the time of the failures, and none
+    /// failed. Zero if that is unknown.
+    pub healthy_partitions: usize,
 }
 
 /// It has no `Debug`, because expressions contain payload data.
@@ -74,7 +86,14 @@ pub struct Explanation {
     pub findings: Vec<Finding>,
     /// Largest first.
     pub outages: Vec<Outage>,
-    /// The indexes of the failed messages that match no finding and belong to no outage.
+    /// Set if all failures that findings and duplicates leave are in a few partitions, while others succeed. The keys of
+    /// its `last_offsets` are those partitions. `outages` and `unexplained` are then empty.
+    pub failing_partitions: Option<Outage>,
+    pub duplicates: Option<Duplicates>,
+    /// What is unusual about the failed messages, if there are fewer than [`MIN_SUPPORT`]. No other message matches a
+    /// hint, but that may be chance, so the messages stay unexplained.
+    pub hints: Vec<Finding>,
+    /// The indexes of the failed messages that no finding, outage, failing partition or duplicate accounts for.
     pub unexplained: Vec<usize>,
     /// Why most of the unexplained values, or of those in outages, cannot be decoded.
     pub undecodable: Option<String>,
@@ -85,7 +104,16 @@ pub struct Finding {
     pub expression: String,
     pub failed: usize,
     pub others: usize,
+    /// It can quote a coinciding condition, and so contain payload data.
     pub note: Option<String>,
+}
+
+/// Failed messages that repeat the ID of an earlier success. A filter sees one message at a time, so none selects them.
+pub struct Duplicates {
+    /// The field that is otherwise unique, as a jq path.
+    pub path: String,
+    /// Indexes of failed messages.
+    pub failed: Vec<usize>,
 }
 
 pub struct Outage {
@@ -122,12 +150,12 @@ pub fn explain(sample: &Sample<'_>) -> Explanation {
     let comparable = table.select(|row| sample.failed.get(row).is_some_and(|failed| failed.has_neighbors));
     // The arbitrary contents of a large outage would hide the cause of other failures, so those are searched first.
     let isolated = table.select(|row| comparable.contains(row) && !runs.is_in_outage(row));
-    let scopes = if isolated == comparable { vec![comparable] } else { vec![isolated, comparable] };
+    let scopes = if isolated == comparable { vec![&comparable] } else { vec![&isolated, &comparable] };
     for scope in scopes {
         while findings.len() < MAX_FINDINGS
-            && let Some(expression) = search.best_rule(&scope.without(&explained), &table.others().without(&explained))
-            && let Some((finding, rows)) = table.evaluate(expression)
-            && rows.without(&explained).count_in(&scope) > 0
+            && let Some(rule) = search.best_rule(&scope.without(&explained), &table.others().without(&explained))
+            && let Some((finding, rows)) = table.evaluate(rule.expression, rule.note)
+            && rows.without(&explained).count_in(scope) > 0
         {
             findings.push(finding);
             explained = explained.or(&rows);
@@ -137,22 +165,25 @@ pub fn explain(sample: &Sample<'_>) -> Explanation {
 
     let mut unexplained = table.failed.without(&explained);
     let undecodable = undecodable(&table, &unexplained);
+    let duplicates = duplicates::find(sample, &conditions, &runs, &unexplained.and(&comparable));
+    if let Some(duplicates) = &duplicates {
+        unexplained = unexplained.without(&Rows::new(unexplained.capacity(), duplicates.failed.iter().copied()));
+    }
+    let mut hints = Vec::new();
+    if sample.failed.len() < MIN_SUPPORT {
+        hints = table.evaluate_all(hints::unusual(&conditions, &unexplained.and(&comparable), &table.others()));
+        hints.retain(|hint| hint.failed > 0 && hint.others == 0);
+    }
+
+    let is_confined = is_confined_to_partitions(sample, &unexplained);
     let mut outages = Vec::new();
-    for members in remaining_outages(&runs, &unexplained) {
-        let times = || members.iter().map(|row| sample.failed[row].time);
-        let hints = search.hints(&members, &table.others()).into_iter().filter_map(|hint| table.evaluate(hint));
-        let positions: BTreeSet<_> = members.iter().map(|row| sample.failed[row].position).collect();
-        outages.push(Outage {
-            from: times().min().unwrap_or_default(),
-            until: times().max().unwrap_or_default(),
-            // The positions ascend, so each partition's last offset replaces the others.
-            last_offsets: positions.iter().map(|position| (position.partition, position.offset)).collect(),
-            failed: members.count(),
-            hints: hints.map(|(finding, _)| finding).collect(),
-        });
+    for members in if is_confined { vec![unexplained.clone()] } else { remaining_outages(&runs, &unexplained) } {
+        outages.push(outage(sample, &members, table.evaluate_all(search.hints(&members, &table.others()))));
         unexplained = unexplained.without(&members);
     }
-    Explanation { findings, outages, unexplained: unexplained.iter().collect(), undecodable }
+    let failing_partitions = if is_confined { outages.pop() } else { None };
+    let unexplained = unexplained.iter().collect();
+    Explanation { findings, outages, failing_partitions, duplicates, hints, unexplained, undecodable }
 }
 
 /// All messages of the sample, by row.
@@ -170,13 +201,25 @@ impl Table<'_> {
         self.failed.complement()
     }
 
+    /// The fewest failed messages that a condition must hold for. One is enough for a hint.
+    fn min_support(&self) -> usize {
+        if self.failed.count() < MIN_SUPPORT { 1 } else { MIN_SUPPORT }
+    }
+
+    fn evaluate_all(&self, conditions: Vec<Condition>) -> Vec<Finding> {
+        conditions
+            .into_iter()
+            .filter_map(|condition| Some(self.evaluate(condition.expression, condition.note)?.0))
+            .collect()
+    }
+
     /// Counts with the real filter, so that the counts are those that the user gets. Returns `None` if the expression
     /// exceeds a filter's limits.
-    fn evaluate(&self, expression: String) -> Option<(Finding, Rows)> {
+    fn evaluate(&self, expression: String, note: Option<String>) -> Option<(Finding, Rows)> {
         let filter = Filter::parse(&expression).ok()?;
         let rows = self.select(|row| filter.matches(self.messages[row]));
         let failed = rows.count_in(&self.failed);
-        Some((Finding { expression, failed, others: rows.count() - failed, note: None }, rows))
+        Some((Finding { expression, failed, others: rows.count() - failed, note }, rows))
     }
 
     fn errors(&self, rows: &Rows) -> Vec<&DecodeError> {
@@ -186,7 +229,7 @@ impl Table<'_> {
 
 /// A malformed value needs no statistics, even if there is only one, unless the others are malformed too.
 fn malformed(table: &Table<'_>) -> Option<(Finding, Rows)> {
-    let (finding, rows) = table.evaluate("$malformed".into())?;
+    let (finding, rows) = table.evaluate("$malformed".into(), None)?;
     let stands_out = match table.others().count() {
         0 => finding.failed < table.failed.count(),
         others => share(finding.failed, table.failed.count()) >= MIN_RATIO * share(finding.others, others),
@@ -222,6 +265,28 @@ fn remaining_outages(runs: &Runs, unexplained: &Rows) -> Vec<Rows> {
     outages.sort_by_key(|members| Reverse(members.count()));
     outages.truncate(MAX_OUTAGES);
     outages
+}
+
+fn outage(sample: &Sample<'_>, members: &Rows, hints: Vec<Finding>) -> Outage {
+    let times = || members.iter().map(|row| sample.failed[row].time);
+    let positions: BTreeSet<_> = members.iter().map(|row| sample.failed[row].position).collect();
+    Outage {
+        from: times().min().unwrap_or_default(),
+        until: times().max().unwrap_or_default(),
+        // The positions ascend, so each partition's last offset replaces the others.
+        last_offsets: positions.iter().map(|position| (position.partition, position.offset)).collect(),
+        failed: members.count(),
+        hints,
+    }
+}
+
+/// Whether these failures are in at most half of the partitions, and too many to be there by chance.
+fn is_confined_to_partitions(sample: &Sample<'_>, rows: &Rows) -> bool {
+    let failing: BTreeSet<_> = rows.iter().map(|row| sample.failed[row].position.partition).collect();
+    let with_failures: BTreeSet<_> = sample.failed.iter().map(|failed| failed.position.partition).collect();
+    let all = with_failures.len() + sample.healthy_partitions;
+    let ln_chance = statistics::ln_choose(all, failing.len()) + rows.count() as f64 * share(failing.len(), all).ln();
+    rows.count() >= MIN_OUTAGE_MESSAGES && failing.len() <= sample.healthy_partitions && ln_chance < SIGNIFICANCE.ln()
 }
 
 fn share(part: usize, whole: usize) -> f64 {

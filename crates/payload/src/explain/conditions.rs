@@ -1,8 +1,12 @@
 //! Proposes conditions on each field, and finds the messages that meet them.
 
+mod formats;
+mod numbers;
 mod text;
 
+use super::columns::Columns;
 use super::fields::{self, Cell, Field};
+use super::relations::Relations;
 use super::rows::Rows;
 use super::thresholds::Scale;
 use super::{MIN_SUPPORT, Table, share};
@@ -21,20 +25,46 @@ const TESTS_PER_SCALE: usize = 10;
 pub enum Kind {
     Schema,
     Null,
+    /// A known value in another case, or with whitespace around it.
+    Spelling,
     Equals,
     Type,
     Presence,
+    /// A number or a time that is written or sized unlike the others.
+    Form,
     Differs,
     Threshold,
     Text,
+    /// Text without the sequence of letters, digits and punctuation that the others have.
+    Shape,
+    Relation,
     Length,
+    Size,
 }
 
 impl Kind {
     /// The share of its score that a condition keeps. It decides between near ties, except that a length must fit clearly
     /// better, because almost any real cause changes a length too.
     pub fn weight(self) -> f64 {
-        if self == Self::Length { 0.8 } else { 1.0 - 0.001 * f64::from(self as u8) }
+        match self {
+            Self::Length => 0.8,
+            Self::Size => 0.7,
+            _ => 1.0 - 0.001 * f64::from(self as u8),
+        }
+    }
+
+    pub fn is_length(self) -> bool {
+        matches!(self, Self::Length | Self::Size)
+    }
+
+    /// Whether it comes from a [`Scale`].
+    pub fn is_scaled(self) -> bool {
+        self == Self::Threshold || self.is_length()
+    }
+
+    /// Whether it describes something that is wrong with a field, rather than one of its ordinary values.
+    pub fn is_defect(self) -> bool {
+        matches!(self, Self::Null | Self::Spelling | Self::Type | Self::Presence | Self::Form | Self::Shape)
     }
 
     /// Whether it describes a message's structure, which unlike its values rarely differs from one batch to the next.
@@ -51,6 +81,8 @@ pub struct Condition {
     /// The number of its field. Shallow fields have lower numbers.
     pub field: usize,
     pub rows: Rows,
+    /// What the expression means, if that is not plain.
+    pub note: Option<String>,
 }
 
 #[derive(Default)]
@@ -60,6 +92,12 @@ pub struct Conditions {
     pub scales: Vec<Scale>,
     /// How many conditions were considered. The more there are, the better the best one fits by chance.
     pub tests: usize,
+    /// The same for relations, which are counted apart so that their number does not hide simpler conditions.
+    pub relation_tests: usize,
+    /// The path of each field, by number.
+    pub paths: Vec<Path>,
+    /// The fields that may be compared with other fields and between messages.
+    pub columns: Columns,
 }
 
 impl Conditions {
@@ -69,21 +107,32 @@ impl Conditions {
             messages().map(|message| message.value().schema_id.map(SchemaId::to_value).unwrap_or_default()).collect();
         let sizes: Vec<_> = messages().map(|message| Value::from(message.size() as u64)).collect();
         let roots = vec![
-            root(Root::SchemaId, schema_ids.iter().map(Some)),
             root(Root::Value, messages().map(|message| message.value().value.as_ref().ok())),
+            root(Root::SchemaId, schema_ids.iter().map(Some)),
             root(Root::Headers, messages().map(|message| Some(message.headers()))),
             root(Root::Key, messages().map(|message| message.key().value.as_ref().ok())),
             root(Root::Size, sizes.iter().map(Some)),
         ];
         let mut conditions = Self::default();
-        let mut number = 0;
-        let others = table.others();
-        fields::visit(roots, |field| {
-            let path = field.path.to_string();
-            Proposer { conditions: &mut conditions, field, path, number, failed: &table.failed, others: &others }.run();
-            number += 1;
+        let (failed, others, min_support) = (&table.failed, &table.others(), table.min_support());
+        fields::visit(roots, min_support, |field| {
+            let (path, number) = (field.path.to_string(), conditions.paths.len());
+            conditions.paths.push(field.path.clone());
+            Proposer { conditions: &mut conditions, field, path, number, failed, others, min_support }.run();
         });
+        let relations = Relations::new(&conditions.columns, table);
+        conditions.fixed.extend(relations.conditions);
+        conditions.relation_tests = relations.tests;
         conditions
+    }
+
+    /// Whether two conditions are on the same field, or one is on a part of the other's.
+    pub fn are_nested(&self, a: &Condition, b: &Condition) -> bool {
+        let (a, b) = (&self.paths[a.field], &self.paths[b.field]);
+        // A tombstone has no schema either.
+        let root = |path: &Path| if path.root == Root::SchemaId { Root::Value } else { path.root };
+        let is_prefix = a.steps.iter().zip(&b.steps).all(|(a, b)| a == b);
+        if a.root == b.root { is_prefix } else { root(a) == root(b) && a.steps == b.steps }
     }
 }
 
@@ -93,39 +142,63 @@ fn root<'a>(root: Root, values: impl Iterator<Item = Option<&'a Value>>) -> Fiel
 }
 
 /// Adds the conditions on one field.
-struct Proposer<'a> {
-    conditions: &'a mut Conditions,
-    field: &'a Field<'a>,
+struct Proposer<'p, 'a> {
+    conditions: &'p mut Conditions,
+    field: &'p Field<'a>,
     path: String,
     number: usize,
-    failed: &'a Rows,
-    others: &'a Rows,
+    failed: &'p Rows,
+    others: &'p Rows,
+    min_support: usize,
 }
 
-impl<'a> Proposer<'a> {
+impl Proposer<'_, '_> {
+    /// Every use of a field starts here, including relations, duplicates and hints.
     fn run(mut self) {
         match self.field.path.root {
-            Root::Size => self.add_scales(self.path.clone(), Kind::Length, number),
+            Root::Size => self.add_scales(self.path.clone(), Kind::Size, number),
             Root::SchemaId => {
                 self.add_types();
                 self.add_values(Kind::Schema);
             }
             _ => {
                 self.add_types();
-                let is_enumeration = self.add_values(Kind::Equals);
-                if self.has(|value| matches!(value, Value::Number(_))) {
-                    self.add_scales(self.path.clone(), Kind::Threshold, number);
-                }
-                // The spelling of a few fixed values says less than the values themselves.
-                let has_free_text = !is_enumeration && self.has(|value| matches!(value, Value::String(_)));
-                if has_free_text {
-                    self.add_text();
-                }
-                if has_free_text || self.has(|value| matches!(value, Value::Array(_))) {
-                    self.add_scales(format!("({} | length)", self.path), Kind::Length, length);
-                }
+                self.add_contents();
             }
         }
+    }
+
+    /// Adds all that depends on more than the field's presence and type.
+    fn add_contents(&mut self) {
+        self.conditions.columns.add(self.field, self.number, self.failed.capacity());
+        let is_enumeration = self.add_values(Kind::Equals);
+        if self.has(|value| matches!(value, Value::Number(_))) {
+            self.add_number_forms();
+            self.add_scales(self.operand("number"), Kind::Threshold, number);
+        }
+        if self.has(|value| matches!(value, Value::String(_))) {
+            self.add_misspellings();
+            self.add_text(is_enumeration);
+            // The spelling of a few fixed values says less than the values themselves.
+            if !is_enumeration {
+                self.add_formats();
+                self.add_scales(format!("({} | length)", self.operand("string")), Kind::Length, text_length);
+            }
+        }
+        if self.has(|value| matches!(value, Value::Array(_))) {
+            self.add_scales(format!("({} | length)", self.operand("array")), Kind::Length, array_length);
+        }
+    }
+
+    /// Returns the path, restricted to a type if it has others too. In jq, null is less than any number and has length 0.
+    fn operand(&self, type_name: &str) -> String {
+        let path = &self.path;
+        if self.has(|value| value.type_name() != type_name) { format!("({path} | {type_name}s)") } else { path.clone() }
+    }
+
+    /// Whether the failed messages are too few for findings, so that the conditions serve as hints.
+    fn is_for_hints(&self) -> bool {
+        self.min_support < MIN_SUPPORT
     }
 
     fn has(&self, is_wanted: impl Fn(&Value) -> bool) -> bool {
@@ -138,12 +211,16 @@ impl<'a> Proposer<'a> {
     }
 
     fn add(&mut self, kind: Kind, expression: String, rows: Rows) {
-        if rows.count() < MIN_SUPPORT || rows.count() == rows.capacity() {
+        self.add_with_note(kind, expression, None, rows);
+    }
+
+    fn add_with_note(&mut self, kind: Kind, expression: String, note: Option<String>, rows: Rows) {
+        if rows.count() < self.min_support || rows.count() == rows.capacity() {
             return;
         }
         self.conditions.tests += 1;
-        if rows.count_in(self.failed) >= MIN_SUPPORT {
-            self.conditions.fixed.push(Condition { expression, kind, field: self.number, rows });
+        if rows.count_in(self.failed) >= self.min_support {
+            self.conditions.fixed.push(Condition { expression, kind, field: self.number, rows, note });
         }
     }
 
@@ -190,7 +267,15 @@ impl<'a> Proposer<'a> {
         for cell in self.field.cells.iter().filter(|cell| is_literal(cell.value)) {
             rows_by_value.entry(cell.value).or_default().push(cell.row);
         }
-        rows_by_value.retain(|_, rows| rows.len() >= MIN_SUPPORT);
+        // A new value is a surprise only if the others have values, and none has one of its own.
+        if self.is_for_hints() {
+            let counts =
+                rows_by_value.values().map(|rows| rows.iter().filter(|row| self.others.contains(**row)).count());
+            if counts.filter(|count| *count > 0).min().is_none_or(|count| count == 1) {
+                return false;
+            }
+        }
+        rows_by_value.retain(|_, rows| rows.len() >= self.min_support);
         let all_failed = self.failed.count();
         let all_others = self.others.count();
         let mut values = Vec::new();
@@ -217,7 +302,7 @@ impl<'a> Proposer<'a> {
             covered = covered.or(&rows);
             self.add(kind, format!("{path} == {literal}"), rows);
         }
-        is_few && self.rows(|_| true).without(&covered).count_in(self.failed) < MIN_SUPPORT
+        is_few && self.rows(|_| true).without(&covered).count_in(self.failed) < self.min_support
     }
 
     fn add_scales(&mut self, operand: String, kind: Kind, measure: fn(&Value) -> Option<f64>) {
@@ -239,23 +324,14 @@ fn is_literal(value: &Value) -> bool {
     }
 }
 
-/// In jq, null and booleans sort below every number, and the other types above.
 fn number(value: &Value) -> Option<f64> {
-    Some(match value {
-        Value::Null | Value::Bool(_) => f64::NEG_INFINITY,
-        Value::Number(number) => number.to_f64(),
-        Value::String(_) | Value::Array(_) | Value::Object(_) => f64::INFINITY,
-    })
+    if let Value::Number(number) = value { Some(number.to_f64()) } else { None }
 }
 
-/// Computes jq's `length`.
-fn length(value: &Value) -> Option<f64> {
-    match value {
-        Value::Null => Some(0.0),
-        Value::Bool(_) => None,
-        Value::Number(number) => Some(number.to_f64().abs()),
-        Value::String(text) => Some(text.chars().count() as f64),
-        Value::Array(items) => Some(items.len() as f64),
-        Value::Object(object) => Some(object.len() as f64),
-    }
+fn text_length(value: &Value) -> Option<f64> {
+    Some(value.as_str()?.chars().count() as f64)
+}
+
+fn array_length(value: &Value) -> Option<f64> {
+    if let Value::Array(items) = value { Some(items.len() as f64) } else { None }
 }

@@ -1,8 +1,7 @@
 //! Lists the paths that the messages share, each with the values that jq would yield for it.
 
-use super::MIN_SUPPORT;
 use crate::Value;
-use crate::filter::{Path, Step};
+use crate::filter::{Path, Root, Step};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -12,6 +11,20 @@ const MAX_CELLS: usize = 1_000_000;
 const MAX_NAME_BYTES: usize = 100;
 /// An object is a map if most of its keys each occur in less than this share of the objects.
 const RARE_KEY_SHARE: f64 = 0.05;
+/// The beginnings of the headers that replays and frameworks add to a message that has failed. They are no cause of it.
+const ADDED_HEADERS: [&str; 11] = [
+    "redrive.",
+    "__dlq.",
+    "kafka_dlt-",
+    "kafka_original-",
+    "kafka_exception-",
+    "retry_topic-",
+    "x-original-",
+    "x-exception-",
+    "__connect.errors.",
+    "__streams.errors.",
+    "dead-letter-",
+];
 
 static NULL: Value = Value::Null;
 
@@ -36,14 +49,14 @@ pub struct Field<'a> {
     pub cells: Vec<Cell<'a>>,
 }
 
-/// Visits the roots and the fields below them, breadth first.
-pub fn visit<'a>(roots: Vec<Field<'a>>, mut visitor: impl FnMut(&Field<'a>)) {
+/// Visits the roots and the fields below them, breadth first. A field must occur `min_count` times.
+pub fn visit<'a>(roots: Vec<Field<'a>>, min_count: usize, mut visitor: impl FnMut(&Field<'a>)) {
     let mut cells_left = MAX_CELLS;
     let mut fields_left = MAX_FIELDS;
     let mut queue = VecDeque::from(roots);
     while let Some(field) = queue.pop_front() {
         visitor(&field);
-        for child in children(&field) {
+        for child in children(&field, min_count) {
             if fields_left == 0 || child.cells.len() > cells_left {
                 break;
             }
@@ -55,7 +68,7 @@ pub fn visit<'a>(roots: Vec<Field<'a>>, mut visitor: impl FnMut(&Field<'a>)) {
 }
 
 /// Yields the items and then the named fields, most common first. Each is built only when it is needed.
-fn children<'a, 'f>(parent: &'f Field<'a>) -> impl Iterator<Item = Field<'a>> + 'f {
+fn children<'a, 'f>(parent: &'f Field<'a>, min_count: usize) -> impl Iterator<Item = Field<'a>> + 'f {
     // For each name, the indexes of the parent's cells that have it.
     let mut by_name = BTreeMap::<&str, Vec<(usize, &Value)>>::new();
     for (index, cell) in parent.cells.iter().enumerate() {
@@ -65,19 +78,22 @@ fn children<'a, 'f>(parent: &'f Field<'a>) -> impl Iterator<Item = Field<'a>> + 
     }
     let is_rare = |count: &usize| (*count as f64) < RARE_KEY_SHARE * parent.cells.len() as f64;
     let counts = || by_name.values().map(Vec::len);
-    let is_map = by_name.len() > 20 && counts().filter(is_rare).sum::<usize>() * 2 > counts().sum();
+    let is_headers = parent.path.root == Root::Headers && parent.path.steps.is_empty();
+    let is_map = !is_headers && by_name.len() > 20 && counts().filter(is_rare).sum::<usize>() * 2 > counts().sum();
 
     let mut names = Vec::from_iter(by_name);
-    names.retain(|(name, values)| values.len() >= MIN_SUPPORT && name.len() <= MAX_NAME_BYTES && !is_added(name));
+    names.retain(|(name, values)| values.len() >= min_count && name.len() <= MAX_NAME_BYTES);
+    names.retain(|(name, _)| !(is_headers && is_added(name)));
     names.sort_by_key(|(_, values)| Reverse(values.len()));
     let has_items = is_map || parent.cells.iter().any(|cell| matches!(cell.value, Value::Array(_)));
     let items = has_items.then_some(parent).into_iter().map(items);
     items.chain(names.into_iter().map(|(name, values)| named(parent, name, &values)))
 }
 
-/// Whether a replay adds this header. A message that returned has it, but did not fail because of it.
-fn is_added(name: &str) -> bool {
-    name.starts_with("redrive.") || name.starts_with("__dlq.")
+fn is_added(header: &str) -> bool {
+    ADDED_HEADERS
+        .iter()
+        .any(|prefix| header.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix)))
 }
 
 fn named<'a>(parent: &Field<'a>, name: &str, values: &[(usize, &'a Value)]) -> Field<'a> {

@@ -1,15 +1,14 @@
 //! Searches for the rule, one condition or a few joined by `and`, that best separates failed messages from the others.
 
+use super::coincidences;
 use super::conditions::{Condition, Conditions, Kind};
 use super::rows::Rows;
 use super::runs::Runs;
-use super::statistics::Counts;
+use super::statistics::{Counts, SIGNIFICANCE};
 use super::{MIN_RATIO, MIN_SUPPORT, share};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// The accepted probability that chance alone produces a finding, among all the conditions that were tried.
-const SIGNIFICANCE: f64 = 0.005;
 const MAX_CONDITIONS: usize = 3;
 /// This many of the best single conditions are tested, and this many are narrowed down by further ones.
 const MAX_SINGLES: usize = 20;
@@ -75,15 +74,17 @@ impl Rule<'_> {
     }
 
     /// A value comes before what is missing or extreme in messages with that value, as in a sentence.
-    fn expression(mut self) -> String {
+    fn joined(mut self) -> Condition {
         self.0.sort_by_key(|condition| (!matches!(condition.kind, Kind::Schema | Kind::Equals), condition.field));
-        self.0.iter().map(|condition| condition.expression.as_str()).collect::<Vec<_>>().join(" and ")
+        let expression = self.0.iter().map(|condition| condition.expression.as_str()).collect::<Vec<_>>().join(" and ");
+        let note = self.0.iter().find_map(|condition| condition.note.clone());
+        Condition { expression, note, rows: self.rows(), ..*self.0[0] }
     }
 }
 
 impl<'a> RuleSearch<'a> {
-    /// Returns the best expression that chance does not explain.
-    pub fn best_rule(&self, failed: &Rows, others: &Rows) -> Option<String> {
+    /// Returns the best rule that chance does not explain.
+    pub fn best_rule(&self, failed: &Rows, others: &Rows) -> Option<Condition> {
         let contrast = Contrast::new(failed.clone(), others.clone());
         if contrast.all_failed < MIN_SUPPORT || contrast.all_others == 0 {
             return None;
@@ -101,11 +102,18 @@ impl<'a> RuleSearch<'a> {
         }
         let mut rated: Vec<_> = rules.into_iter().map(|rule| (rule.rating(&contrast), rule)).collect();
         rated.sort_by(|a, b| b.0.total_cmp(&a.0));
-        rated.into_iter().find(|(_, rule)| self.is_convincing(rule, &contrast)).map(|(_, rule)| rule.expression())
+        let (_, rule) = rated.into_iter().find(|(_, rule)| self.is_convincing(rule, &contrast))?;
+        if let [condition] = &rule.0[..] {
+            let preferred = Rule(vec![Cow::Owned(coincidences::resolve(condition, self.conditions, failed, others))]);
+            if self.is_convincing(&preferred, &contrast) {
+                return Some(preferred.joined());
+            }
+        }
+        Some(rule.joined())
     }
 
     /// Returns conditions that nearly all messages of an outage meet, and none of the others.
-    pub fn hints(&self, members: &Rows, others: &Rows) -> Vec<String> {
+    pub fn hints(&self, members: &Rows, others: &Rows) -> Vec<Condition> {
         if others.count() < MIN_OTHERS {
             return Vec::new();
         }
@@ -114,11 +122,9 @@ impl<'a> RuleSearch<'a> {
         // Every clock and counter has a range of its own during an outage.
         hints.retain(|hint| {
             let counts = contrast.counts(&hint.rows);
-            !matches!(hint.kind, Kind::Threshold | Kind::Length)
-                && counts.others == 0
-                && counts.failed_share() >= MIN_RUN_COVERAGE
+            !hint.kind.is_scaled() && counts.others == 0 && counts.failed_share() >= MIN_RUN_COVERAGE
         });
-        best_of_each_field(hints, 1).into_iter().take(MAX_HINTS).map(|hint| hint.expression.clone()).collect()
+        best_of_each_field(hints, 1).into_iter().take(MAX_HINTS).map(Cow::into_owned).collect()
     }
 
     /// Ranks the conditions by the messages of `scope` that meet them, as a share of those in `whole`.
@@ -157,13 +163,13 @@ impl<'a> RuleSearch<'a> {
         narrower.0.push(best_addition(rule)?);
         // The earlier thresholds were chosen without knowing the new condition.
         for index in 0..rule.0.len() {
-            if matches!(rule.0[index].kind, Kind::Threshold | Kind::Length) {
+            if rule.0[index].kind.is_scaled() {
                 narrower.0[index] = best_addition(&narrower.without(index))?;
             }
         }
         let is_needed = |index: usize| {
             let among_the_rest = contrast.within(&narrower.without(index).rows());
-            self.is_significant(among_the_rest.counts(&narrower.0[index].rows), 1)
+            self.is_significant(among_the_rest.counts(&narrower.0[index].rows), &narrower.0[index..=index])
         };
         (0..narrower.0.len()).all(is_needed).then_some(narrower)
     }
@@ -179,24 +185,26 @@ impl<'a> RuleSearch<'a> {
         if rows.count_in(&nearest) * 2 >= nearest.count() {
             return false;
         }
-        let tally = self.runs.tally(&contrast.failed, &rows);
-        let matching_runs: f64 = tally.iter().map(|(matching, all)| share(*matching, *all)).sum();
-        let by_run = Counts { failed: matching_runs as usize, all_failed: tally.len(), ..counts };
-        if by_run.failed >= MIN_SUPPORT && self.is_significant(by_run, rule.0.len()) {
+        let (failed, all_failed) = self.runs.count(&contrast.failed, &rows);
+        let by_run = Counts { failed, all_failed, ..counts };
+        if by_run.failed >= MIN_SUPPORT && self.is_significant(by_run, &rule.0) {
             return true;
         }
         // One batch is enough if its structure differs from everything around it.
+        let tally = self.runs.tally(&contrast.failed, &rows);
         let in_same_runs = tally.iter().filter(|(matching, _)| *matching > 0).map(|(_, all)| all).sum();
         matches!(&rule.0[..], [condition] if condition.kind.is_structural())
             && counts.others == 0
             && counts.all_others >= MIN_OTHERS
             && share(counts.failed, in_same_runs) >= MIN_RUN_COVERAGE
-            && self.is_significant(counts, 1)
+            && self.is_significant(counts, &rule.0)
     }
 
     /// Applies the Bonferroni correction. A rule of several conditions was chosen from more candidates.
-    fn is_significant(&self, counts: Counts, conditions: usize) -> bool {
-        let candidates = self.conditions.tests * MAX_BASES.pow(conditions as u32 - 1);
+    fn is_significant(&self, counts: Counts, rule: &[Cow<'_, Condition>]) -> bool {
+        let has_relation = rule.iter().any(|condition| condition.kind == Kind::Relation);
+        let tests = self.conditions.tests + if has_relation { self.conditions.relation_tests } else { 0 };
+        let candidates = tests * MAX_BASES.pow(rule.len() as u32 - 1);
         counts.p_value() * (candidates as f64) < SIGNIFICANCE
     }
 }

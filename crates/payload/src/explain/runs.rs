@@ -4,7 +4,7 @@
 //! do with their contents. A run therefore counts as one observation, however long it is.
 
 use super::rows::Rows;
-use super::{Position, Sample};
+use super::{Position, Sample, share};
 use std::collections::BTreeMap;
 
 const MIN_OUTAGE_RUN: u64 = 5;
@@ -56,6 +56,12 @@ impl Runs {
             (rows.clone().filter(|row| matching.contains(**row)).count(), rows.count())
         };
         self.observations.iter().map(tally).filter(|(_, count)| *count > 0).collect()
+    }
+
+    /// Returns how many observations with rows in `failed` are in `matching`, counting parts, and how many there are.
+    pub fn count(&self, failed: &Rows, matching: &Rows) -> (usize, usize) {
+        let tally = self.tally(failed, matching);
+        (tally.iter().map(|(matching, all)| share(*matching, *all)).sum::<f64>() as usize, tally.len())
     }
 
     /// Returns the nearest other messages of these failed ones.

@@ -2,6 +2,9 @@
 
 use super::share;
 
+/// The accepted probability that chance alone produces a finding, among all the conditions that were tried.
+pub const SIGNIFICANCE: f64 = 0.005;
+
 /// How many of the failed messages and of the others match a condition.
 #[derive(Clone, Copy)]
 pub struct Counts {
@@ -53,7 +56,7 @@ impl Counts {
     }
 }
 
-fn ln_choose(n: usize, k: usize) -> f64 {
+pub fn ln_choose(n: usize, k: usize) -> f64 {
     (1..=k.min(n - k)).map(|i| ((n + 1 - i) as f64 / i as f64).ln()).sum()
 }
 

@@ -2,6 +2,7 @@
 
 mod benchmark;
 mod bookings;
+mod cases;
 mod log;
 mod orders;
 

@@ -3,9 +3,14 @@
 use super::MIN_SUPPORT;
 use super::conditions::{Condition, Kind};
 use super::rows::Rows;
+use std::ops::Range;
 
 /// Beyond this, a float cannot tell neighboring integers apart.
 const MAX_EXACT: f64 = 9e15;
+/// Times from 2001 to 2096, in seconds since the epoch.
+const EPOCH_SECONDS: Range<f64> = 1e9..4e9;
+const TIME_UNITS: [(f64, &str); 4] =
+    [(1.0, "seconds"), (1e3, "milliseconds"), (1e6, "microseconds"), (1e9, "nanoseconds")];
 
 /// A quantity and a direction in which it may be extreme.
 pub struct Scale {
@@ -52,7 +57,7 @@ impl Scale {
             if has_gained && value < previous && failed_count >= MIN_SUPPORT {
                 has_gained = false;
                 let rating = rate(failed_count, others_count);
-                if rating > best_rating && value.abs().max(previous.abs()) < MAX_EXACT {
+                if rating > best_rating && is_distinct(value, previous) {
                     best_rating = rating;
                     best_gap = Some((value, previous));
                 }
@@ -63,6 +68,20 @@ impl Scale {
         }
         let (excluded, included) = best_gap?;
         Some(self.condition(excluded, included, failed.capacity()))
+    }
+
+    /// Returns the condition for the values of `failed` that lie far beyond all of `others`: further than those are
+    /// spread, or at or across zero.
+    pub fn outlier(&self, failed: &Rows, others: &Rows) -> Option<Condition> {
+        let first_other = self.points.iter().position(|(_, row)| others.contains(*row))?;
+        let highest = self.points[first_other].0;
+        let lowest = self.points.iter().rfind(|(_, row)| others.contains(*row))?.0;
+        // Lengths vary in steps, so one must also be twice the longest.
+        let spread = if self.kind.is_length() { (highest - lowest).max(highest) } else { highest - lowest };
+        let is_far = |value: f64| value - highest > spread || (self.is_below && highest < 0.0 && value >= 0.0);
+        let beyond = &self.points[..first_other];
+        let (nearest, _) = beyond.iter().rfind(|(value, row)| failed.contains(*row) && is_far(*value))?;
+        is_distinct(highest, *nearest).then(|| self.condition(highest, *nearest, failed.capacity()))
     }
 
     fn condition(&self, excluded: f64, included: f64, capacity: usize) -> Condition {
@@ -79,8 +98,23 @@ impl Scale {
             kind: self.kind,
             field: self.field,
             rows: Rows::new(capacity, rows),
+            note: time_unit(included)
+                .zip(time_unit(excluded))
+                .filter(|(unit, usual)| unit != usual)
+                .map(|(unit, usual)| format!("looks like a time in {unit}, where the others have {usual}")),
         }
     }
+}
+
+/// Whether a threshold between two floats also lies between the numbers that they were rounded from.
+fn is_distinct(low: f64, high: f64) -> bool {
+    let magnitude = low.abs().max(high.abs());
+    magnitude < MAX_EXACT || (magnitude.is_finite() && high - low > magnitude / 2.0)
+}
+
+/// Returns the unit in which the value is a plausible time since the epoch.
+pub fn time_unit(value: f64) -> Option<&'static str> {
+    TIME_UNITS.iter().find(|(per_second, _)| EPOCH_SECONDS.contains(&(value.abs() / per_second))).map(|(_, unit)| *unit)
 }
 
 /// Returns the number in `low..=high` that a programmer would most likely have written.

@@ -7,12 +7,13 @@ use crate::quote;
 use std::collections::HashMap;
 
 /// The features of a text are bits. Each ASCII character has its own, except that these letters stand for a class.
-const CLASSES: [(u8, &str); 6] = [
+const CLASSES: [(u8, &str); 7] = [
     (LOWERCASE, "[a-z]"),
     (UPPERCASE, "[A-Z]"),
     (LETTER, "[A-Za-z]"),
     (DIGIT, "[0-9]"),
     (NON_ASCII, "[^[:ascii:]]"),
+    (FOUR_BYTES, r"[\x{10000}-\x{10FFFF}]"),
     (PADDED, r"^\s|\s$"),
 ];
 const LOWERCASE: u8 = b'a';
@@ -20,25 +21,33 @@ const UPPERCASE: u8 = b'A';
 const LETTER: u8 = b'l';
 const DIGIT: u8 = b'd';
 const NON_ASCII: u8 = b'n';
+/// Mostly emoji, which some databases refuse.
+const FOUR_BYTES: u8 = b'e';
 const PADDED: u8 = b'p';
+/// Control characters, and the classes that often break a consumer.
+const SUSPECT: u128 = u32::MAX as u128 | 1 << FOUR_BYTES | 1 << PADDED;
 
 const MIN_WORD_BYTES: usize = 3;
 const MAX_WORDS_PER_FIELD: usize = 3;
 /// Limits the memory for counting words.
 const MAX_DISTINCT_WORDS: usize = 20_000;
 
-impl<'a> Proposer<'a> {
-    pub(super) fn add_text(&mut self) {
+impl<'a> Proposer<'_, 'a> {
+    /// Of a few fixed values, only the characters that are wrong in most text are of interest.
+    pub(super) fn add_text(&mut self, is_enumeration: bool) {
         let texts: Vec<_> = self.field.cells.iter().filter_map(|cell| Some((cell.row, cell.value.as_str()?))).collect();
-        self.add_characters(&texts);
-        self.add_words(&texts);
+        self.add_characters(&texts, if is_enumeration { SUSPECT } else { u128::MAX });
+        // Most free text has a word of its own.
+        if !is_enumeration && !self.is_for_hints() {
+            self.add_words(&texts);
+        }
     }
 
-    fn add_characters(&mut self, texts: &[(usize, &str)]) {
+    fn add_characters(&mut self, texts: &[(usize, &str)], wanted: u128) {
         let features: Vec<_> = texts.iter().map(|(row, text)| (*row, features(text))).collect();
         let in_any = features.iter().fold(0, |bits, (_, more)| bits | more);
         let in_all = features.iter().fold(u128::MAX, |bits, (_, more)| bits & more);
-        for feature in (0..128).filter(|feature| (in_any & !in_all) >> feature & 1 == 1) {
+        for feature in (0..128).filter(|feature| (wanted & in_any & !in_all) >> feature & 1 == 1) {
             let test = match CLASSES.iter().find(|(class, _)| *class == feature) {
                 Some((_, pattern)) => format!("{} | test({})", self.path, quote(pattern)),
                 None => format!("{} | contains({})", self.path, quote(&char::from(feature).to_string())),
@@ -101,6 +110,7 @@ fn features(text: &str) -> u128 {
             b'a'..=b'z' => 1 << LOWERCASE | 1 << LETTER,
             b'A'..=b'Z' => 1 << UPPERCASE | 1 << LETTER,
             b'0'..=b'9' => 1 << DIGIT,
+            0xf0.. => 1 << NON_ASCII | 1 << FOUR_BYTES,
             128.. => 1 << NON_ASCII,
             _ => 1 << byte,
         };

@@ -1,8 +1,8 @@
 //! Scores `explain` on kinds of poison message that consumers meet in practice. We wrote the cases ourselves.
 
 use super::bookings::{Booking, bookings, date, explain_log};
-use super::log::{PARTITIONS, Random, Record, with_sample};
-use crate::explain::{Explanation, Finding, explain};
+use super::log::{PARTITIONS, Random, with_sample};
+use crate::explain::{Duplicates, Explanation, Finding, explain};
 use crate::{Filter, quote};
 use std::time::Instant;
 
@@ -139,8 +139,20 @@ fn judge(finding: &Finding, (name, paths, _): Cause, log: &[Booking], is_faulty:
     }
 }
 
+fn judge_duplicates(found: &Duplicates, (name, paths, _): Cause, log: &[Booking], is_faulty: &[bool]) -> Verdict {
+    let failed: Vec<_> = (0..log.len()).filter(|index| log[*index].has_failed).collect();
+    if name != "duplicate ID" || found.path != paths[0] || found.failed.iter().any(|row| !is_faulty[failed[*row]]) {
+        Verdict::Misleading
+    } else if found.failed.len() * 10 >= is_faulty.iter().filter(|is| **is).count() * 9 {
+        Verdict::Found
+    } else {
+        Verdict::Missed
+    }
+}
+
 fn claims(explanation: &Explanation) -> Vec<&str> {
-    explanation.findings.iter().map(|finding| finding.expression.as_str()).collect()
+    let duplicates = explanation.duplicates.iter().map(|duplicates| duplicates.path.as_str());
+    explanation.findings.iter().map(|finding| finding.expression.as_str()).chain(duplicates).collect()
 }
 
 #[test]
@@ -153,7 +165,9 @@ fn finds_90_percent_of_causes_and_never_misleads() {
             let is_faulty = plant(cause, count, &mut log, &mut random);
             let explanation = explain_log(&log);
             let judged = explanation.findings.iter().map(|finding| judge(finding, cause, &log, &is_faulty));
-            let verdict = judged.max().unwrap_or(Verdict::Missed);
+            let duplicates =
+                explanation.duplicates.iter().map(|found| judge_duplicates(found, cause, &log, &is_faulty));
+            let verdict = judged.chain(duplicates).max().unwrap_or(Verdict::Missed);
             println!("{verdict:?}: {count} × {}: {}", cause.0, claims(&explanation).join("; "));
             verdicts.push(verdict);
         }
@@ -204,7 +218,7 @@ fn time_of_the_largest_sample() {
         }
     }
     let failures: Vec<_> = log.iter().map(|booking| booking.has_failed.then_some(booking.time)).collect();
-    let record = |index: usize| -> Record { log[index].record() };
+    let record = |index: usize| log[index].record();
     with_sample(&failures, record, |sample| {
         let time = |_| {
             let start = Instant::now();

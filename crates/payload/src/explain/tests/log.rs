@@ -64,6 +64,7 @@ pub fn with_sample<T>(failures: &[Option<i64>], record: impl Fn(usize) -> Record
     let failed: Vec<_> = (0..failures.len()).filter(|index| !has_passed(index)).collect();
     let runs = failed.iter().filter(|index| index.checked_sub(PARTITIONS).is_none_or(|before| has_passed(&before)));
     let per_side = neighbors_per_side(runs.count());
+    let failing: BTreeSet<_> = failed.iter().map(|index| position(*index).partition).collect();
     let mut others = BTreeSet::new();
     for &index in &failed {
         others.extend((0..=index).rev().step_by(PARTITIONS).filter(has_passed).take(per_side));
@@ -89,5 +90,6 @@ pub fn with_sample<T>(failures: &[Option<i64>], record: impl Fn(usize) -> Record
             .collect(),
         passed: others.iter().map(|(position, _)| *position).collect(),
         count_failures: &count_failures,
+        healthy_partitions: PARTITIONS - failing.len(),
     })
 }
