@@ -73,6 +73,15 @@ impl Rule<'_> {
         contrast.counts(&self.rows()).score() * kinds * FURTHER_CONDITION_WEIGHT.powi(self.0.len() as i32 - 1)
     }
 
+    /// Whether this rule is longer or vaguer than an exact one only to take in a stray failure or two.
+    fn is_overfit_of(&self, exact: &Self, contrast: &Contrast) -> bool {
+        let (rows, exact_rows) = (self.rows(), exact.rows());
+        matches!(&exact.0[..], [condition] if condition.kind != Kind::Size)
+            && (self.0.len() > 1 || rows.count_in(&contrast.others) >= MIN_SUPPORT)
+            && exact_rows.count_in(&contrast.others) == 0
+            && rows.without(&exact_rows).count_in(&contrast.failed) < MIN_SUPPORT
+    }
+
     /// A value comes before what is missing or extreme in messages with that value, as in a sentence.
     fn joined(mut self) -> Condition {
         self.0.sort_by_key(|condition| (!matches!(condition.kind, Kind::Schema | Kind::Equals), condition.field));
@@ -102,7 +111,10 @@ impl<'a> RuleSearch<'a> {
         }
         let mut rated: Vec<_> = rules.into_iter().map(|rule| (rule.rating(&contrast), rule)).collect();
         rated.sort_by(|a, b| b.0.total_cmp(&a.0));
-        let (_, rule) = rated.into_iter().find(|(_, rule)| self.is_convincing(rule, &contrast))?;
+        let mut rules = rated.into_iter().map(|(_, rule)| rule);
+        let best = rules.find(|rule| self.is_convincing(rule, &contrast))?;
+        let exact = rules.find(|rule| best.is_overfit_of(rule, &contrast) && self.is_convincing(rule, &contrast));
+        let rule = exact.unwrap_or(best);
         if let [condition] = &rule.0[..] {
             let preferred = Rule(vec![Cow::Owned(coincidences::resolve(condition, self.conditions, failed, others))]);
             if self.is_convincing(&preferred, &contrast) {

@@ -22,6 +22,10 @@ impl Proposer<'_, '_> {
                 numbers.push((cell.row, number));
             }
         }
+        // Most fields hold only short integers, which have no unusual form.
+        if numbers.iter().all(|(_, number)| number.as_str().len() < 10 && number.to_i64().is_some()) {
+            return;
+        }
         let operand = self.operand("number");
         let exponent = format!("({operand} | tostring | test(\"[eE]\"))");
         self.add_form(exponent, "written with an exponent".into(), &numbers, |number| {
@@ -44,8 +48,8 @@ impl Proposer<'_, '_> {
         if numbers.last().is_some_and(|(_, number)| time_unit(number.to_f64()).is_some()) {
             return;
         }
-        // A shorter number without an exponent is below every limit.
-        numbers.retain(|(_, number)| number.as_str().len() >= 10);
+        // Comparing is slow, and a smaller number is below every limit.
+        numbers.retain(|(_, number)| number.to_f64() > 2e9);
         for (limit, note) in LIMITS {
             let expression = format!("{operand} > {limit}");
             let limit = Number::from(limit);
