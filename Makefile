@@ -75,19 +75,23 @@ test-version: export REDRIVE_CLUSTER = cluster-$(KUBERNETES)
 test-version: rust-tools kafka
 	@[ -n "$(KUBERNETES)" ] || { echo "Name a version: make test-version KUBERNETES=1.30" >&2; exit 1; }
 	@REDRIVE_KUBERNETES=$(KUBERNETES) tests/env/cluster/programs.sh $(REDRIVE_CACHE)/$(REDRIVE_CLUSTER) $(programs)
-	@cargo test --workspace --test redrive -- install::versions:: install::manifests::
+	@cargo test --workspace --test redrive -- install::versions:: install::manifests:: install::sensitive_data::
 
 # Each benchmark runs in its own process, so that its brokers stop before the next one starts. BENCH selects benchmarks
 # (docs/performance.md); the one-hour soak runs only when it is named. By default they measure the binaries that the image ships,
 # which take ten minutes or more to build. REDRIVE_OPERATOR and REDRIVE_PLUGIN select other binaries.
-BENCH ?= sending transactions concurrent load age takeover previewing partitions applications reordering querying explaining filtering finding editing painting declaring regression
+BENCH ?= sending transactions concurrent load age takeover previewing partitions applications reordering querying explaining filtering finding editing masking painting declaring regression
+RUNS ?= 1
 bench: export REDRIVE_OPERATOR ?= $(target)/image/redrive
 bench: export REDRIVE_PLUGIN ?= $(target)/image/kubectl-redrive
 bench: rust-tools test-environment
 	@$(if $(filter filtering finding,$(BENCH)),$(fetch) kcat)
 	@$(if $(and $(filter-out regression,$(BENCH)),$(filter $(target)/image/%,$(REDRIVE_OPERATOR) $(REDRIVE_PLUGIN))),cargo build --locked --profile image --workspace --bins)
-	@for name in $(filter-out regression,$(BENCH)); do cargo test --release --workspace --test redrive -- bench::$$name --ignored --nocapture --test-threads=1; done
-	@$(if $(filter regression,$(BENCH)),$(MAKE) released; env -u REDRIVE_OPERATOR cargo test --workspace --test redrive -- bench::regression --ignored --nocapture)
+	@mkdir -p $(target) && : > $(target)/bench.log
+	@for run in $$(seq $(RUNS)); do for name in $(filter-out regression,$(BENCH)); do \
+	  cargo test --release --workspace --test redrive -- bench::$$name --ignored --nocapture --test-threads=1 | tee -a $(target)/bench.log; done; done
+	@$(if $(filter regression,$(BENCH)),$(MAKE) released; env -u REDRIVE_OPERATOR cargo test --workspace --test redrive -- bench::regression --ignored --nocapture | tee -a $(target)/bench.log)
+	@python3 tests/bench/report.py $(target)/bench.log $(target)/bench.svg
 
 test-environment: cluster kafka old-kafka frameworks registry test-tools gitops
 

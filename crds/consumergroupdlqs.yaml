@@ -58,6 +58,23 @@ spec:
           spec:
             description: The application's dead-letter topic, and how to read it.
             properties:
+              approval:
+                description: >-
+                  Make replays wait until a second person with the verb approve has approved
+                  them. Weakening it requires that verb, and so does setting or changing autoReplay,
+                  whose replays do not wait.
+                properties:
+                  required:
+                    description: >-
+                      Edits covers replays with an edit. Always covers every replay, dismissal and
+                      reopening that a user starts.
+                    enum:
+                    - Edits
+                    - Always
+                    type: string
+                required:
+                - required
+                type: object
               autoReplay:
                 description: >-
                   Replay failed messages automatically, with exponential backoff. It selects
@@ -1289,9 +1306,61 @@ spec:
               payload:
                 description: >-
                   Where to find the schemas of Avro and Protobuf messages, in order to display
-                  and filter them. JSON and text need no settings. A replay without filters sends the
-                  original bytes and needs no schemas.
+                  and filter them, and which values to mask. JSON and text need no schemas. A replay
+                  without filters sends the original bytes and needs none either.
                 properties:
+                  columns:
+                    description: "The fields that a list of messages shows, at most 8. Example: [.orderId, .total.amount]. Defaults to those of the findings."
+                    items:
+                      maxLength: 256
+                      minLength: 1
+                      pattern: ^(write a field like .orderId){0}[.$(]
+                      type: string
+                    maxItems: 8
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  mask:
+                    description: >-
+                      Values to hide from everyone who reads messages, at most 64. Replays still send
+                      them. Once there is a mask, removing it or changing how messages are decoded
+                      requires the verb unmask.
+                    items:
+                      properties:
+                        field:
+                          description: The name of a field at any depth, or of a header, in any letter case.
+                          maxLength: 256
+                          minLength: 1
+                          pattern: >-
+                            ^(write one name like email, or use
+                            path){0}[^.$*,\[\]\s]([^.*,\[\]]*[^.*,\[\]\s])?$
+                          type: string
+                        keepLast:
+                          description: >-
+                            How many characters to show at the end. A value with fewer than twice as many
+                            shows none.
+                          format: int32
+                          maximum: 8
+                          minimum: 0
+                          type: integer
+                        path:
+                          description: >-
+                            A path such as .payment.card.pan, .items[].iban, $key or
+                            $headers.authorization, in any letter case.
+                          maxLength: 256
+                          minLength: 1
+                          pattern: >-
+                            ^(write a path like .card.pan, without an index or a
+                            wildcard){0}(\.|\$key|\$headers|(\$key|\$headers|\.\[\]|\.\["[^"]+"\]|\.[^.\[\]"|*\s]+)(\.?\[\]|\.?\["[^"]+"\]|\.[^.\[\]"|*\s]+)*)$
+                          type: string
+                      type: object
+                      x-kubernetes-validations:
+                      - message: set either path, such as .card.pan, or field, such as pan
+                        rule: has(self.path) != has(self.field)
+                    maxItems: 64
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
                   schemaRegistry:
                     description: The registry that resolves the schema IDs in records.
                     properties:

@@ -1,6 +1,6 @@
 ---
 # Source: redrive/templates/asker.yaml
-# Records which user started a replay and which wrote its edit, overwriting any annotation that the request carries.
+# Records which user started a replay, wrote its edit or created a query, overwriting any annotation that the request carries.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata:
@@ -17,7 +17,7 @@ spec:
     resourceRules:
     - apiGroups: [redrive.dev]
       apiVersions: ["*"]
-      resources: [dlqreplays]
+      resources: [dlqreplays, dlqqueries]
       operations: [CREATE, UPDATE]
       scope: "*"
   variables:
@@ -35,6 +35,11 @@ spec:
     expression: "oldObject != null && has(oldObject.metadata.annotations) && 'redrive.dev/edited-by' in oldObject.metadata.annotations ? oldObject.metadata.annotations['redrive.dev/edited-by'] : ''"
   - name: editor
     expression: "oldObject == null && has(object.spec.edit) ? request.userInfo.username : variables.previousEditor"
+  - name: isQuery
+    expression: "request.resource.resource == 'dlqqueries'"
+  # The names are right from the start, so the validating policy may vouch for them.
+  - name: mark
+    expression: "variables.isQuery ? 'redrive.dev/queried-by' : 'redrive.dev/verify-names'"
   matchConditions:
   - name: has-spec
     expression: "has(object.spec)"
@@ -48,6 +53,12 @@ spec:
           [JSONPatch{op: "add", path: "/metadata/annotations/" + jsonpatch.escapeKey("redrive.dev/replay-requested-by"), value: variables.requester}])
         + (variables.submittedEditor == variables.editor ? [] :
           [JSONPatch{op: "add", path: "/metadata/annotations/" + jsonpatch.escapeKey("redrive.dev/edited-by"), value: variables.editor}])
+  - patchType: JSONPatch
+    jsonPatch:
+      expression: |
+        oldObject != null ? [] :
+        (has(object.metadata.annotations) ? [] : [JSONPatch{op: "add", path: "/metadata/annotations", value: {}}])
+        + [JSONPatch{op: "add", path: "/metadata/annotations/" + jsonpatch.escapeKey(variables.mark), value: variables.isQuery ? request.userInfo.username : "true"}]
 ---
 # Source: redrive/templates/asker.yaml
 apiVersion: admissionregistration.k8s.io/v1

@@ -37,6 +37,54 @@ rules:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
+  name: redrive-unmasker
+  labels:
+    app.kubernetes.io/name: redrive
+rules:
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs, consumergroupdlqs, dlqreplays]
+  verbs: [get, list, watch]
+- apiGroups: [redrive.dev]
+  resources: [dlqreplays]
+  verbs: [create, update, patch, delete]
+- apiGroups: [redrive.dev]
+  resources: [dlqqueries]
+  verbs: [get, list, watch, create, delete]
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs, consumergroupdlqs]
+  verbs: [preview]
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs, consumergroupdlqs]
+  verbs: [unmask]
+---
+# Source: redrive/templates/policies.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: redrive-approver
+  labels:
+    app.kubernetes.io/name: redrive
+rules:
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs, consumergroupdlqs, dlqreplays]
+  verbs: [get, list, watch]
+- apiGroups: [redrive.dev]
+  resources: [dlqreplays]
+  verbs: [create, update, patch, delete]
+- apiGroups: [redrive.dev]
+  resources: [dlqqueries]
+  verbs: [get, list, watch, create, delete]
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs, consumergroupdlqs]
+  verbs: [preview]
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs, consumergroupdlqs]
+  verbs: [approve]
+---
+# Source: redrive/templates/policies.yaml
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
   name: redrive-replayer
   labels:
     app.kubernetes.io/name: redrive
@@ -111,6 +159,12 @@ rules:
 - apiGroups: [redrive.dev]
   resources: [sharegroupdlqs, consumergroupdlqs]
   verbs: [edit]
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs, consumergroupdlqs]
+  verbs: [unmask]
+- apiGroups: [redrive.dev]
+  resources: [sharegroupdlqs, consumergroupdlqs]
+  verbs: [approve]
 - apiGroups: [redrive.dev]
   resources: [sharegroupdlqs, consumergroupdlqs]
   verbs: [create, update, patch, delete]

@@ -21,7 +21,7 @@ async fn json_with_a_rule() {
         let format_rate = |rate: f64| format!("{rate:.0} records/s");
         let label = format!("sending {} records of 1 KiB JSON with an edit rule vs. without", edited.sent);
         print_row(&label, format_rate(edited.rate), format_rate(plain.rate), edited.rate / plain.rate);
-        print_comparison("the same including both scans", edited.elapsed, plain.elapsed);
+        print_comparison(&format!("previewing and {label}"), edited.elapsed, plain.elapsed);
         println!("peak memory of the operator: {} MiB before the edit, {} MiB after", plain.peak_mib, edited.peak_mib);
     }
 }

@@ -10,6 +10,7 @@ mod explaining;
 mod filtering;
 mod finding;
 mod load;
+mod masking;
 mod painting;
 mod querying;
 mod queues;
@@ -197,7 +198,7 @@ async fn previewing() {
     for count in [100_000, env_number("BENCH_LETTERS", 1_000_000)] {
         let name = format!("bench-previewing-{count}");
         let scenario = filled_scenario(&name, count, 100).await;
-        measure_preview(&scenario, count).await;
+        measure_preview(&scenario, count, "").await;
         measure_full_replay(&scenario, count + 2, MAX_REPLAY_MIB).await;
     }
 }
@@ -207,21 +208,20 @@ async fn previewing() {
 async fn partitions() {
     let scenario = start_scenario("bench-partitions", 100, 100).await;
     let tenth = env_number("BENCH_LETTERS", 10_000_000) / 10;
-    println!("across 100 partitions:");
     for (added, total) in [(tenth, tenth), (9 * tenth, 10 * tenth)] {
         fill(&scenario, added, 100, 100, 100).await;
-        measure_preview(&scenario, total).await;
+        measure_preview(&scenario, total, " in 100 partitions").await;
     }
 }
 
-async fn measure_preview(scenario: &Scenario, count: usize) {
+async fn measure_preview(scenario: &Scenario, count: usize, detail: &str) {
     let dlq_time = consumer_time(scenario.kafka, &scenario.dead_letter_topic(), count).await;
     let baseline = dlq_time + consumer_time(scenario.kafka, &scenario.name, count).await;
     let name = format!("preview-{count}");
     let start = Instant::now();
     scenario.create_replay(&name, json!({})).await;
     let replay = scenario.until_replay_within(TIMEOUT, &name, "a preview", |status| status.preview.is_some()).await;
-    let label = format!("previewing {count} dead letters vs. kafka-consumer-perf-test on both topics");
+    let label = format!("previewing {count} dead letters{detail} vs. kafka-consumer-perf-test on both topics");
     print_comparison(&label, start.elapsed(), baseline);
     let previewed = replay.status.and_then(|status| status.preview).map_or(0, |preview| preview.messages);
     assert_eq!(previewed as usize, count + 2);

@@ -41,7 +41,6 @@ async fn measure(size: usize, count: usize, has_share_group: bool) {
     let baseline = producer_rate(scenario.kafka, &format!("{name}-peer"), count, size, &[]).await;
     let to = format!("{name}-to");
     if has_share_group {
-        println!("target topic has a share group:");
         create_idle_share_group(&scenario, &to).await;
     }
     let spec = json!({
@@ -57,10 +56,11 @@ async fn measure(size: usize, count: usize, has_share_group: bool) {
     let sent = status.progress.map_or(0, |progress| progress.sent) as usize;
     let measured = replay_rate(&scenario, sent).await;
     let format_rate = |rate: f64| format!("{rate:.0} records/s");
-    let label = format!("sending {sent} records of {size} B all at once vs. kafka-producer-perf-test");
+    let job = format!("sending {count} records of {size} B{}", if has_share_group { " to a share group" } else { "" });
+    let label = format!("{job} vs. kafka-producer-perf-test");
     print_row(&label, format_rate(measured), format_rate(baseline), measured / baseline);
     if let Some(kcat) = kcat_rate(scenario.kafka, &name, &format!("{name}-kcat"), count).await {
-        let label = format!("sending {sent} records of {size} B all at once vs. kcat -C \\| kcat -P");
+        let label = format!("{job} vs. kcat -C \\| kcat -P");
         print_row(&label, format_rate(measured), format_rate(kcat), measured / kcat);
     }
     println!(

@@ -87,7 +87,7 @@ async function otherReaderMustBeAllowed() {
   await user.audit("preview");
   await user.press("Replay 630 messages");
   assert.equal(await user.page.locator(":focus").getAttribute("value"), "checkout-analytics");
-  await user.check("Allow checkout-analytics to receive");
+  await user.check("I accept that checkout-analytics also receives");
   await user.type("Reason", "SEPA orders are accepted again since 1.4.2");
   await user.press("Replay 630 messages");
   await user.sees(`Replaying 630 messages to ${NAME}`, /Step \d of 6/);

@@ -127,7 +127,7 @@ async function previewOffersDismissalAndPartitioningFix() {
     return (await get(`dlqreplay ${user.name} -n shop`)).spec;
   };
   await user.open("/replays/shop/seen");
-  await user.sees("The group has received 3 messages", "shop/mail-1", "12 keys would move to another partition", "Allow cache-* to receive");
+  await user.sees("The group has received 3 messages", "shop/mail-1", "12 keys would move to another partition", "I accept that cache-* also receives");
   assert.ok(await user.button("Replay 30 messages").isEnabled());
   await user.audit("received");
   assert.deepEqual((await specAfter("Dismiss 3 messages instead")).selection.offsets, received.offsets);

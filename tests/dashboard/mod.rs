@@ -41,6 +41,11 @@ async fn messages_are_edited_by_a_rule_or_replaced() {
 }
 
 #[tokio::test]
+async fn masked_edit_waits_for_a_second_person() {
+    BrowserHarness::with_chart("dashboard-approval").await.run("approval").await;
+}
+
+#[tokio::test]
 async fn consumer_group_queues_show_exceptions_and_are_replayed() {
     BrowserHarness::with_chart("dashboard-apps").await.run("applications").await;
 }

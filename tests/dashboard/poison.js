@@ -38,7 +38,7 @@ async function previewNamesOtherAndCurrentFailures() {
   });
   await request("rules", { default: "ACCEPT", rules: [{ then: "REJECT", header: ["shape", base64("malformed")] }] });
   await user.press("Replay 60…");
-  await user.sees("Messages are failing right now", "3 other messages are still open", "Tolerance No returns");
+  await user.sees("The newest of these failed", "3 other messages are still open", "Tolerance No returns");
 }
 
 async function stoppedReplayBlamesTheMessage() {
@@ -60,7 +60,7 @@ async function restIsSentWithinTolerance() {
   await user.press("Replay 30…");
   await user.sees("Tolerance Up to 5% may return");
   await user.press("Replay 30 messages");
-  await user.sees("Done. 1 message returned, within the tolerance of 5%", "order-45 returned", "4 other messages are still open");
+  await user.sees("settled. 1 message returned, within the tolerance of 5%", "order-45 returned", "4 other messages are still open");
   await user.audit("within-tolerance");
   assert.equal((await request("replayed", NAME, user.name)).length, 30);
 }

@@ -6,4 +6,5 @@ pub mod gitops;
 pub mod image;
 pub mod manifests;
 pub mod pods;
-pub mod versions;
+pub mod sensitive_data;
+mod versions;

@@ -61,3 +61,11 @@ async fn plugin_prompts_once_and_a_missing_one_is_named() {
     user.write("exec.json", &config.to_string());
     user.expect_output("--kubeconfig exec.json", 1, &["corp-login was not found. Get it from the wiki."]).await;
 }
+
+#[tokio::test]
+async fn request_timeout_ends_a_hanging_plugin() {
+    let (user, _) = user_with_plugin("kr-exec-hangs").await;
+    user.write("login.sh", "exec tail -f /dev/null");
+    user.expect_output("--kubeconfig exec.json --request-timeout 1s", 1, &["did not finish within --request-timeout"])
+        .await;
+}

@@ -98,6 +98,10 @@ async fn mistyped_rule_is_stopped_and_a_wrong_one_can_be_corrected() {
     assert_contains(&warned, &["the nearest path is .currency", "(.ts | fromdateiso8601)"]);
     assert!(!suggested_command(&warned, "start").contains("--token"), "{warned}");
 
+    let whole_line =
+        user.shell("kubectl redrive export kr-edit-rules | kubectl redrive edit kr-edit-rules 0@0 -f -", 1).await;
+    assert_contains(&whole_line, &["looks like a whole line of an export"]);
+
     let logged = user.shell(&replay("--edit '.amount *= 10'"), 0).await;
     assert!(logged.contains("the edit changes .amount") && !logged.contains("19.90"), "{logged}");
     let mut corrected = user.run_on_terminal("replay kr-edit-rules --yes --include-replayed --edit .amount*=100");

@@ -95,3 +95,58 @@ async fn outage_is_ongoing_until_a_message_succeeds() {
     let outage = async || user.json("why kr-ongoing", 0).await["outages"][0].take();
     assert_eq!(until("the outage to end", outage, |outage| outage["ongoing"] == false).await["failed"], 30);
 }
+
+async fn start_incident(
+    name: &str,
+    partitions: usize,
+    records: Vec<Value>,
+    rules: Value,
+    failures: usize,
+) -> (Scenario, User) {
+    let kafka = Kafka::shared().await;
+    kafka.clients().create_topic(name, partitions as i32, json!({})).await;
+    let scenario = Scenario::start_with_topic(kafka, name, partitions).await;
+    scenario.apply_dlq(json!({})).await;
+    scenario.until_dlq("Ready", "True").await;
+    scenario.clients.request("produce", json!({"topic": name, "records": records})).await;
+    scenario.start_consumer(rules).await;
+    until("the dead letters", || scenario.dead_letters(), |all| all.len() == failures).await;
+    let offsets = || scenario.clients.request("shareOffsets", json!({"group": name}));
+    until("the group to finish", offsets, |offsets| (0..partitions).all(|index| offsets[index]["lag"] == 0)).await;
+    (scenario, User::in_namespace(name).await)
+}
+
+#[tokio::test]
+async fn failing_partition_is_named() {
+    let record = |id: usize| json!({"partition": id % 3, "value": base64(&json!({"id": id / 3}).to_string())});
+    let rules = json!({"default": "ACCEPT", "rules": [{"then": "REJECT", "partition": 1}]});
+    let (_scenario, user) = start_incident("kr-partition", 3, (0..90).map(record).collect(), rules, 30).await;
+    let output = user.run("why kr-partition", 0).await;
+    assert_contains(&output, &["Only one partition fails: 30 of 30 failures are in kr-partition-1"]);
+    assert_eq!(user.json(suggested_command(&output, "messages"), 0).await["matching"], 30);
+}
+
+#[tokio::test]
+async fn message_with_two_causes_is_not_blamed_when_it_returns() {
+    let (is_lowercase, lacks_tenant) = (|id: &usize| id % 20 == 3, |id: &usize| id % 23 == 3);
+    let record = |id: usize| {
+        let order = json!({"currency": if is_lowercase(&id) { "chf" } else { "CHF" }, "tenant": if lacks_tenant(&id) { Value::Null } else { json!("a") }});
+        json!({"value": base64(&order.to_string())})
+    };
+    let rejecting =
+        |ids: Vec<usize>| accept_except(&Vec::from_iter(ids.iter().map(usize::to_string)).join(","), "REJECT");
+    let rules = rejecting((0..200).filter(|id| is_lowercase(id) || lacks_tenant(id)).collect());
+    let (scenario, user) = start_incident("kr-overlap", 1, (0..200).map(record).collect(), rules, 18).await;
+    let output = user.run("why kr-overlap", 0).await;
+    assert_contains(
+        &output,
+        &[r#"replay kr-overlap --where '.currency == "chf"'"#, "replay kr-overlap --where '.tenant == null'"],
+    );
+    user.expect_output("messages kr-overlap", 0, &["KEY .currency .tenant"]).await;
+
+    let still_broken = json!({"default": "ACCEPT", "rules": [{"then": "REJECT", "value": record(3)["value"]}]});
+    scenario.clients.change_rules("kr-overlap", still_broken).await;
+    let ended = user.run(&format!("{} --yes --tolerate 1", suggested_command(&output, "replay")), 0).await;
+    assert_contains(&ended, &["The returned message also matches another finding", "kubectl redrive why kr-overlap"]);
+    assert!(!ended.contains("dismiss"), "{ended}");
+}

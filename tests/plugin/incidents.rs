@@ -30,7 +30,7 @@ async fn malformed_messages_are_tolerated_and_dismissed() {
     let finished = user.run(&format!("{rest} --yes"), 0).await;
     assert_contains(
         &finished,
-        &["1 other message is still open.", "Done: 1 of 10 messages returned, within --tolerate"],
+        &["1 other message is still open.", "Done: 9 of 10 messages settled. 1 returned, within --tolerate"],
     );
     user.expect_output(suggested_command(&finished, "messages"), 0, &["kr-poison-0@35 k35"]).await;
     user.expect_output(
@@ -113,7 +113,7 @@ async fn newer_and_lost_messages_are_counted() {
     scenario.until_finished("stopped").await;
     scenario.start_consumer(accept()).await;
     let rest = user.run("rest stopped --yes", 0).await;
-    assert_contains(&rest, &["7 other messages are still open. Messages are failing right now"]);
+    assert_contains(&rest, &["7 other messages are still open. The newest of these failed"]);
     assert_contains(&rest, &["Done: 12 messages. None returned. 7 other messages are still open."]);
 
     // The seven newer messages are at offsets 23 to 29, after a transaction marker.

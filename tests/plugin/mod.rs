@@ -16,6 +16,7 @@ mod incidents;
 mod inspecting;
 mod install;
 pub mod manual;
+mod masking;
 mod reopening;
 mod replay_topic;
 mod replaying;

@@ -23,8 +23,11 @@ impl User {
 
     /// Returns a cluster administrator whose context defaults to `namespace`.
     pub async fn in_namespace(namespace: &str) -> Self {
+        Self::of_cluster(Cluster::shared().await, namespace).await
+    }
+
+    pub async fn of_cluster(cluster: &Cluster, namespace: &str) -> Self {
         let user = Self::without_cluster();
-        let cluster = Cluster::shared().await;
         user.write("config", &cluster.kubeconfig_for_port(cluster.port()));
         user.shell(&format!("kubectl config set-context --current --namespace {namespace}"), 0).await;
         user

@@ -109,7 +109,7 @@ spec:
   - name: approval
     expression: "object.spec.?approval.?required.orValue('')"
   - name: weakensApproval
-    expression: "oldObject != null && has(oldObject.spec.approval) && !(variables.approval in [oldObject.spec.approval.required, 'Always'])"
+    expression: "oldObject != null && has(oldObject.spec.approval) && variables.approval != oldObject.spec.approval.required && variables.approval != 'Always'"
   # Automatic replays wait for no approval.
   - name: automates
     expression: "variables.approval != '' && has(object.spec.autoReplay) && (oldObject == null || object.spec.?autoReplay != oldObject.spec.?autoReplay)"

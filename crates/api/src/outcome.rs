@@ -242,7 +242,7 @@ mod tests {
             ],
             [Unknown, False, False, False, True, False],
         ),
-        (&[AwaitingReplay, Suspended], [Unknown, False, False, False, False, False]),
+        (&[AwaitingReplay, AwaitingApproval, Suspended], [Unknown, False, False, False, False, False]),
         (
             &[AllSettled, WithinTolerance, SentWithoutCheck, NothingSelected, Dismissed, Reopened, AlreadyReplayed],
             [True, True, False, True, False, False],

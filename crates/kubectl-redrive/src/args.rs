@@ -18,7 +18,7 @@ mod why;
 pub use address::{Address, OffsetRange, by_partition, offset_ranges, resolve_dead_letter_topic};
 pub use columns::ColumnsFlag;
 pub use connection::{ConnectionFlags, invalid_kubeconfig};
-pub use create::{CreateArgs, KafkaFlags, is_topic_name};
+pub use create::{CreateArgs, KafkaFlags, Retention, is_topic_name};
 pub use dashboard::{DashboardOptions, host_name};
 pub use edit::{EditArgs, EditFlags};
 pub use filters::Filters;

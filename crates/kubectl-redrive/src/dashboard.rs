@@ -12,7 +12,6 @@ mod auth;
 mod charts;
 mod check;
 mod choices;
-mod columns;
 mod context;
 mod edit;
 mod ending;

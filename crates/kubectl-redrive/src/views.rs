@@ -7,6 +7,7 @@ pub mod approval;
 pub mod auto_replay;
 pub mod causes;
 pub mod check;
+pub mod columns;
 pub mod edit;
 pub mod find;
 pub mod history;

@@ -106,7 +106,13 @@ async fn preview_warns_that_console_consumer_may_stall() {
     console.args(["-XX:TieredStopAtLevel=1", "org.apache.kafka.tools.consumer.ConsoleShareConsumer"]);
     console.args(["--bootstrap-server", &scenario.kafka.direct(), "--group", name, "--topic", name]);
     let _console = tokio::process::Command::from(console).kill_on_drop(true).spawn().expect("java starts");
-    until_topic_has_consumer(&scenario, name).await;
+    // The consumer that caused the dead letters may still be a member, so any member is not enough.
+    let admin = Admin::connect(&scenario.kafka.settings());
+    let has_console = async || {
+        let group = admin.share_group(name).await.expect("the group");
+        group.iter().flat_map(|group| &group.members).any(|member| member.client_id.starts_with("console"))
+    };
+    until("the console consumer", has_console, |has_joined| *has_joined).await;
     let plan = preview(&scenario, "plan", json!({})).await;
     assert_contains(&problem(&plan, ProblemType::ConsumerMayStall).message, "share.isolation.level: read_committed");
 }

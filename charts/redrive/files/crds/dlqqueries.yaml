@@ -1439,6 +1439,9 @@ spec:
                     x-kubernetes-validations:
                     - message: use messages.limit instead of selection.limit
                       rule: "!has(self.limit)"
+                  wholeDiff:
+                    description: Return every change of the edit in full, instead of the start of the first 20.
+                    type: boolean
                 type: object
               sent:
                 description: List every message that one replay sent, and where it went.
@@ -1458,6 +1461,20 @@ spec:
                     type: string
                 required:
                 - replay
+                type: object
+              unmask:
+                description: >-
+                  Read and filter the true values, although the queue masks them. It requires the
+                  verb unmask on the queue, and the user's name in the annotation
+                  redrive.dev/queried-by.
+                properties:
+                  reason:
+                    description: Why they are needed. It is recorded in the operator's log and in an Event.
+                    maxLength: 512
+                    minLength: 1
+                    type: string
+                required:
+                - reason
                 type: object
               why:
                 description: >-

@@ -921,6 +921,23 @@ spec:
               observedGeneration: -1
             description: The preview, progress and result of the replay.
             properties:
+              approval:
+                description: Set once the replay has been started, if its queue requires an approval for it.
+                properties:
+                  approvedBy:
+                    description: The user whose approval the operator has accepted.
+                    maxLength: 1024
+                    type: string
+                  id:
+                    description: >-
+                      Identifies this object's UID, action, token and overrides. An approver copies
+                      it to the annotation redrive.dev/approval-id.
+                    maxLength: 64
+                    type: string
+                required:
+                - id
+                type: object
+                x-kubernetes-map-type: atomic
               cause:
                 description: >-
                   The message of Succeeded without its advice, or while a step runs, without its
@@ -1245,6 +1262,35 @@ spec:
                         maximum: 9007199254740991
                         minimum: 0
                         type: integer
+                      changedOffsets:
+                        description: >-
+                          The dead letters of all changed messages, for an approver. Omitted unless the
+                          queue requires approval, or if they are too scattered to list.
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the dead-letter topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                          required:
+                          - partition
+                          - ranges
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
                       changedSample:
                         description: >-
                           The dead letters of the first 20 changed messages. A query with the same edit
@@ -1490,7 +1536,7 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   lastFailureTime:
-                    description: When the group's newest dead letter was written.
+                    description: When the newest selected message was dead-lettered.
                     format: date-time
                     type: string
                   ledgerAsOf:

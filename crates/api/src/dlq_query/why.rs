@@ -42,7 +42,12 @@ pub struct WhyAnswer {
     pub findings: Vec<Finding>,
     /// Largest first.
     pub outages: Vec<Outage>,
-    /// Failed messages that match no finding and belong to no outage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub duplicates: Option<Duplicates>,
+    /// What is unusual about the failed messages, if they are too few for findings. It may be chance.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hints: Vec<Finding>,
+    /// Failed messages that match no finding, belong to no outage and are no duplicates.
     pub unexplained: u64,
     /// The dead letters of those messages, for `selection.offsets`.
     pub unexplained_offsets: Vec<PartitionRanges>,
@@ -57,15 +62,21 @@ pub struct WhyAnswer {
 impl WhyAnswer {
     /// Formats the unexplained dead letters as `0@3,0@7-9`.
     pub fn unexplained_addresses(&self) -> String {
-        let addresses = self
-            .unexplained_offsets
-            .iter()
-            .flat_map(|offsets| offsets.ranges.split(',').map(|range| format!("{}@{range}", offsets.partition)));
-        addresses.collect::<Vec<_>>().join(",")
+        crate::addresses(&self.unexplained_offsets)
     }
 }
 
-/// Failed messages with the same root exception.
+/// Failed messages that repeat the ID of an earlier message that did not fail. No filter can select them.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+pub struct Duplicates {
+    /// The field that is otherwise unique.
+    pub path: String,
+    pub failed: u64,
+    /// Their dead letters, for `selection.offsets`.
+    pub offsets: Vec<PartitionRanges>,
+}
+
+/// Failed messages with the same root exception and, if it has several common wordings, the same one.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 pub struct ExceptionGroup {
     /// The class name, for `selection.errorContains`.
@@ -73,7 +84,7 @@ pub struct ExceptionGroup {
     /// The exception's message for one of them. It may hold payload data.
     pub example: Option<Content>,
     pub failed: u64,
-    /// Without a class, the text that all of their errors start with, for `selection.errorContains`. It may hold payload data.
+    /// Text that only their errors have, if the class does not set them apart. It is for `selection.errorContains`. It may hold payload data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wording: Option<String>,
 }
@@ -113,6 +124,15 @@ pub struct Outage {
     pub failed: u64,
     /// Values that only these messages have. They are weak evidence, because any batch of messages has some.
     pub hints: Vec<Finding>,
+    /// Set if only these source partitions failed, while others succeeded. The failures need not be consecutive then.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub partitions: Vec<SourcePartition>,
+}
+
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+pub struct SourcePartition {
+    pub topic: String,
+    pub partition: i32,
 }
 
 impl Question for WhyQuestion {

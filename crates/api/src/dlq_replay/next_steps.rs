@@ -162,6 +162,24 @@ impl Advice {
         }
         adviser.advice
     }
+
+    /// Corrects the advice once a query has shown that the returned messages share a cause with other open ones.
+    pub fn for_other_cause(mut self, queue: &str, returned: i64) -> Self {
+        self.finding = None;
+        self.notes.push(pluralize(returned, "The returned <message|messages> also <matches|match> another finding, which other open messages share. Fix that cause, and replay <it|them> with those"));
+        self.steps.retain(|step| !matches!(step.type_, NextStepType::EditReturned | NextStepType::DismissReturned));
+        let (type_, description) = (NextStepType::ShowQueue, "See that finding".into());
+        let recommended = self.steps.is_empty();
+        self.steps.push(NextStep {
+            type_,
+            description,
+            command: format!("why {queue}"),
+            messages: returned,
+            tolerance: None,
+            recommended,
+        });
+        self
+    }
 }
 
 struct Adviser<'a> {

@@ -120,7 +120,7 @@ pub struct Preview {
     #[schemars(range(min = 0))]
     pub other_unconfirmed: Option<i64>,
 
-    /// When the group's newest dead letter was written.
+    /// When the newest selected message was dead-lettered.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub last_failure_time: Option<Time>,

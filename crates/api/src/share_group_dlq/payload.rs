@@ -26,6 +26,11 @@ pub struct PayloadSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 64), extend("x-kubernetes-list-type" = "atomic"))]
     pub mask: Vec<Mask>,
+
+    /// The fields that a list of messages shows, at most 8. Example: [.orderId, .total.amount]. Defaults to those of the findings.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 8), inner(length(min = 1, max = 256), pattern(r"^(write a field like .orderId){0}[.$(]")), extend("x-kubernetes-list-type" = "atomic"))]
+    pub columns: Vec<String>,
 }
 
 /// Values to hide. Set either path or field.

@@ -145,7 +145,6 @@ impl Counter {
         let mut closed = ClosedDeadLetters::default();
         for chunk in self.chunks.values() {
             chunk.closed.add_to(chunk.span, &mut closed);
-            closed.newest_failure = closed.newest_failure.max(chunk.newest_failure);
         }
         ClosedIndex { dlq_id: self.basis.dlq_id, ledger: self.basis.ledger, revisions: self.revisions.clone(), closed }
     }

@@ -35,7 +35,6 @@ use crate::scan::select::Matcher;
 use crate::scan::topics::{
     LogRange, TopicInfo, find_dead_letter_topic, full_spans, has_original_timestamps, log_ranges, look_up, readable,
 };
-use crate::time::Millis;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -129,8 +128,6 @@ impl PreviewObservation {
 pub struct OtherMessages {
     pub open: u64,
     pub unconfirmed: u64,
-    /// When the group's newest dead letter was written.
-    pub newest_failure: Option<Millis>,
 }
 
 pub async fn observe(
@@ -165,7 +162,7 @@ pub async fn observe(
     let topics = scanner.classifier.topics;
     let scan = scanner.result;
     let others = if scans_all && scan.skipped.unconfirmed + scan.skipped.in_doubt == 0 {
-        Some(OtherMessages { newest_failure: scan.newest_failure, ..OtherMessages::default() })
+        Some(OtherMessages::default())
     } else {
         backlogs.count_within(queue, COUNT_TIMEOUT).await.map(|open| other_messages(&open, &scan))
     };
@@ -298,7 +295,7 @@ async fn attempts(
 fn other_messages(open: &OpenMessages, scan: &ScanResult) -> OtherMessages {
     let others = open.messages.count_without(&scan.seen);
     let unconfirmed = open.unconfirmed.saturating_sub(scan.earlier.unconfirmed).min(others);
-    OtherMessages { open: others, unconfirmed, newest_failure: open.newest_failure }
+    OtherMessages { open: others, unconfirmed }
 }
 
 /// Dead letters that were in doubt at the preview stay skipped only while an unfinished replay has yet to send them.

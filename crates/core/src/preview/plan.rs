@@ -178,7 +178,7 @@ fn last_failure_time(observed: &PreviewObservation) -> Option<Time> {
     if observed.has_original_timestamps {
         return None;
     }
-    observed.others.and_then(|others| others.newest_failure).or(observed.scan.newest_failure).map(time)
+    observed.scan.newest_failure.map(time)
 }
 
 fn time(millis: i64) -> Time {

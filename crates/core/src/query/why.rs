@@ -8,6 +8,7 @@ mod exceptions;
 mod load;
 mod locate;
 mod neighbors;
+mod wording;
 
 use self::choose::Choice;
 use self::load::{Loaded, Loader};
@@ -17,7 +18,7 @@ use super::page::{Page, fit};
 use super::snapshot::Snapshot;
 use super::{superseded, time};
 use crate::api::PartitionRanges;
-use crate::api::dlq_query::{Finding, Outage, Recipient, WhyAnswer, WhyQuestion};
+use crate::api::dlq_query::{Duplicates, Finding, Outage, Recipient, WhyAnswer, WhyQuestion};
 use crate::kafka::offset_set::PartitionSets;
 use crate::scan::scanner::Audience;
 use crate::scan::select::Matcher;
@@ -47,7 +48,7 @@ pub async fn answer(snapshot: &Snapshot<'_>, request: &WhyQuestion, recipient: &
         filters,
         exceptions,
         states_unknown,
-        ..build_answer(&choice, &loaded, explain_loaded(&loaded, &logs))
+        ..build_answer(&choice, &loaded, &logs, explain_loaded(&loaded, &logs))
     };
     let answer = crate::task::spawn_blocking(compare).await;
     let messages = (answer.failed + answer.others) as usize;
@@ -66,16 +67,21 @@ fn explain_loaded(loaded: &Loaded, logs: &SourceLogs) -> Explanation {
         failed: failed.collect(),
         others: others.collect(),
         passed: loaded.passed.clone(),
+        healthy_partitions: loaded.healthy_partitions,
         count_failures: &|partition, offsets| logs.count_failures(partition, offsets),
     })
 }
 
-fn build_answer(choice: &Choice, loaded: &Loaded, explanation: Explanation) -> WhyAnswer {
+fn build_answer(choice: &Choice, loaded: &Loaded, logs: &SourceLogs, explanation: Explanation) -> WhyAnswer {
     let failed = loaded.failed.len() as u64;
-    let unexplained =
-        PartitionSets::from_pairs(explanation.unexplained.iter().map(|row| loaded.failed[*row].dead_letter));
-    let ranges =
-        unexplained.iter().map(|(&partition, offsets)| PartitionRanges { partition, ranges: offsets.to_ranges() });
+    let offsets = |rows: &[usize]| {
+        let sets = PartitionSets::from_pairs(rows.iter().map(|row| loaded.failed[*row].dead_letter));
+        sets.iter().map(|(&partition, offsets)| PartitionRanges { partition, ranges: offsets.to_ranges() }).collect()
+    };
+    let in_partitions = explanation.failing_partitions.map(|found| Outage {
+        partitions: found.last_offsets.keys().map(|index| logs.source_partition(*index)).collect(),
+        ..outage(found, loaded)
+    });
     WhyAnswer {
         messages: choice.matching,
         estimated: choice.is_estimate,
@@ -86,9 +92,15 @@ fn build_answer(choice: &Choice, loaded: &Loaded, explanation: Explanation) -> W
         undecodable: explanation.undecodable,
         exceptions: Vec::new(),
         findings: explanation.findings.into_iter().map(finding).collect(),
-        outages: explanation.outages.into_iter().map(|found| outage(found, loaded)).collect(),
+        outages: explanation.outages.into_iter().map(|found| outage(found, loaded)).chain(in_partitions).collect(),
+        duplicates: explanation.duplicates.map(|explain::Duplicates { path, failed }| Duplicates {
+            path,
+            failed: failed.len() as u64,
+            offsets: offsets(&failed),
+        }),
+        hints: explanation.hints.into_iter().map(finding).collect(),
         unexplained: explanation.unexplained.len() as u64,
-        unexplained_offsets: ranges.collect(),
+        unexplained_offsets: offsets(&explanation.unexplained),
         filters: None,
         states_unknown: false,
     }
@@ -105,5 +117,6 @@ fn outage(explain::Outage { from, until, last_offsets, failed, hints }: explain:
         ongoing: !last_offsets.into_iter().any(|(partition, offset)| loaded.has_success_after(partition, offset)),
         failed: failed as u64,
         hints: hints.into_iter().map(finding).collect(),
+        partitions: Vec::new(),
     }
 }

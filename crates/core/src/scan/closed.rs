@@ -19,8 +19,6 @@ pub struct ClosedDeadLetters {
     pub skippable: PartitionSets,
     /// Some that were closed last, each with the time of that.
     pub latest: Vec<(Millis, i32, i64)>,
-    /// When the group's newest dead letter was written.
-    pub newest_failure: Option<Millis>,
 }
 
 impl ClosedDeadLetters {

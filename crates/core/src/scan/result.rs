@@ -98,7 +98,7 @@ pub struct SuspectedReplacements {
 pub struct ScanResult {
     /// Set if the replay has an edit.
     pub edit: Option<EditResult>,
-    /// When the group's newest dead letter was written, matching or not.
+    /// When the newest selected dead letter was written.
     pub newest_failure: Option<i64>,
     /// Matching dead letters, including duplicates of a message.
     pub dead_letters: u64,
@@ -273,6 +273,7 @@ impl ScanResult {
         self.has_unknown_origin |= message.origin_to_send().id.is_nil();
         self.dead_letters += 1;
         self.messages += 1;
+        self.newest_failure = self.newest_failure.max(Some(dead_letter.timestamp));
         self.earlier.add(message);
         self.count_payload(message, &findings);
         self.count_details(dead_letter, &findings);

@@ -239,13 +239,18 @@ pub(super) fn set_request_timeout(timeout: Duration) {
     REQUEST_TIMEOUT.get_or_init(|| timeout);
 }
 
+/// Returns `--request-timeout`, if it was given.
+pub(super) fn request_timeout() -> Option<Duration> {
+    REQUEST_TIMEOUT.get().copied()
+}
+
 /// Runs one request with a timeout. For `operation`, see [`Failure::from_kube`].
 pub async fn call<T>(operation: &str, request: impl Future<Output = kube::Result<T>>) -> Result<T, Failure> {
     let timed_out = |_| {
         FailureKind::Unavailable
             .with_message(format!("The cluster is not responding: the request to {operation} timed out."))
     };
-    let limit = REQUEST_TIMEOUT.get().copied().unwrap_or(DEFAULT_REQUEST_TIMEOUT);
+    let limit = request_timeout().unwrap_or(DEFAULT_REQUEST_TIMEOUT);
     timeout(limit, request).await.map_err(timed_out)?.map_err(|error| Failure::from_kube(operation, &error))
 }
 

@@ -1,6 +1,7 @@
 //! Runs a kubeconfig's credential plugin. kube would run it three times for each client, and its errors quote the plugin's
 //! arguments, environment and output, all of which can hold secrets.
 
+use super::cluster::request_timeout;
 use crate::args::invalid_kubeconfig;
 use crate::failure::{Failure, FailureKind};
 use base64::{Engine, prelude::BASE64_STANDARD};
@@ -15,8 +16,10 @@ use serde_json::json;
 use std::io::{ErrorKind, IsTerminal, stdin};
 use std::process::Stdio;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::process::Command;
 use tokio::sync::Mutex;
+use tokio::time::timeout;
 use tower::BoxError;
 
 /// Credentials are renewed this early, so that they do not expire on the way to the API server.
@@ -111,7 +114,11 @@ async fn run(exec: &ExecConfig) -> Result<Credentials, Failure> {
         }
         _ => failure(format!("could not be run: {error}")),
     })?;
-    let output = child.wait_with_output().await.map_err(|error| failure(format!("could not be read: {error}")))?;
+    // There is no default limit, because a plugin may wait for the user to log in.
+    let output = timeout(request_timeout().unwrap_or(Duration::MAX), child.wait_with_output()).await;
+    let output = output
+        .map_err(|_| failure("did not finish within --request-timeout. Run it by hand, or allow more time.".into()))?;
+    let output = output.map_err(|error| failure(format!("could not be read: {error}")))?;
     if !output.status.success() {
         return Err(failure(format!("failed ({}).", output.status)));
     }

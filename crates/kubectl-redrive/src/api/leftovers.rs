@@ -1,10 +1,15 @@
 //! Counts which of a finished replay's messages are open now, because they may have been handled since it ended.
 
 use super::{Cluster, status};
+use crate::args::{by_partition, offset_ranges};
 use crate::failure::Failure;
 use kube::ResourceExt;
 use redrive_api::dlq_query::{GroupsAnswer, GroupsQuestion, OpenCount};
-use redrive_api::{DLQReplay, DlqRef, Leftovers, Selection};
+use redrive_api::{DLQReplay, Diagnosis, DlqRef, Leftovers, Selection};
+use std::time::Duration;
+use tokio::time::timeout;
+
+const OTHER_CAUSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns whether a query can count the leftovers. That needs the replay's ledger entries, and a query knows no target.
 pub fn is_countable(replay: &DLQReplay) -> bool {
@@ -41,6 +46,36 @@ impl Cluster {
             unconfirmed: unconfirmed.messages.cast_signed(),
         };
         Ok((Some(left), remainder.open.or(unconfirmed.open)))
+    }
+
+    /// Whether the returned messages all match a finding that the replay did not select, and that other open messages share. Their
+    /// fault is then not theirs alone. This only refines advice, so a slow or failed query counts as no.
+    pub async fn have_returned_for_other_cause(&self, replay: &DLQReplay) -> bool {
+        let returned = replay.status.iter().flat_map(|status| &status.returned);
+        let ranges = offset_ranges(returned.clone().map(|entry| status::returned_dead_letter(replay, entry)));
+        let count = returned.count() as u64;
+        if count == 0
+            || status::progress(replay).settled == 0
+            || Diagnosis::of_stopped(replay) == Some(Diagnosis::Consumer)
+        {
+            return false;
+        }
+        let queue = &replay.spec.dlq_ref;
+        let selected = replay.spec.selection.clone().unwrap_or_default().r#where;
+        let search = async {
+            let findings = self.why(queue, None).await.ok()??.findings;
+            for finding in
+                findings.into_iter().filter(|finding| finding.failed > count && !selected.contains(&finding.expression))
+            {
+                let offsets = by_partition(ranges.iter().map(|range| range.ranges()));
+                let selection = Selection { offsets, r#where: vec![finding.expression], ..Selection::default() };
+                if self.count_matching(queue, selection, 1).await.ok()??.messages == count {
+                    return Some(());
+                }
+            }
+            None
+        };
+        timeout(OTHER_CAUSE_TIMEOUT, search).await == Ok(Some(()))
     }
 
     /// Returns `None` if the scan did not finish. No scan is needed if nothing matched when the replay ended.

@@ -7,7 +7,7 @@ mod share_group;
 mod tests;
 
 use super::QueueView;
-use crate::args::CreateArgs;
+use crate::args::{CreateArgs, Retention};
 use crate::views::text::is_unsafe_char;
 use names::Names;
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoveredGroup, InferredMapping, TopicHistory};
@@ -36,7 +36,7 @@ pub struct NewQueue {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Settings {
-    Share { copy_records: bool, isolation: Isolation },
+    Share { copy_records: bool, isolation: Isolation, retention: Option<Retention> },
     Consumer(DeadLetterFormat),
 }
 

@@ -8,9 +8,10 @@ use jiff::Timestamp;
 use redrive_api::outcome::Reason;
 use redrive_api::{
     Action, Approval, AutoReplay, AutoReplayStatus, Backlog, BrokerStatus, Condition, ConsumerGroupDLQ, CopyFidelity,
-    DLQReplay, DLQReplaySpec, DeadLetterFormat, DeadLetterTime, Kafka, Provisioner, QueueResource, ReplayTopic,
-    ReplayTopicStatus, Selection, ShareGroupDLQ, ShareGroupDLQStatus, conditions,
+    DLQReplay, DLQReplaySpec, DeadLetterFormat, DeadLetterTime, Kafka, PayloadSpec, Provisioner, QueueResource,
+    ReplayTopic, ReplayTopicStatus, Selection, ShareGroupDLQ, ShareGroupDLQStatus, conditions,
 };
+use redrive_payload::Column;
 use serde_json::Value;
 use std::borrow::Cow;
 
@@ -71,6 +72,25 @@ impl QueueView {
         self.object.resource().approval()
     }
 
+    /// Returns the fields that the queue names for its lists.
+    pub fn columns(&self) -> Result<Vec<Column>, Failure> {
+        let invalid = |error| {
+            Failure::new(format!(
+                "spec.payload.columns of {} is not valid. Correct it, or choose columns yourself.\n{error}",
+                self.name()
+            ))
+        };
+        let lists = self
+            .object
+            .resource()
+            .payload()
+            .iter()
+            .flat_map(|payload| &payload.columns)
+            .map(|list| Column::parse_list(list).map_err(invalid))
+            .collect::<Result<Vec<_>, _>>()?;
+        Ok(lists.concat())
+    }
+
     pub fn has_masks(&self) -> bool {
         !self.object.resource().masks().is_empty()
     }
@@ -118,7 +138,13 @@ impl QueueView {
             QueueObject::Share(queue) => (queue.spec.topic.provisioner, &queue.spec.payload),
             QueueObject::Consumer(queue) => (Provisioner::default(), &queue.spec.payload),
         };
-        Template { kafka: self.kafka().clone(), provisioner, payload: payload.clone() }
+        // Another group's messages have other fields.
+        let payload = payload.clone().map(|payload| PayloadSpec { columns: Vec::new(), ..payload });
+        Template {
+            kafka: self.kafka().clone(),
+            provisioner,
+            payload: payload.filter(|payload| *payload != PayloadSpec::default()),
+        }
     }
 
     pub(super) fn declared_topic(&self) -> Option<&str> {

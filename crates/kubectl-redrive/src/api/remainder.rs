@@ -46,7 +46,7 @@ impl Cluster {
             target: previewed.target,
             action: Action::Preview,
             preview_token: None,
-            reason: None,
+            reason: earlier.spec.reason.clone().filter(|_| earlier.auto_replay_run().is_none()),
             suspend: false,
             cancel: false,
             ..earlier.spec.clone()

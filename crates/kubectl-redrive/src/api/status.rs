@@ -140,13 +140,27 @@ pub fn planned_steps(spec: &DLQReplaySpec, messages: i64) -> impl Iterator<Item 
     })
 }
 
-/// Estimates the remaining time from the last finished step. The estimate never beats the rate limit.
+/// Estimates the remaining time from the last finished steps. The estimate never beats the rate limit.
 pub fn time_left(replay: &DLQReplay) -> Option<SignedDuration> {
-    let [.., previous, last] = steps(replay)[..] else { return None };
-    let elapsed = last.started_at.as_ref()?.0.duration_since(previous.started_at.as_ref()?.0).as_secs();
-    let Progress { remaining, .. } = progress(replay);
-    let seconds_at_step_speed = remaining.saturating_mul(elapsed).checked_div(previous.size)?;
-    let seconds = seconds_at_step_speed.max(remaining.checked_div(replay.spec.messages_per_second.into())?);
+    let steps = steps(replay);
+    let [.., previous, last] = steps[..] else { return None };
+    let seconds = |step: &Step, next: &Step| {
+        Some(next.started_at.as_ref()?.0.duration_since(step.started_at.as_ref()?.0).as_secs_f64())
+    };
+    let elapsed = seconds(previous, last)?;
+    // A part of each step's time, such as the wait for a commit, does not grow with its size.
+    let per_message = match steps[..] {
+        [.., earlier, _, _] if earlier.size < previous.size => {
+            (elapsed - seconds(earlier, previous)?) / (previous.size - earlier.size) as f64
+        }
+        _ => elapsed / previous.size.max(1) as f64,
+    };
+    let per_message = per_message.max(0.0).min(elapsed / previous.size.max(1) as f64);
+    let per_step = elapsed - per_message * previous.size as f64;
+    let Progress { remaining, selected, skipped, .. } = progress(replay);
+    let steps_left = planned_steps(&replay.spec, selected - skipped).skip(last.number as usize).count();
+    let at_step_speed = per_message * remaining as f64 + per_step * steps_left as f64;
+    let seconds = (at_step_speed.round() as i64).max(remaining.checked_div(replay.spec.messages_per_second.into())?);
     let is_sending = matches!(reason(replay), Some(Reason::Sending | Reason::Settling));
     (is_sending && seconds > 0).then(|| SignedDuration::from_secs(seconds))
 }

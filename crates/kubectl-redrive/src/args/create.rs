@@ -1,6 +1,9 @@
 //! The arguments of `kubectl redrive create`.
 
 mod login;
+mod retention;
+
+pub use self::retention::Retention;
 
 use self::login::LoginFlags;
 use super::TypedName;
@@ -46,6 +49,9 @@ pub struct CreateArgs {
     /// Do not copy the key and value into a share group's dead letters
     #[arg(long)]
     pub no_copy_records: bool,
+    /// How long a share group's dead letters are kept, such as 90d, or forever [default: 30d for a new topic]
+    #[arg(long, value_name = "TIME", value_parser = Retention::parse, allow_negative_numbers = true)]
+    pub retention: Option<Retention>,
     /// Create nothing; with -o yaml, print the manifests. With =server, the API server checks them
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "client", value_name = "MODE", value_parser = ["client", "server", "true"], hide_possible_values = true)]
     pub dry_run: Option<String>,

@@ -27,7 +27,8 @@ struct Review<'a> {
 
 pub async fn fragment(context: RequestContext) -> Fragment {
     let cluster = &context.cluster;
-    let replay = cluster.replay(&context.name).await?;
+    let mut replay = cluster.replay(&context.name).await?;
+    replay.status.iter_mut().flat_map(|status| &mut status.preview).for_each(problems::forget_momentary);
     let (Some(id), Some(preview)) = (status::awaited_approval(&replay), status::preview(&replay)) else {
         return Ok(String::new().into());
     };

@@ -72,7 +72,7 @@ impl EditPanel {
 fn fields(edit: Edit) -> [(&'static str, &'static str, &'static str, Vec<String>); 3] {
     let set = edit.set_headers.iter().map(|header| format!("{}={}", header.name, header.value)).collect();
     let mut fields = [
-        ("edit", "Edit rule", ".total.currency |= ascii_upcase", edit.rules),
+        ("edit", "Edit rule", "A rule in jq syntax, such as .field |= ascii_upcase", edit.rules),
         ("set-header", "Set header", "name=value", set),
         ("remove-header", "Remove header", "name", edit.remove_headers),
     ];

@@ -6,7 +6,7 @@
 use super::flags::{self, Flag};
 use super::params::Params;
 use super::syntax::Code;
-use super::{columns, view};
+use super::{messages, view};
 use crate::args::Filters;
 use askama::Template;
 use jiff::Timestamp;
@@ -128,7 +128,10 @@ impl FilterBar {
             fields,
             switches,
             rejection: rejection(input.trim(), params, path),
-            error: flags::selection(params).err().or(columns::chosen(params).err()).map(|failure| failure.message),
+            error: flags::selection(params)
+                .err()
+                .or(messages::chosen_columns(params).err())
+                .map(|failure| failure.message),
         }
     }
 }

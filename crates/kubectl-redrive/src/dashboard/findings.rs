@@ -17,9 +17,10 @@ const MAX_LINKED_OFFSETS_BYTES: usize = 1500;
 #[template(path = "queue_findings.html")]
 struct Findings<'a> {
     report: &'a WhyReport<'a>,
-    exceptions: Vec<(&'a ExceptionRow<'a>, FilterLink)>,
+    exceptions: Vec<(&'a ExceptionRow<'a>, Option<FilterLink>)>,
     findings: Vec<(&'a FindingRow<'a>, FilterLink)>,
     outages: Vec<(&'a OutageRow<'a>, FilterLink)>,
+    duplicates_url: Option<String>,
     unexplained_url: Option<String>,
 }
 
@@ -74,13 +75,18 @@ impl<'a> Findings<'a> {
         for finding in &report.findings {
             unfiltered = unfiltered.without_value("where", finding.expression);
         }
-        if report.outages.iter().any(|outage| params.includes(&outage.filters)) {
-            unfiltered = unfiltered.without(&["since", "until"]);
+        for outage in report.outages.iter().filter(|outage| params.includes(&outage.filters)) {
+            unfiltered = unfiltered.without(&outage.filters.each_ref().map(|(name, _)| *name));
         }
-        let exceptions = report.exceptions.iter().filter_map(|row| {
-            let is_applied = params.get("error-contains") == Some(row.term?);
-            let target = params.with("error-contains", if is_applied { "" } else { row.term? });
-            Some((row, FilterLink { url: target.url(path), is_applied }))
+        let exceptions = report.exceptions.iter().map(|row| {
+            let link = row.term.map(|term| {
+                let is_applied = params.get("error-contains") == Some(term);
+                FilterLink {
+                    url: params.with("error-contains", if is_applied { "" } else { term }).url(path),
+                    is_applied,
+                }
+            });
+            (row, link)
         });
         let findings = report.findings.iter().map(|row| {
             let is_applied = params.includes(&[("where", row.expression)]);
@@ -92,14 +98,18 @@ impl<'a> Findings<'a> {
             let target = if is_applied { unfiltered.clone() } else { unfiltered.with_all(&row.filters) };
             (row, FilterLink { url: target.url(path), is_applied })
         });
-        let positions = report.answer.unexplained_addresses();
-        let is_linkable = (1..=MAX_LINKED_OFFSETS_BYTES).contains(&positions.len());
+        let list = |addresses: &str| {
+            (1..=MAX_LINKED_OFFSETS_BYTES)
+                .contains(&addresses.len())
+                .then(|| unfiltered.with("message", addresses).url(path))
+        };
         Self {
             report,
             exceptions: exceptions.collect(),
             findings: findings.collect(),
             outages: outages.collect(),
-            unexplained_url: is_linkable.then(|| unfiltered.with("message", positions).url(path)),
+            duplicates_url: report.duplicates.as_ref().and_then(|(_, addresses)| list(addresses)),
+            unexplained_url: list(&report.answer.unexplained_addresses()),
         }
     }
 }

@@ -100,7 +100,12 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         open: OpenHeadline::new(&summary, true),
         timeline: has_failures.then(|| Timeline::new(window, &series, events, period, &params, &path).titled(title)),
         is_consumer_group: id.is_consumer_group(),
-        causes: cause_links(&table, &params, &path),
+        // The findings list an application's exceptions, but not by source topic.
+        causes: if id.is_consumer_group() && table.rows.iter().all(|row| row.detail.is_empty()) {
+            Vec::new()
+        } else {
+            cause_links(&table, &params, &path)
+        },
         notes: notes(&table, &counts, open.is_none()),
         unconfirmed: unconfirmed_warning(&selection, answer, open.as_ref())
             .map(|warning| (warning, Params::default().with("unconfirmed", "on").url(&path))),

@@ -51,7 +51,7 @@ pub fn explains_ending(replay: &DLQReplay) -> bool {
     is_unconfirmed(replay)
         || matches!(
             status::reason(replay),
-            Some(Reason::MessagesReturned | Reason::WithinTolerance | Reason::AwaitingApproval)
+            Some(Reason::MessagesReturned | Reason::WithinTolerance | Reason::AwaitingApproval | Reason::Dismissed)
         )
 }
 
@@ -82,7 +82,11 @@ impl Headline {
                 let returned = view::messages(progress.returned);
                 plain(
                     "Done.",
-                    &format!("{returned} returned, within the tolerance of {}.", replay.spec.canary.max_returned),
+                    &format!(
+                        "{} settled. {returned} returned, within the tolerance of {}.",
+                        number(progress.settled),
+                        replay.spec.canary.max_returned
+                    ),
                 )
             }
             (Some(Reason::Unconfirmed), _) => plain("They may never have been processed.", &unconfirmed_cause(replay)),

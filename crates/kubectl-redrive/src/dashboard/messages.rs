@@ -4,16 +4,20 @@ use super::context::RequestContext;
 use super::page::{Fragment, render};
 use super::params::Params;
 use super::syntax::Code;
-use super::{columns, flags, view};
+use super::{flags, view};
 use crate::api::{Permission, names_topics};
 use crate::failure::Failure;
 use crate::views::messages::{MessageList, MessageRow};
-use crate::views::{payload, text};
+use crate::views::{columns, payload, text};
 use askama::Template;
 use redrive_api::dlq_query::{Content, MessagesQuestion, Order};
 use redrive_api::{ClosedState, Selection};
+use redrive_payload::Column;
 
 const MAX_ROWS: i32 = 25;
+
+/// More do not fit a screen.
+const MAX_COLUMNS: usize = 12;
 
 #[derive(Template)]
 #[template(path = "messages.html")]
@@ -46,8 +50,14 @@ struct MessageTable<'a> {
 
 pub async fn fragment(context: RequestContext) -> Fragment {
     let RequestContext { queue, params, .. } = &context;
-    let named = columns::named_by(&naming_expressions(&context).await);
-    let chosen = columns::chosen(params)?;
+    let mut chosen = chosen_columns(params)?;
+    if chosen.is_empty() {
+        chosen = context.queue_if_allowed().await?.map(|queue| queue.columns()).transpose()?.unwrap_or_default();
+    }
+    let is_default = chosen.is_empty() && !params.has("where") && !params.has("contains");
+    let findings = if is_default { context.recent_findings(queue).await } else { Vec::new() };
+    let expressions = params.all("where").into_iter().chain(findings.into_iter().map(|finding| finding.expression));
+    let named = columns::named_by(&Vec::from_iter(expressions));
     let question =
         MessagesQuestion { columns: columns::names(named.iter().chain(&chosen)), ..question(&context).await? };
     let is_filtered = question.selection.is_some();
@@ -82,12 +92,17 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     })
 }
 
-/// Returns the expressions whose fields become columns: the filters, or without any, the top finding.
-async fn naming_expressions(context: &RequestContext) -> Vec<String> {
-    if ["where", "contains", "columns"].iter().any(|name| context.params.has(name)) {
-        return context.params.all("where");
+/// Returns the columns in the `columns` parameters.
+pub fn chosen_columns(params: &Params) -> Result<Vec<Column>, Failure> {
+    let mut columns = Vec::new();
+    for list in params.all("columns") {
+        let invalid = |error| Failure::new(format!("Invalid columns. {}", view::sentence(&format!("{error}"))));
+        columns.extend(Column::parse_list(&list).map_err(invalid)?);
     }
-    context.recent_findings(&context.queue).await.into_iter().take(1).map(|finding| finding.expression).collect()
+    if columns.len() > MAX_COLUMNS {
+        return Err(Failure::new(format!("The list has room for {MAX_COLUMNS} columns. Choose fewer.")));
+    }
+    Ok(columns)
 }
 
 /// Returns the URL of [`sample`] for these dead letters, or `None` if there are none. It shows the fields that the
@@ -108,7 +123,7 @@ pub fn sample_url(
 
 /// Lists the messages in the order in which the URL names them.
 pub async fn sample(context: RequestContext) -> Fragment {
-    let columns = columns::names(&columns::chosen(&context.params)?);
+    let columns = columns::names(&chosen_columns(&context.params)?);
     let question = MessagesQuestion { order: Order::Oldest, columns, ..question(&context).await? };
     let answer = context.cluster.search(&context.queue, question).await?.answer.unwrap_or_default();
     let mut list = MessageList::new(&answer, context.queue.kind, &[]);

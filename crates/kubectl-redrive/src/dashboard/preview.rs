@@ -8,6 +8,7 @@ use super::{actions, events, messages, view};
 use crate::api::{Permission, QueueView, status};
 use crate::args::OffsetRange;
 use crate::failure::{Failure, unless_forbidden};
+use crate::views::problems::recent_failure;
 use crate::views::{approval, open, settlement, text, uncertain};
 use askama::Template;
 use jiff::SignedDuration;
@@ -40,8 +41,7 @@ struct PreviewPage<'a> {
     /// Whether the replay bypasses the queue's replay topic. `None` if the queue has none.
     to_source: Option<bool>,
     key_hash: KeyHash,
-    /// A warning that messages were failing when the preview was taken.
-    failing_now: Option<String>,
+    recent_failure: Option<String>,
     filter_notes: Vec<String>,
     received: Option<Received>,
     /// Whether the selection takes messages that consumers may have processed already.
@@ -113,7 +113,7 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
         partitioning: target.partitioning,
         to_source: (target.to_source || preview.replay_topic.is_some()).then_some(target.to_source),
         key_hash: target.key_hash.unwrap_or(KeyHash::Murmur2),
-        failing_now: failing_now(preview, sends_nothing).filter(|_| intent != Operation::Reopen),
+        recent_failure: recent_failure(preview, intent),
         filter_notes: view::filter_notes(preview.filters.as_ref()),
         received: if sends_nothing { None } else { received(replay, preview, dismiss_denial) },
         resends_unconfirmed: !sends_nothing && spec.selection.as_ref().is_some_and(|selection| selection.unconfirmed),
@@ -191,19 +191,6 @@ fn newer_version(queue: Option<&QueueView>, preview: &Preview) -> Option<String>
     }
     let newest = queue?.newest_time()?;
     (newest >= preview.evaluation_time.0).then(|| newest.to_string())
-}
-
-fn failing_now(preview: &Preview, sends_nothing: bool) -> Option<String> {
-    if !preview.is_failing_now() {
-        return None;
-    }
-    let gap = text::duration(preview.taken_at.0.duration_since(preview.last_failure_time.as_ref()?.0));
-    let effect = if sends_nothing {
-        "Later ones stay open."
-    } else {
-        "If the cause is not fixed, replayed messages will return."
-    };
-    Some(format!("The last one failed {gap} before this preview. {effect}"))
 }
 
 fn others(preview: &Preview) -> Option<String> {

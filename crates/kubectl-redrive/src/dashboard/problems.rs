@@ -71,7 +71,7 @@ impl ProblemPanel {
                     for entry in setting.values.iter().filter(|entry| !spec.allow_other_readers.contains(entry)) {
                         panel.acknowledge(
                             Some(setting.field.to(entry)),
-                            format!("Allow {entry} to receive these messages too"),
+                            format!("I accept that {entry} also receives these messages"),
                         );
                     }
                 }

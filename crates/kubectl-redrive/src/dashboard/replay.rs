@@ -46,6 +46,8 @@ struct ReplayPage<'a> {
     controls: Option<Controls>,
     /// The URL that previews the reopening of what a dismissal closed.
     undo: Option<String>,
+    /// The URLs of the fragment with the first messages that a dismissal closed, and of the list of all.
+    dismissed: Option<[String; 2]>,
     /// Why the controls are disabled.
     denial: Option<String>,
     commands: Vec<String>,
@@ -112,6 +114,10 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
         later_steps,
         properties: properties(replay),
         commands: commands(context, replay, controls.as_ref()),
+        dismissed: (undo.is_some() && read_denial.is_none()).then(|| {
+            let (filter, path) = (Params::default().with("dismissed-by", &context.name), context.queue_path_of(replay));
+            [filter.url(&format!("{path}/sample")), filter.url(&path)]
+        }),
         denial: denial.filter(|_| controls.is_some() || undo.is_some()),
         undo,
         controls,

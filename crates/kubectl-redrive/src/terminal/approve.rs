@@ -7,7 +7,7 @@ use crate::failure::{Failure, FailureKind};
 use crate::signals::Interrupt;
 use crate::terminal::{self, Page};
 use crate::views::text::sanitize;
-use crate::views::{approval, summary};
+use crate::views::{approval, problems, summary};
 use kube::ResourceExt;
 
 pub async fn approve(session: &Session, name: &TypedName, script: ScriptFlags) -> Result<Exit, Failure> {
@@ -26,6 +26,7 @@ pub async fn approve(session: &Session, name: &TypedName, script: ScriptFlags) -
     if let Some(denial) = cluster.approval_denial(&waiting).await? {
         return Err(FailureKind::Forbidden.with_message(denial));
     }
+    waiting.status.iter_mut().flat_map(|status| &mut status.preview).for_each(problems::forget_momentary);
     // A replay that quotes a token has no selection of its own.
     waiting.spec.selection = cluster.previewed_spec(&waiting).await?.selection;
 

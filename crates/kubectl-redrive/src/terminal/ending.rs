@@ -27,6 +27,7 @@ pub struct Aftermath {
     open: Option<OpenSummary>,
     /// The replay's messages that are open now, if they were counted.
     counted: Option<Leftovers>,
+    has_other_cause: bool,
 }
 
 impl Aftermath {
@@ -39,13 +40,14 @@ impl Aftermath {
         let ended = replay.status.as_ref().and_then(|status| status.completion_time.as_ref());
         let is_recent = ended.is_some_and(|time| Timestamp::now().duration_since(time.0) < RECENT);
         let is_latest = !replays.iter().any(|other| status::has_started_after(other, &replay));
+        let has_other_cause = cluster.have_returned_for_other_cause(&replay).await;
         if is_recent && is_latest && status::progress(&replay).other_open.is_some() {
-            return Self { replay, replays, open: None, counted: None };
+            return Self { replay, replays, open: None, counted: None, has_other_cause };
         }
         let (queue, counts) = tokio::join!(cluster.queue(&replay.spec.dlq_ref), cluster.count_leftovers(&replay));
         let (counted, live) = counts.unwrap_or_default();
         let open = queue.ok().and_then(|queue| queue.open(live.as_ref(), false));
-        Self { replay, replays, open, counted }
+        Self { replay, replays, open, counted, has_other_cause }
     }
 
     fn leftovers(&self) -> Leftovers {
@@ -79,7 +81,11 @@ pub fn add(page: &mut Page, cluster: &Cluster, aftermath: &Aftermath) {
     if left.unconfirmed == 0 && Leftovers::at_end(replay).unconfirmed > 0 {
         page.text("None of its messages is unconfirmed any longer.");
     }
-    let advice = Advice::new(replay, &cluster.queue_of(replay).to_string(), left.without_taken(later));
+    let queue = cluster.queue_of(replay).to_string();
+    let mut advice = Advice::new(replay, &queue, left.without_taken(later));
+    if aftermath.has_other_cause {
+        advice = advice.for_other_cause(&queue, left.returned);
+    }
     for sentence in advice.notes.iter().map(String::as_str).chain(advice.finding) {
         page.text(format!("{}.", text::sentence(sentence)));
     }
@@ -132,15 +138,17 @@ fn headline(replay: &DLQReplay) -> Option<(Tone, String)> {
             let result = if is_unproven { settlement::no_failure_seen(replay) } else { "None returned.".into() };
             (Tone::Good, format!("Done: {sent}. {result}"))
         }
-        Some(Reason::WithinTolerance) if replay.auto_replay_run().is_some() => {
-            (Tone::Good, format!("Done: {} of {sent} returned.{}", number(progress.returned), details(&progress)))
-        }
         Some(Reason::WithinTolerance) => {
-            let tolerance = replay.spec.canary.max_returned;
-            let returned = number(progress.returned);
+            let is_automatic = replay.auto_replay_run().is_some();
+            let within = if is_automatic {
+                String::new()
+            } else {
+                format!(", within --tolerate {}", replay.spec.canary.max_returned)
+            };
+            let (settled, returned) = (number(progress.settled), number(progress.returned));
             (
                 Tone::Good,
-                format!("Done: {returned} of {sent} returned, within --tolerate {tolerance}.{}", details(&progress)),
+                format!("Done: {settled} of {sent} settled. {returned} returned{within}.{}", details(&progress)),
             )
         }
         Some(Reason::Dismissed) => (Tone::Good, summary::dismissed(&progress)),

@@ -94,6 +94,6 @@ mod tests {
                 }
             }
         }
-        assert_eq!(types.len(), 14, "every type of step occurs: {types:?}");
+        assert_eq!(types.len(), 15, "every type of step occurs: {types:?}");
     }
 }

@@ -7,7 +7,7 @@ use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Stream, Table};
 use crate::views::activity::{self, ActivityRow};
 use crate::views::summary;
-use crate::views::text::ago;
+use crate::views::text::{ago, short_user};
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Activity, ActivityQuestion};
@@ -84,10 +84,11 @@ async fn read_ledgers(
 fn table(session: &Session, entries: &[LogEntry], has_several_queues: bool) -> Table {
     let namespace = Name("NAMESPACE").only_if(session.scope == Scope::AllNamespaces);
     let queue = Optional("QUEUE").only_if(has_several_queues);
+    let is_wide = session.printer.is_wide();
     let columns = [
         namespace,
         Name("REPLAY"),
-        Optional("BY"),
+        Name("BY"),
         Name("APPROVED BY").only_if(entries.iter().any(|entry| entry.row.approved_by.is_some())),
         Optional("WHEN"),
         Name("RESULT"),
@@ -96,17 +97,19 @@ fn table(session: &Session, entries: &[LogEntry], has_several_queues: bool) -> T
         Wide("TO"),
         Wide("EDIT").only_if(entries.iter().any(|entry| entry.row.edit.is_some())),
     ];
-    Table::new(columns, entries.iter().map(LogEntry::cells), session.printer.is_wide())
+    Table::new(columns, entries.iter().map(|entry| entry.cells(is_wide)), is_wide)
 }
 
 impl LogEntry {
-    fn cells(&self) -> [String; 10] {
+    fn cells(&self, is_wide: bool) -> [String; 10] {
         let row = &self.row;
+        let user =
+            |name: &Option<String>| or_dash(name.as_deref().map(|name| if is_wide { name } else { short_user(name) }));
         [
             row.namespace.clone(),
             row.name.clone(),
-            or_dash(row.by.as_ref()),
-            or_dash(row.approved_by.as_ref()),
+            user(&row.by),
+            user(&row.approved_by),
             or_dash(row.started.map(|time| ago(time, Timestamp::now()))),
             if row.edit.is_some() { format!("{} (edited)", row.outcome) } else { row.outcome.clone() },
             or_dash(row.reason.as_ref()),

@@ -1,21 +1,24 @@
 //! The `messages` command, which lists a queue's messages one per line.
 
 use super::{Exit, Session, filter_notes, hints};
-use crate::api::Cluster;
+use crate::api::{Cluster, QueueView};
 use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Table, Tone};
 use crate::views::messages::MessageList;
 use crate::views::payload::{self, position};
 use crate::views::text::{age, number, shell_quote, without_unknown_times};
-use crate::views::{application, history, uncertain};
+use crate::views::{application, columns, history, uncertain};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{GroupsQuestion, MessagesQuestion, QueryPager};
 use redrive_api::{DlqRef, Selection};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
+use std::time::Duration;
+use tokio::time::timeout;
 
 const DEFAULT_LIMIT: i32 = 20;
+const FINDINGS_TIMEOUT: Duration = Duration::from_secs(1);
 const HEADER_SAMPLE_SIZE: i32 = 20;
 
 pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failure> {
@@ -25,10 +28,16 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     let view = session.cluster.find_queue(&args.queue.name).await?;
     let queue = view.id();
     let selection = view.resolve(selection)?;
+    // Scripts get the same columns whatever the queue holds.
+    let is_for_person = session.printer.is_text() && !session.printer.no_headers;
+    let mut requested = columns.clone();
+    if columns.is_empty() && is_for_person {
+        requested = default_columns(&session.cluster, &view, &args.filters).await?;
+    }
     let question = MessagesQuestion {
         selection: selection.clone(),
         limit: args.filters.limit.or(Some(DEFAULT_LIMIT)),
-        columns: columns.clone(),
+        columns: requested,
         cursor: args.before.clone(),
         ..MessagesQuestion::default()
     };
@@ -86,6 +95,21 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     });
     session.printer.print(&page, &data, answer.messages.iter().map(position))?;
     Ok(Exit::Success)
+}
+
+/// Returns the fields of the filters, and those that the queue names. Without either, it returns those of the findings, unless
+/// these are slow or fail.
+async fn default_columns(cluster: &Cluster, queue: &QueueView, filters: &Filters) -> Result<Vec<String>, Failure> {
+    let own = queue.columns()?;
+    let mut expressions = filters.r#where.clone();
+    if own.is_empty()
+        && expressions.is_empty()
+        && filters.contains.is_empty()
+        && let Ok(Ok(Some(answer))) = timeout(FINDINGS_TIMEOUT, cluster.masked().why(queue.id(), None)).await
+    {
+        expressions.extend(answer.findings.into_iter().map(|finding| finding.expression));
+    }
+    Ok(columns::names(own.iter().chain(&columns::named_by(&expressions))))
 }
 
 /// Counts the matches if one query page is enough. Listing twenty messages should not wait for a scan of a million.

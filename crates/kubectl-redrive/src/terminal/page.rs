@@ -79,14 +79,14 @@ impl Page {
     /// Returns the text as a pipe would receive it.
     #[cfg(test)]
     pub fn plain(&self) -> String {
-        self.lines(usize::MAX).into_iter().map(|(_, line)| line).collect::<Vec<_>>().join("\n")
+        self.lines(usize::MAX, usize::MAX).into_iter().map(|(_, line)| line).collect::<Vec<_>>().join("\n")
     }
 
-    pub(super) fn lines(&self, width: usize) -> Vec<(Tone, String)> {
+    pub(super) fn lines(&self, width: usize, max_text_width: usize) -> Vec<(Tone, String)> {
         let lines = |block: &Block| {
             let (tone, lines) = match block {
                 Block::Text(tone, text) => {
-                    (*tone, text.lines().flat_map(|line| wrap(&sanitize(line), width)).collect())
+                    (*tone, text.lines().flat_map(|line| wrap(&sanitize(line), width.min(max_text_width))).collect())
                 }
                 Block::Verbatim(tone, text) => (*tone, text.lines().map(sanitize).collect()),
                 Block::Table(table) => (Tone::Plain, table.lines(width)),

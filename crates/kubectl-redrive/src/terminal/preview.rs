@@ -12,6 +12,7 @@ use redrive_api::dlq_query::Message;
 use redrive_api::{
     DLQReplay, DLQReplaySpec, OnUnsendable, Operation, Preview, Problem, ProblemType, Received, Setting, addresses,
 };
+use std::collections::VecDeque;
 
 /// Older previews are shown with their age, because their problems may have been fixed since.
 const RECENT: SignedDuration = SignedDuration::from_secs(10);
@@ -53,7 +54,7 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, operation: Operation, lis
     let Some(preview) = startable(replay) else {
         match status::preview(replay) {
             Some(preview) if preview.messages == 0 && preview.scope.is_some() => {
-                problems::of_preview(preview).for_each(|view| add_problem(&mut page, cluster, &view));
+                add_problems(&mut page, cluster, preview);
                 add_scope(&mut page, cluster, preview);
             }
             _ => {
@@ -78,9 +79,7 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, operation: Operation, lis
         }
         page.text(if operation == Operation::Reopen { reopening(preview) } else { dismissal(&replay.spec, preview) });
     } else {
-        for view in problems::of_preview(preview) {
-            add_problem(&mut page, cluster, &view);
-        }
+        add_problems(&mut page, cluster, preview);
         if let Some(received) = &preview.received {
             add_received(&mut page, cluster, &cluster.queue_of(replay), received);
         }
@@ -91,7 +90,8 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, operation: Operation, lis
         sample::add(&mut page, preview, operation, listed);
     }
     add_others(&mut page, cluster, replay);
-    if operation == Operation::Replay {
+    page.colored(Tone::Warning, problems::recent_failure(preview, operation).unwrap_or_default());
+    if operation == Operation::Replay && !status::is_blocked(preview) {
         page.text(steps(&replay.spec, preview));
         page.text(preview.settlement.map(settlement::in_preview).unwrap_or_default());
     }
@@ -111,7 +111,7 @@ fn add_received(page: &mut Page, cluster: &Cluster, queue: &QueueId, received: &
     }
 }
 
-/// Reports the open messages that the preview does not select, and whether messages are still failing.
+/// Reports the open messages that the preview does not select.
 pub fn add_others(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
     let Some(preview) = status::preview(replay) else { return };
     let queue = cluster.queue_of(replay);
@@ -124,28 +124,33 @@ pub fn add_others(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
         let list = cluster.command(&format!("messages {queue} --unconfirmed"));
         page.text(format!("Unconfirmed among them: {}.   {list}", number(unconfirmed)));
     }
-    if let Some(last) = preview.last_failure_time.as_ref().filter(|_| preview.is_failing_now() && !replay.spec.reopen) {
-        let last = ago(last.0, preview.taken_at.0);
-        page.colored(
-            Tone::Warning,
-            format!("Messages are failing right now, the last one {last}. Later ones are not included."),
-        );
-    }
 }
 
 fn dismissal(spec: &DLQReplaySpec, preview: &Preview) -> String {
     let scope = match &spec.selection {
-        None => "every open message",
-        Some(selection) if selection.limit.is_some() => "the oldest matches",
-        Some(_) => "every match",
+        None => ": every open message",
+        Some(selection) if selection.limit.is_some() => ": the oldest matches",
+        Some(_) => "",
     };
-    format!("{} would be dismissed: {scope}. Later replays skip them.", counted(preview.messages, "message"))
+    format!("{} would be dismissed{scope}. Later replays skip them.", counted(preview.messages, "message"))
 }
 
 fn reopening(preview: &Preview) -> String {
     let criteria = preview.criteria.as_deref().unwrap_or_default();
     let notes = preview.reopening.unwrap_or_default().notes().join(". ");
     format!("{} would be reopened: {criteria}. {notes}.", counted(preview.messages, "message"))
+}
+
+/// A remedy for several problems follows the last of them.
+fn add_problems(page: &mut Page, cluster: &Cluster, preview: &Preview) {
+    let mut views = VecDeque::from_iter(problems::of_preview(preview));
+    while let Some(mut view) = views.pop_front() {
+        let later = Vec::from_iter(
+            views.iter().flat_map(|later| &later.remedies).map(|remedy| (&remedy.settings, &remedy.command)),
+        );
+        view.remedies.retain(|remedy| !later.contains(&(&remedy.settings, &remedy.command)));
+        add_problem(page, cluster, &view);
+    }
 }
 
 pub fn add_problem(page: &mut Page, cluster: &Cluster, view: &ProblemView<'_>) {

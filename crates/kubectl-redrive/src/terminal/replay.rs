@@ -8,8 +8,8 @@ use crate::args::{
 use crate::failure::{Failure, FailureKind};
 use crate::signals::Interrupt;
 use crate::terminal::{self, LiveView, Page, Stream, Tone};
-use crate::views::approval;
 use crate::views::text::{counted, sentence};
+use crate::views::{approval, problems};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
@@ -262,8 +262,12 @@ impl Launch<'_> {
     async fn confirm(&self, object: DLQReplay) -> Result<Confirmation, Failure> {
         let Session { cluster, printer, .. } = self.session;
         // The problems of an older preview may be fixed by now, and the operator checks again before it sends.
-        let stop_if_blocked = !status::is_previewed(&object) && self.operation == Operation::Replay;
+        let is_older = status::is_previewed(&object);
+        let stop_if_blocked = !is_older && self.operation == Operation::Replay;
         let mut ready = await_preview(cluster, object).await?;
+        if let Some(preview) = ready.status.as_mut().and_then(|status| status.preview.as_mut()).filter(|_| is_older) {
+            problems::forget_momentary(preview);
+        }
         if self.owns_preview {
             // The user cannot remove the entries that `rest` inherits.
             let inherited =

@@ -12,7 +12,7 @@ use crate::views::auto_replay::AutoReplaySummary;
 use crate::views::causes::{CauseTable, MAX_CAUSES};
 use crate::views::open::{OpenSummary, STATES_UNKNOWN};
 use crate::views::queue::{QueueSummary, notices, replay_topics};
-use crate::views::text::{ago, exact_time, number, shell_quote};
+use crate::views::text::{ago, exact_time, number, shell_quote, short_user};
 use crate::views::why::WhyReport;
 use jiff::Timestamp;
 use redrive_api::dlq_query::{GroupsQuestion, WhyAnswer};
@@ -164,7 +164,8 @@ fn add_causes(page: &mut Page, queue: &QueueView, table: &CauseTable<'_>, now: T
 fn history(queue: &QueueId, replays: &[&DLQReplay], now: Timestamp, is_wide: bool) -> Table {
     let rows = replays.iter().take(MAX_REPLAYS).map(|replay| {
         let row = ActivityRow::from_replay(replay, queue.label());
-        [row.name, or_dash(row.by), or_dash(row.started.map(|time| ago(time, now))), row.outcome, or_dash(row.reason)]
+        let by = row.by.as_deref().map(|name| if is_wide { name } else { short_user(name) });
+        [row.name, or_dash(by), or_dash(row.started.map(|time| ago(time, now))), row.outcome, or_dash(row.reason)]
     });
     Table::new([Name("REPLAY"), Optional("BY"), Optional("WHEN"), Name("STATE"), Optional("REASON")], rows, is_wide)
 }

@@ -7,8 +7,8 @@ use std::io::{self, ErrorKind, IsTerminal, Write, stderr, stdin, stdout};
 use std::ops::ControlFlow;
 use unicode_width::UnicodeWidthStr;
 
-/// Output is wrapped at this many columns even in a wider terminal.
-const MAX_WIDTH: usize = 100;
+/// Text is wrapped at this many columns even in a wider terminal. Without a terminal, so are tables.
+const DEFAULT_WIDTH: usize = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stream {
@@ -34,7 +34,7 @@ impl Stream {
             Self::Out => terminal_size::terminal_size_of(stdout()),
             Self::Err => terminal_size::terminal_size_of(stderr()),
         };
-        size.map_or((MAX_WIDTH, usize::MAX), |(columns, rows)| (columns.0.into(), rows.0.into()))
+        size.map_or((DEFAULT_WIDTH, usize::MAX), |(columns, rows)| (columns.0.into(), rows.0.into()))
     }
 
     pub fn show(self, page: &Page) -> Result<(), Failure> {
@@ -49,7 +49,7 @@ impl Stream {
     }
 
     fn lines(self, page: &Page) -> Vec<(Tone, String)> {
-        page.lines(self.size().0.min(MAX_WIDTH))
+        page.lines(self.size().0, DEFAULT_WIDTH)
     }
 
     fn colorize(self, lines: &[(Tone, String)]) -> String {

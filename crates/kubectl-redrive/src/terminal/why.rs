@@ -11,7 +11,8 @@ use jiff::Timestamp;
 use serde_json::json;
 
 const MAX_SUMMARY_FINDINGS: usize = 3;
-/// Keeps the command that lists the unexplained messages short enough to paste.
+const MAX_SUGGESTED_EXCEPTIONS: usize = 3;
+/// Keeps a command that lists messages by address short enough to paste.
 const MAX_ADDRESS_BYTES: usize = 300;
 /// The most lines that [`add_summary`] adds.
 pub const SUMMARY_LINES: usize = MAX_SUMMARY_FINDINGS + 4;
@@ -39,7 +40,10 @@ pub fn add_summary(page: &mut Page, cluster: &Cluster, queue: &QueueId, report: 
         page.table(table(&report.findings[..report.findings.len().min(MAX_SUMMARY_FINDINGS)]));
     }
     if let Some(outage) = report.outages.first() {
-        page.text(format!("{}: {}.", WhyReport::OUTAGE, outage.description));
+        page.text(format!("{}: {}.", outage.headline, outage.description));
+    }
+    if let Some((description, _)) = &report.duplicates {
+        page.text(format!("{}: {description}.", WhyReport::DUPLICATES));
     }
     let sample = format!("In a sample of {}. ", number(report.answer.failed.cast_signed()));
     let sample = if report.answer.sampled { &sample } else { "" };
@@ -52,23 +56,26 @@ fn page(report: &WhyReport<'_>, suggestions: &Suggestions<'_>) -> Page {
     add_exceptions(&mut page, report, suggestions);
     if !report.findings.is_empty() {
         page.blank_line().table(table(&report.findings));
+        let filters =
+            report.findings.iter().map(|row| (format!(" --where {}", shell_quote(row.expression)), row.can_be_fixed));
+        suggestions.add(&mut page, &Vec::from_iter(filters));
     }
     for outage in &report.outages {
         add_outage(&mut page, outage, suggestions);
     }
-    if let Some(finding) = report.findings.first() {
-        suggestions.add(&mut page, &format!(" --where {}", shell_quote(finding.expression)), finding.can_be_fixed);
+    if let Some((description, addresses)) = &report.duplicates {
+        page.blank_line().text(format!("{}: {description}.", WhyReport::DUPLICATES));
+        suggestions.add_list(&mut page, addresses);
     }
     if let Some(unexplained) = &report.unexplained {
         page.blank_line().text(format!("{unexplained}."));
-        let addresses = report.answer.unexplained_addresses();
-        if (1..=MAX_ADDRESS_BYTES).contains(&addresses.len()) {
-            let list = suggestions.build("messages", &format!(" --message {addresses}"), &["message"]);
-            page.verbatim(format!("  Look at them:   {list}"));
-        }
+        suggestions.add_list(&mut page, &report.answer.unexplained_addresses());
     }
     if let Some(verdict) = &report.verdict {
         page.blank_line().text(format!("{} {}", verdict.headline, verdict.detail).trim_end());
+        for hint in &report.answer.hints {
+            page.verbatim(format!("{}   {}", WhyReport::HINT, hint.expression));
+        }
         if verdict.suggests_reading {
             page.verbatim(format!("Read them instead:   {}", suggestions.build("messages", "", &[])));
         }
@@ -77,29 +84,35 @@ fn page(report: &WhyReport<'_>, suggestions: &Suggestions<'_>) -> Page {
 }
 
 fn add_exceptions(page: &mut Page, report: &WhyReport<'_>, suggestions: &Suggestions<'_>) {
-    let Some(largest) = report.exceptions.first() else { return };
+    if report.exceptions.is_empty() {
+        return;
+    }
     let rows = report.exceptions.iter().map(|row| [row.failed.number(), row.class.into(), row.example.clone()]);
     page.blank_line().table(Table::new([Number("FAILED"), Name("EXCEPTION"), Text("FOR EXAMPLE")], rows, false));
     if report.more_exceptions > 0 {
         page.text(format!("And {} more. Use -o json to see all.", report.more_exceptions));
     }
     // The flag takes one value, and replacing the user's would select other messages than were counted.
-    if let Some(term) = largest.term
-        && !suggestions.has_any_filter(&["error-contains"])
-    {
-        let separator = if term.starts_with('-') { '=' } else { ' ' };
-        suggestions.add(page, &format!(" --error-contains{separator}{}", shell_quote(term)), true);
+    if !suggestions.has_any_filter(&["error-contains"]) {
+        let filters = report.exceptions.iter().take(MAX_SUGGESTED_EXCEPTIONS).filter_map(|row| row.term).map(|term| {
+            let separator = if term.starts_with('-') { '=' } else { ' ' };
+            (format!(" --error-contains{separator}{}", shell_quote(term)), true)
+        });
+        suggestions.add(page, &Vec::from_iter(filters));
     }
 }
 
 fn add_outage(page: &mut Page, outage: &OutageRow<'_>, suggestions: &Suggestions<'_>) {
-    page.blank_line().text(format!("{}: {}.", WhyReport::OUTAGE, outage.description));
+    page.blank_line().text(format!("{}: {}.", outage.headline, outage.description));
     for hint in outage.hints {
         let count = number(hint.failed.cast_signed());
         page.verbatim(format!("  Weak hint, true of {count} and of no neighbor:   {}", hint.expression));
     }
-    let flags: String = outage.filters.iter().map(|(name, time)| format!(" --{name} {time}")).collect();
-    page.verbatim(format!("  Look at them:   {}", suggestions.build("messages", &flags, &["since", "until"])));
+    let flags: String = outage.filters.iter().map(|(name, value)| format!(" --{name} {value}")).collect();
+    page.verbatim(format!(
+        "  Look at them:   {}",
+        suggestions.build("messages", &flags, &outage.filters.each_ref().map(|(name, _)| *name))
+    ));
 }
 
 fn table(findings: &[FindingRow<'_>]) -> Table {
@@ -122,11 +135,24 @@ impl Suggestions<'_> {
         self.filters.flags_without(names) != self.filters.flags_without(&[])
     }
 
-    fn add(&self, page: &mut Page, filter: &str, can_be_fixed: bool) {
-        page.blank_line().verbatim(format!("Look at them:   {}", self.build("messages", filter, &[])));
+    /// Each filter comes with whether a fix of the consumer can help.
+    fn add(&self, page: &mut Page, filters: &[(String, bool)]) {
         // These filters select messages that were already sent.
-        if can_be_fixed && !self.has_any_filter(&["include-replayed", "unconfirmed", "state", "dismissed-by"]) {
-            page.verbatim(format!("After a fix:    {}", self.build("replay", filter, &[])));
+        let are_open = !self.has_any_filter(&["include-replayed", "unconfirmed", "state", "dismissed-by"]);
+        for (filter, can_be_fixed) in filters {
+            page.blank_line().verbatim(format!("Look at them:   {}", self.build("messages", filter, &[])));
+            if *can_be_fixed && are_open {
+                page.verbatim(format!("After a fix:    {}", self.build("replay", filter, &[])));
+            }
+        }
+    }
+
+    fn add_list(&self, page: &mut Page, addresses: &str) {
+        if (1..=MAX_ADDRESS_BYTES).contains(&addresses.len()) {
+            page.verbatim(format!(
+                "  Look at them:   {}",
+                self.build("messages", &format!(" --message {addresses}"), &["message"])
+            ));
         }
     }
 
@@ -171,12 +197,14 @@ FAILED   OTHERS   WHAT THEY HAVE IN COMMON
    217        0   .name == "O'Hara"
      1        0   $malformed   JSON ends early, at byte 412
 
+Look at them:   kubectl redrive messages billing --where '.name == "O'\''Hara"'
+After a fix:    kubectl redrive replay billing --where '.name == "O'\''Hara"'
+
+Look at them:   kubectl redrive messages billing --where '$malformed'
+
 Probably an outage: 40 messages failed in a row, from 2026-11-30T08:00:00Z to 2026-11-30T08:05:59Z.
   Weak hint, true of 40 and of no neighbor:   .build == 7
   Look at them:   kubectl redrive messages billing --since 2026-11-30T08:00:00Z --until 2026-11-30T08:06:00Z
-
-Look at them:   kubectl redrive messages billing --where '.name == "O'\''Hara"'
-After a fix:    kubectl redrive replay billing --where '.name == "O'\''Hara"'
 
 Not explained: 2 messages.
   Look at them:   kubectl redrive messages billing --message 0@3,0@7"#;

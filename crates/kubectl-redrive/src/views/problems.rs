@@ -1,7 +1,7 @@
 //! The problems of a preview with their remedies.
 
-use super::text::sentence;
-use redrive_api::{Preview, Problem, RECEIVED_SINCE, Remedy, SpecField};
+use super::text::{ago, sentence};
+use redrive_api::{Operation, Preview, Problem, ProblemType, RECEIVED_SINCE, Remedy, SpecField};
 
 pub struct ProblemView<'a> {
     pub problem: &'a Problem,
@@ -41,6 +41,23 @@ pub fn of_preview(preview: &Preview) -> impl Iterator<Item = ProblemView<'_>> {
         }
         view
     })
+}
+
+/// Says how recently the selected messages failed, if that was just before the preview. Nothing shows whether that has been fixed since.
+pub fn recent_failure(preview: &Preview, operation: Operation) -> Option<String> {
+    let last = preview.last_failure_time.as_ref().filter(|_| preview.is_failing_now())?;
+    let effect = match operation {
+        Operation::Reopen => return None,
+        Operation::Dismiss => "Later failures stay open.",
+        Operation::Preview | Operation::Replay => "Unless the cause is fixed, they will return.",
+    };
+    Some(format!("The newest of these failed {}. {effect}", ago(last.0, preview.taken_at.0)))
+}
+
+/// Drops what a preview saw of the consumers at the time, which says nothing about them now. The replay reports them itself.
+pub fn forget_momentary(preview: &mut Preview) {
+    preview.last_failure_time = None;
+    preview.problems.retain(|problem| problem.blocking || problem.type_ != ProblemType::NoLiveConsumers);
 }
 
 #[cfg(test)]

@@ -83,6 +83,11 @@ pub fn by_user(user: Option<&str>) -> String {
     user.map(|user| format!(" by {user}")).unwrap_or_default()
 }
 
+/// Drops the prefix that all service accounts share, which would fill a table's cell: `shop:deployer`.
+pub fn short_user(user: &str) -> &str {
+    user.strip_prefix("system:serviceaccount:").unwrap_or(user)
+}
+
 pub fn capitalize(text: &str) -> String {
     let mut chars = text.chars();
     chars.next().into_iter().flat_map(char::to_uppercase).chain(chars).collect()

@@ -5,8 +5,10 @@ use super::messages::filter_notes;
 use super::open::STATES_UNKNOWN;
 use super::text::{self, counted, exact_time};
 use crate::api::QueueView;
+use crate::args::distinct;
 use jiff::{SignedDuration, Timestamp};
-use redrive_api::dlq_query::{Finding, Outage, WhyAnswer};
+use redrive_api::addresses;
+use redrive_api::dlq_query::{Finding, Outage, SourcePartition, WhyAnswer};
 use redrive_payload::explain::MIN_SUPPORT;
 
 const MAX_EXCEPTIONS: usize = 10;
@@ -21,7 +23,9 @@ pub struct WhyReport<'a> {
     pub more_exceptions: usize,
     pub findings: Vec<FindingRow<'a>>,
     pub outages: Vec<OutageRow<'a>>,
-    /// Counts the messages that the findings and outages leave out, if there are both kinds.
+    /// A sentence about messages that repeat an ID, and their addresses.
+    pub duplicates: Option<(String, String)>,
+    /// Counts the messages that the rows above leave out, if there are both kinds.
     pub unexplained: Option<String>,
     /// The conclusion if there are messages, but no finding or outage.
     pub verdict: Option<WhyVerdict>,
@@ -39,7 +43,7 @@ pub struct ExceptionRow<'a> {
     pub short_class: &'a str,
     pub example: String,
     pub failed: Share,
-    /// The value of `error-contains` that selects them. No filter selects the messages that have no exception.
+    /// The value of `error-contains` that selects them. `None` if every filter would select others too.
     pub term: Option<&'a str>,
 }
 
@@ -53,10 +57,11 @@ pub struct FindingRow<'a> {
 }
 
 pub struct OutageRow<'a> {
+    pub headline: &'static str,
     pub description: String,
     pub failed: Share,
     pub hints: &'a [Finding],
-    /// The filters `since` and `until` that select its messages.
+    /// The filters that select its messages.
     pub filters: [(&'static str, String); 2],
 }
 
@@ -76,7 +81,8 @@ pub struct TopFinding<'a> {
 }
 
 impl<'a> WhyReport<'a> {
-    pub const OUTAGE: &'static str = "Probably an outage";
+    pub const DUPLICATES: &'static str = "Probably duplicates";
+    pub const HINT: &'static str = "Hint, which may be chance: no neighbor matches";
 
     /// `is_filtered` means that the answer is about a part of the queue.
     pub fn new(
@@ -85,8 +91,16 @@ impl<'a> WhyReport<'a> {
         is_filtered: bool,
         format_time: fn(Timestamp) -> String,
     ) -> Self {
-        let is_explained = !answer.findings.is_empty() || !answer.outages.is_empty();
-        let has_unexplained = is_explained && answer.unexplained > 0;
+        let is_explained = !answer.findings.is_empty() || !answer.outages.is_empty() || answer.duplicates.is_some();
+        let with_error: u64 = answer.exceptions.iter().map(|group| group.failed).sum();
+        let has_unexplained = is_explained && answer.unexplained > 0 && with_error < answer.failed;
+        let duplicates = answer.duplicates.as_ref().map(|found| {
+            let messages = counted(found.failed, "message");
+            (
+                format!("{messages} repeat the {} of an earlier message that did not fail", found.path),
+                addresses(&found.offsets),
+            )
+        });
         Self {
             answer,
             basis: basis(answer, queue, is_filtered),
@@ -95,13 +109,14 @@ impl<'a> WhyReport<'a> {
             more_exceptions: answer.exceptions.len().saturating_sub(MAX_EXCEPTIONS),
             findings: answer.findings.iter().map(|finding| FindingRow::new(finding, answer)).collect(),
             outages: answer.outages.iter().map(|outage| OutageRow::new(outage, answer, queue, format_time)).collect(),
+            duplicates,
             unexplained: has_unexplained.then(|| format!("Not explained: {}", counted(answer.unexplained, "message"))),
             verdict: (answer.messages > 0 && !is_explained).then(|| verdict(answer, is_filtered)),
         }
     }
 
     pub fn has_explanation(&self) -> bool {
-        !self.findings.is_empty() || !self.outages.is_empty()
+        !self.findings.is_empty() || !self.outages.is_empty() || self.duplicates.is_some()
     }
 
     pub fn top(&self) -> TopFinding<'a> {
@@ -119,7 +134,10 @@ impl<'a> WhyReport<'a> {
             return TopFinding { expression: Some(finding.expression), headline: "", detail };
         }
         if let Some(outage) = outage {
-            return TopFinding { expression: None, headline: Self::OUTAGE, detail: outage.description.clone() };
+            return TopFinding { expression: None, headline: outage.headline, detail: outage.description.clone() };
+        }
+        if let Some((description, _)) = &self.duplicates {
+            return TopFinding { expression: None, headline: Self::DUPLICATES, detail: description.clone() };
         }
         TopFinding {
             detail: self.verdict.as_ref().map_or("", |verdict| verdict.headline).into(),
@@ -152,6 +170,10 @@ impl<'a> FindingRow<'a> {
 
 impl<'a> OutageRow<'a> {
     fn new(outage: &'a Outage, answer: &WhyAnswer, queue: &QueueView, format_time: fn(Timestamp) -> String) -> Self {
+        let failed = Share { count: outage.failed, total: answer.failed };
+        if !outage.partitions.is_empty() {
+            return Self::in_partitions(outage, failed);
+        }
         let (subject, about) = if answer.sampled { ("of the sample", "about ") } else { ("messages", "") };
         let produced = if queue.has_original_timestamps() { "produced " } else { "" };
         let [from, until] = [outage.from.0, outage.until.0].map(format_time);
@@ -160,10 +182,33 @@ impl<'a> OutageRow<'a> {
         // The filters take whole seconds, and `until` is exclusive.
         let end = outage.until.0.saturating_add(SignedDuration::from_secs(1)).unwrap_or(Timestamp::MAX);
         Self {
+            headline: "Probably an outage",
             description: format!("{} {subject} failed in a row, {produced}{period}{ongoing}", number(outage.failed)),
-            failed: Share { count: outage.failed, total: answer.failed },
+            failed,
             hints: &outage.hints,
             filters: [("since", exact_time(outage.from.0)), ("until", exact_time(end))],
+        }
+    }
+
+    fn in_partitions(outage: &'a Outage, failed: Share) -> Self {
+        let list = |name: fn(&SourcePartition) -> String| distinct(&Vec::from_iter(outage.partitions.iter().map(name)));
+        let names = list(|at| format!("{}-{}", at.topic, at.partition)).join(", ");
+        Self {
+            headline: if outage.partitions.len() == 1 {
+                "Only one partition fails"
+            } else {
+                "Only some partitions fail"
+            },
+            description: format!(
+                "{} failures are in {names}, while other partitions succeed. Check the consumer that has it",
+                failed.fraction()
+            ),
+            failed,
+            hints: &outage.hints,
+            filters: [
+                ("source-topic", list(|at| at.topic.clone()).join(",")),
+                ("source-partition", list(|at| at.partition.to_string()).join(",")),
+            ],
         }
     }
 }
@@ -173,14 +218,21 @@ fn exceptions(answer: &WhyAnswer) -> Vec<ExceptionRow<'_>> {
     let total = answer.exceptions.iter().map(|group| group.failed).sum::<u64>().max(answer.failed);
     let rows = answer.exceptions.iter().take(MAX_EXCEPTIONS).map(|group| ExceptionRow {
         class: if group.class.is_empty() {
-            group.wording.as_deref().unwrap_or(application::NO_EXCEPTION)
+            group.wording.as_deref().unwrap_or(application::NO_CLASS)
         } else {
             &group.class
         },
-        short_class: group.wording.as_deref().unwrap_or(application::short_class(&group.class)),
+        short_class: group
+            .wording
+            .as_deref()
+            .filter(|_| group.class.is_empty())
+            .unwrap_or(application::short_class(&group.class)),
         example: application::text(group.example.as_ref()),
         failed: Share { count: group.failed, total },
-        term: Some(application::search_term(&group.class)).filter(|term| !term.is_empty()).or(group.wording.as_deref()),
+        term: group.wording.as_deref().or_else(|| {
+            let is_whole_class = answer.exceptions.iter().filter(|other| other.class == group.class).count() == 1;
+            Some(application::search_term(&group.class)).filter(|term| is_whole_class && !term.is_empty())
+        }),
     });
     rows.collect()
 }

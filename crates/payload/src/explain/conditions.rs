@@ -10,6 +10,7 @@ use super::relations::Relations;
 use super::rows::Rows;
 use super::thresholds::Scale;
 use super::{MIN_SUPPORT, Table, share};
+use crate::DecodedMessage;
 use crate::filter::{Path, Root, Step};
 use crate::{SchemaId, Value, quote};
 use std::collections::HashMap;
@@ -114,11 +115,12 @@ impl Conditions {
             root(Root::Size, sizes.iter().map(Some)),
         ];
         let mut conditions = Self::default();
+        let Some(&message) = table.messages.first() else { return conditions };
         let (failed, others, min_support) = (&table.failed, &table.others(), table.min_support());
         fields::visit(roots, min_support, |field| {
             let (path, number) = (field.path.to_string(), conditions.paths.len());
             conditions.paths.push(field.path.clone());
-            Proposer { conditions: &mut conditions, field, path, number, failed, others, min_support }.run();
+            Proposer { conditions: &mut conditions, field, path, number, failed, others, min_support, message }.run();
         });
         let relations = Relations::new(&conditions.columns, table);
         conditions.fixed.extend(relations.conditions);
@@ -150,6 +152,8 @@ struct Proposer<'p, 'a> {
     failed: &'p Rows,
     others: &'p Rows,
     min_support: usize,
+    /// Any of the messages, which all have the same masks.
+    message: &'p DecodedMessage<'a>,
 }
 
 impl Proposer<'_, '_> {
@@ -163,7 +167,9 @@ impl Proposer<'_, '_> {
             }
             _ => {
                 self.add_types();
-                self.add_contents();
+                if !self.message.hides(&self.field.path) {
+                    self.add_contents();
+                }
             }
         }
     }
@@ -226,10 +232,11 @@ impl Proposer<'_, '_> {
 
     fn add_types(&mut self) {
         let path = self.path.clone();
+        let message = self.message;
         let mut types = Vec::new();
         for cell in &self.field.cells {
-            if !types.contains(&cell.value.type_name()) {
-                types.push(cell.value.type_name());
+            if !types.contains(&message.type_of(cell.value)) {
+                types.push(message.type_of(cell.value));
             }
         }
         if types.contains(&"null") {
@@ -242,7 +249,7 @@ impl Proposer<'_, '_> {
             return;
         }
         for name in types {
-            let is_type = |cell: &Cell<'_>| cell.value.type_name() == name;
+            let is_type = |cell: &Cell<'_>| message.type_of(cell.value) == name;
             self.add(Kind::Type, format!("({path} | type) == \"{name}\""), self.rows(is_type));
             self.add(Kind::Presence, format!("({path} | type) != \"{name}\""), self.rows(|cell| !is_type(cell)));
         }

@@ -72,7 +72,8 @@ fn describe_filters(selection: &Selection, kind: QueueKind) -> String {
         if_any(selection.r#where.len(), "that match the given expressions"),
         if_any(selection.contains.len() + selection.payload_contains.iter().len(), "that contain the given text"),
     ];
-    let parts = parts.into_iter().flatten().collect::<Vec<_>>().join(" and ");
+    let (clauses, phrases): (Vec<_>, Vec<_>) = parts.into_iter().flatten().partition(|part| part.starts_with("that "));
+    let parts = [phrases.join(" and "), clauses.join(" and ")].join(" ").trim().to_owned();
     let mut text =
         if parts.is_empty() { "every dead letter of the group".into() } else { format!("dead letters {parts}") };
     if selection.include_replayed && selection.closed_state().is_none() {

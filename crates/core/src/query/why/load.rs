@@ -1,6 +1,7 @@
 //! Reads and decodes the chosen messages and their neighbors, within limits on memory and time.
 
 use super::neighbors::{Side, SourceLogs};
+use crate::kafka::Coordinates;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
 use crate::query::snapshot::Snapshot;
@@ -27,6 +28,7 @@ const MAX_ROUND: usize = 336;
 const LOAD_TIMEOUT: Duration = Duration::from_millis(900);
 /// Some offsets hold transaction markers or aborted records, so a few more are fetched than are needed.
 const SPARE_OFFSETS: usize = 2;
+const MAX_HEALTHY_PARTITIONS: usize = 64;
 /// With filters on the payload, only some of the neighbors qualify.
 const FILTERED_OFFSETS_FACTOR: usize = 4;
 
@@ -40,6 +42,8 @@ pub struct Loaded {
     last_processed: BTreeMap<usize, i64>,
     /// The number of chosen messages whose payload is gone or may not be read.
     pub unreadable: u64,
+    /// See [`redrive_payload::explain::Sample::healthy_partitions`].
+    pub healthy_partitions: usize,
 }
 
 impl Loaded {
@@ -166,7 +170,26 @@ impl<'a> Loader<'a> {
             self.load_neighbors(first_new, per_side).await?;
             done += round.len();
         }
+        self.loaded.healthy_partitions = self.count_healthy_partitions().await?;
         Ok(self.loaded)
+    }
+
+    /// An idle partition has no failures either, so only one with a record as recent as the failed ones counts.
+    async fn count_healthy_partitions(&self) -> Result<usize, ScanError> {
+        let Some(since) = self.loaded.failed.iter().map(|failed| failed.payload.record.timestamp).min() else {
+            return Ok(0);
+        };
+        let newest = self.logs.without_failures.iter().take(MAX_HEALTHY_PARTITIONS).flat_map(|(at, processed)| {
+            processed
+                .clone()
+                .rev()
+                .take(1 + SPARE_OFFSETS)
+                .map(|offset| Coordinates::new(&at.topic, at.partition, offset))
+        });
+        let newest = Vec::from_iter(newest);
+        let mut times = self.fetcher.fetch_as(&newest, |record, _| record.timestamp).await?;
+        let recent = newest.iter().filter(|at| times.take(at).is_some_and(|time| time >= since));
+        Ok(BTreeSet::from_iter(recent.map(Coordinates::topic_partition)).len())
     }
 
     fn has_room(&self) -> bool {

@@ -1,6 +1,7 @@
 //! Finds the offsets around failed records that the group processed without failing. Pure.
 
 use super::locate::Located;
+use crate::api::dlq_query::SourcePartition;
 use crate::kafka::admin::share_groups::ShareOffsets;
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::{Coordinates, TopicPartition};
@@ -16,6 +17,8 @@ pub struct SourceLogs {
     logs: Vec<SourceLog>,
     indexes: BTreeMap<LogKey, usize>,
     located: Located,
+    /// The other partitions of these topics in which nothing has failed, each with the offsets that the group has finished with.
+    pub without_failures: Vec<(TopicPartition, Range<i64>)>,
 }
 
 /// A partition, and whether its topic has been recreated since the message failed.
@@ -64,7 +67,15 @@ impl SourceLogs {
             }
             log
         });
-        Self { logs: logs.collect(), indexes: keys.into_iter().zip(0..).collect(), located }
+        let logs = logs.collect();
+        let without_failures = progress.keys().filter(|at| {
+            let failures =
+                failed.of_any_id(&at.topic, at.partition).chain(located.failed.of_any_id(&at.topic, at.partition));
+            keys.iter().any(|(other, _)| other.topic == at.topic) && failures.count() == 0
+        });
+        let without_failures =
+            without_failures.filter_map(|at| Some((at.clone(), processed(at, rules, progress)?))).collect();
+        Self { logs, indexes: keys.into_iter().zip(0..).collect(), located, without_failures }
     }
 
     /// The message must be one of those that the logs were made for.
@@ -83,6 +94,11 @@ impl SourceLogs {
     pub fn coordinates(&self, position: Position) -> Coordinates {
         let partition = &self.logs[position.partition].partition;
         Coordinates::new(&partition.topic, partition.partition, position.offset)
+    }
+
+    pub fn source_partition(&self, index: usize) -> SourcePartition {
+        let TopicPartition { topic, partition } = self.logs[index].partition.clone();
+        SourcePartition { topic, partition }
     }
 
     pub fn is_processed(&self, position: Position) -> bool {

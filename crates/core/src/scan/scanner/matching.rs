@@ -33,7 +33,6 @@ impl Scanner<'_> {
             }
         };
         let past = self.classifier.past;
-        self.result.newest_failure = self.result.newest_failure.max(Some(dead_letter.timestamp));
         self.note_if_named(dead_letter.source.record());
         let may_be_replayed = past.lineage.may_have_written(dead_letter.source.record());
         let error_miss = || self.matcher.error_miss(&dead_letter, self.classifier.scope.format.error_texts(record));

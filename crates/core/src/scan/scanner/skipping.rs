@@ -32,7 +32,6 @@ impl<'a> Scanner<'a> {
     pub(super) fn count_skipped(&mut self, skipped: &PartitionSets) -> bool {
         let Some(closed) = self.closed().filter(|_| !skipped.is_empty()) else { return true };
         let result = &mut self.result;
-        result.newest_failure = result.newest_failure.max(closed.newest_failure);
         result.skipped.from_other_groups += closed.of_other_groups.intersection(skipped).count();
         if self.matcher.filters_headers() {
             return result.messages > 0 && result.matching.unmatched_addresses.is_empty();

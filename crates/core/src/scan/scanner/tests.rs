@@ -139,6 +139,7 @@ impl Fixture {
             forwards_error_headers: false,
         };
         let scope = Scope {
+            masks: &redrive_payload::Masks::default(),
             admin: &Admin::connect(&settings),
             settings: &settings,
             dead_letter_topic: "dlq.orders",

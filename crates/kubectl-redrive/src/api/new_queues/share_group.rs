@@ -1,6 +1,7 @@
 //! Plans the queue of a share group.
 
 use super::{Isolation, Names, Plan, Planner, Settings, check_group, full_name, names, new_group_warning};
+use crate::args::Retention;
 use redrive_api::dlq_query::DiscoveredGroup;
 use redrive_api::{Provisioner, QueueKind};
 use serde_json::json;
@@ -37,6 +38,12 @@ impl Planner<'_> {
             _ => Isolation::Kept,
         };
         let mut spec = json!({"topic": {"create": "Always"}, "copyRecords": copy_records});
+        // The default could be shorter than the retention of a topic that already holds dead letters.
+        let may_exist = group.configured_topic.is_some() || named_topic.is_some() || !group.histories.is_empty();
+        let retention = self.args.retention.or((!may_exist).then_some(Retention::DEFAULT));
+        if let Some(retention) = retention {
+            spec["topic"]["config"] = json!({"retention.ms": retention.config()});
+        }
         if topic != default_topic {
             spec["topic"]["name"] = json!(topic);
         }
@@ -48,7 +55,13 @@ impl Planner<'_> {
         }
         plan.warnings.extend(new_group_warning(group, "share group"));
         let name = self.queue_name(group, &group.id, names)?;
-        plan.queues.push(self.new_queue(name, group, topic, Settings::Share { copy_records, isolation }, spec));
+        plan.queues.push(self.new_queue(
+            name,
+            group,
+            topic,
+            Settings::Share { copy_records, isolation, retention },
+            spec,
+        ));
         Ok(())
     }
 

@@ -29,6 +29,7 @@ fn only_a_flag_changes_the_isolation_of_a_live_group() {
         let spec = &plan(words, json!([{"id": "a", "kind": kind}])).queues[0].manifest["spec"];
         assert_eq!(spec["groupConfig"]["share.isolation.level"] == "read_committed", is_set, "{words} {kind}");
         assert_eq!(spec["copyRecords"], true);
+        assert_eq!(spec["topic"]["config"]["retention.ms"], "2592000000");
     }
 }
 
@@ -56,6 +57,7 @@ fn configured_topic_is_never_replaced() {
     let groups = json!([{"id": "a", "kind": "ShareGroupDLQ", "configuredTopic": "dlq.legacy"}]);
     let spec = &plan("a", groups.clone()).queues[0].manifest["spec"];
     assert_eq!((&spec["topic"]["name"], &spec["copyRecords"]), (&json!("dlq.legacy"), &json!(false)));
+    assert!(spec["topic"]["config"].is_null(), "an existing topic keeps its retention");
     for words in ["--all", "a --dead-letter-topic dlq.new"] {
         let plan = plan(words, groups.clone());
         assert_eq!((plan.queues.len(), plan.skipped.len()), (0, 1), "{words}");

@@ -3,7 +3,7 @@
 use super::mapping;
 use crate::api::new_queues::{Isolation, NewQueue, Plan, Settings};
 use crate::api::{Cluster, QueueView};
-use crate::args::CreateArgs;
+use crate::args::{CreateArgs, distinct};
 use crate::terminal::Column::*;
 use crate::terminal::{Page, Table, Tone, hints};
 use crate::views::queue::notices;
@@ -31,11 +31,12 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
         page.text("To give the existing queue that replay topic:")
             .verbatim(format!("  {}", cluster.with_connection_flags(command)));
     }
-    for warning in &plan.warnings {
+    for warning in distinct(&plan.warnings) {
         page.colored(Tone::Warning, warning);
     }
-    for (group, cause) in &plan.skipped {
-        page.colored(Tone::Warning, format!("No queue for {group}: {cause}"));
+    for cause in distinct(&Vec::from_iter(plan.skipped.iter().map(|(_, cause)| cause))) {
+        let groups = plan.skipped.iter().filter(|(_, other)| other == cause).map(|(group, _)| group.clone());
+        page.colored(Tone::Warning, format!("No queue for {}: {cause}", Vec::from_iter(groups).join(", ")));
     }
     if args.all && !plan.covered.is_empty() {
         page.text(format!("Already covered: {}.", counted(plan.covered.len() as i64, "group")));
@@ -66,16 +67,18 @@ fn nothing_to_create(args: &CreateArgs, plan: &Plan) -> String {
 fn settings(queue: &NewQueue) -> String {
     match queue.settings {
         Settings::Consumer(format) => format!("format {format}"),
-        Settings::Share { copy_records, isolation } => {
-            let copies = if copy_records { "copyRecords" } else { "no copies" };
-            if isolation == Isolation::Set { format!("{copies}, read_committed") } else { copies.into() }
+        Settings::Share { copy_records, isolation, retention } => {
+            let mut settings = vec![if copy_records { "copyRecords" } else { "no copies" }.to_owned()];
+            settings.extend((isolation == Isolation::Set).then(|| "read_committed".into()));
+            settings.extend(retention.map(|retention| format!("retention {retention}")));
+            settings.join(", ")
         }
     }
 }
 
 fn add_effects(page: &mut Page, plan: &Plan) {
     let share_settings = plan.queues.iter().filter_map(|queue| match queue.settings {
-        Settings::Share { copy_records, isolation } => Some((copy_records, isolation)),
+        Settings::Share { copy_records, isolation, .. } => Some((copy_records, isolation)),
         Settings::Consumer(_) => None,
     });
     let share_settings: Vec<_> = share_settings.collect();
@@ -135,11 +138,13 @@ pub fn outcome(cluster: &Cluster, queues: &[QueueView]) -> Page {
     for queue in queues.iter().filter(|queue| queue.not_ready_message().is_none()) {
         let texts: Vec<_> = notices(queue, false).into_iter().map(|notice| notice.text).collect();
         if !texts.is_empty() {
-            warned.push((queue.name(), texts.join(". ")));
+            warned.push((queue.name(), texts));
         }
     }
-    if let [(name, warning), others @ ..] = warned.as_slice() {
-        page.colored(Tone::Warning, format!("{name} has a warning: {}", cluster.with_connection_flags(warning)));
+    if let [(name, warnings), others @ ..] = warned.as_slice() {
+        for warning in warnings {
+            page.colored(Tone::Warning, format!("{name} has a warning: {}", cluster.with_connection_flags(warning)));
+        }
         if !others.is_empty() {
             let names: Vec<_> = others.iter().map(|(name, _)| (*name).into()).collect();
             page.colored(Tone::Warning, format!("Also with warnings: {}.", list(&names)));

@@ -42,7 +42,7 @@ fn unions_keep_their_branch() {
     );
     let events = format!(r#"{{"type":"array","items":{EVENT}}}"#);
     assert_edit(&events, "del(.[0])", b"\x04\x02\x02\x04\x02\0", b"\x02\x04\x02\0");
-    assert_edit(&events, r#". = [{"id":2},{"id":1}]"#, b"\x04\x02\x02\x04\x04\0", b"\x04\x04\x04\x02\x02\0");
+    assert_edit(&events, ". = [.[1], .[0]]", b"\x04\x02\x02\x04\x04\0", b"\x04\x04\x04\x02\x02\0");
     assert_eq!(failed(outcome(EVENT, "del(.to)", b"\x06\x02\x02")), (".to".into(), Cause::MissingField));
 }
 

@@ -245,7 +245,7 @@ proptest! {
             let (record, original) = (format.unwrap(sample.record), original.unwrap().record);
             let position = format.parse(&record).unwrap().source.record().to_string();
             prop_assert_eq!(position, format!("orders-{}@{}", original.partition, original.offset));
-            prop_assert_eq!(format.exception(&record).message, Some(&b"no iban"[..]));
+            prop_assert_eq!(format.error_message(&record), Some(&b"no iban"[..]));
             let copy = format.embedded(&record).unwrap();
             prop_assert_eq!(copy.value, original.value);
             prop_assert!(copy.headers.iter().all(|header| header.key == b"tenant"));

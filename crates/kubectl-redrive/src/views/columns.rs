@@ -1,0 +1,20 @@
+//! Which payload fields a message list shows.
+
+use redrive_payload::{Column, Filter};
+
+/// Returns the first fields that these filter expressions read.
+pub fn named_by(expressions: &[String]) -> Vec<Column> {
+    let filters: Vec<_> = expressions.iter().filter_map(|expression| Filter::parse(expression).ok()).collect();
+    Column::for_filters(&filters)
+}
+
+/// Returns the expressions of the columns, without duplicates.
+pub fn names<'a>(columns: impl IntoIterator<Item = &'a Column>) -> Vec<String> {
+    let mut names = Vec::new();
+    for name in columns.into_iter().map(|column| column.as_str().to_owned()) {
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    names
+}

@@ -1,0 +1,21 @@
+# Hides card numbers, email addresses and a token from everyone who reads this queue's messages, and makes every edit wait for a
+# second person. Replays still send the true values.
+apiVersion: redrive.dev/v1alpha1
+kind: ShareGroupDLQ
+metadata:
+  name: payments
+  namespace: shop
+spec:
+  kafka:
+    bootstrapServers: kafka.shop.svc:9092
+  groupId: payments
+  topic:
+    create: Always
+  payload:
+    mask:
+    - path: .payment.card.pan
+      keepLast: 4
+    - field: email
+    - path: $headers.authorization
+  approval:
+    required: Edits

@@ -1,0 +1,36 @@
+//! Exports 1 KiB JSON messages with and without masks.
+
+use super::filtering::json_order;
+use super::{env_number, fill_with, print_comparison, start_scenario};
+use crate::query::run_query;
+use crate::support::{Scenario, until};
+use redrive::api::dlq_query::{ExportQuestion, MessagesQuestion};
+use serde_json::{Value, json};
+use std::time::{Duration, Instant};
+
+#[tokio::test]
+#[ignore = "benchmark: run with make bench"]
+async fn export_with_masks() {
+    // Many more would measure the limit on bytes per minute instead.
+    let count = env_number("BENCH_LETTERS", 20_000);
+    let scenario = start_scenario("bench-masking", 2, 1).await;
+    fill_with(&scenario, count, json_order, 2, 1).await;
+    let masks = json!({"mask": [{"path": ".payment.iban", "keepLast": 4}, {"field": "email"}, {"path": "$headers.authorization"}]});
+    // The first export warms up the broker and the operator.
+    export(&scenario, count, json!({})).await;
+    let masked = export(&scenario, count, masks).await;
+    let plain = export(&scenario, count, json!({})).await;
+    print_comparison(&format!("exporting {count} JSON messages with three masks vs. without"), masked, plain);
+}
+
+async fn export(scenario: &Scenario, count: usize, payload: Value) -> Duration {
+    let has_masks = payload.get("mask").is_some();
+    let kafka = json!({"bootstrapServers": scenario.kafka.direct()});
+    scenario.apply_dlq(json!({"kafka": kafka, "topic": {"partitions": 1}, "payload": payload})).await;
+    let is_masked = async || run_query::<MessagesQuestion>(scenario, json!({"limit": 1})).await.messages[0].masked;
+    until("the new spec", is_masked, |is_masked| *is_masked == has_masks).await;
+    let start = Instant::now();
+    let answer = run_query::<ExportQuestion>(scenario, json!({})).await;
+    assert_eq!(answer.messages.len(), count + 2);
+    start.elapsed()
+}
