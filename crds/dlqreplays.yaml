@@ -1410,7 +1410,7 @@ spec:
                       operator applied them.
                     properties:
                       cautions:
-                        description: Reasons why selection.where may match more messages than intended.
+                        description: Reasons why selection.where may match other messages than intended.
                         items:
                           maxLength: 256
                           type: string

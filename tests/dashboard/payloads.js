@@ -2,7 +2,7 @@
 
 const assert = require("node:assert/strict");
 const { BrowserUser, flow } = require("./browser");
-const { get, grant, produce, request, startDashboard } = require("./harness");
+const { get, grant, produce, request, startDashboard, until } = require("./harness");
 
 const NAME = "dashboard-payloads";
 const QUEUE = `/queues/${NAME}/${NAME}`;
@@ -50,6 +50,7 @@ async function findingIsAFilter() {
   await user.sees("30 of 41", "Filtered");
   finding = parameters().get("where");
   assert.deepEqual(finding.split(" and ").sort(), [".payment.iban == null", '.total.currency == "CHF"']);
+  await until("the filtered list", async () => (await user.page.locator("th.cell").count()) === 2);
   assert.deepEqual((await user.page.locator("th.cell").allInnerTexts()).sort(), [".payment.iban", ".total.currency"]);
   await user.audit("finding");
   const lines = (await user.download("Export")).toString().trimEnd().split("\n");

@@ -43,7 +43,7 @@ async function previewNamesOtherAndCurrentFailures() {
 
 async function stoppedReplayBlamesTheMessage() {
   await user.press("Replay 60 messages");
-  await user.sees("Replay stopped: 1 message returned", "probably this message, not the consumer");
+  await user.sees("Replay stopped: 1 message returned", "what sets this message apart");
   await user.sees("order-29 returned", `${NAME}-0@29`, "3 other messages are still open", `Show all 34 open in ${NAME}`);
   // The choices follow results that arrive after the replay has stopped.
   await user.sees("processed 29 others", "Send the others");

@@ -33,6 +33,7 @@ const RUN_ELSEWHERE: &[(&str, &str)] = &[
     ("kubectl redrive dismiss .kind.", "frameworks::history"),
     ("text: kubectl -n shop patch sgdlq .queue. ", "plugin::replay_topic"),
     ("docs/how-to/edit.md: ", "plugin::editing"),
+    ("docs/how-to/sensitive-data.md: |text: kubectl redrive check$", "install::sensitive_data"),
     ("kubectl redrive dashboard$", "dashboard"),
     ("kubectl .*ACCEPT_CLUSTER", "queue::states"),
     ("kubectl .*ACCEPT_LEDGER", "replay::fencing"),

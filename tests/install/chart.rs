@@ -40,7 +40,7 @@ async fn chart_lints_and_applies_without_drift() {
             cluster.kubectl_with_stdin(&dry_run, &rendered).await.unwrap_or_else(|error| panic!("{values:?}: {error}"));
         // Argo CD would report any default that the API server adds to a policy as permanent drift.
         let expected = policy_specs(parse_with_kubectl(cluster, &rendered).await);
-        assert_eq!(expected.len(), 18, "{values:?}");
+        assert_eq!(expected.len(), 22, "{values:?}");
         assert_eq!(policy_specs(json_objects(&applied)), expected, "{values:?}");
     }
 }
@@ -117,8 +117,9 @@ async fn operator_rules(cluster: &Cluster, kind: &str, manifests: &str) -> Vec<S
     let mut rules = Vec::new();
     for object in parse_with_kubectl(cluster, manifests).await {
         let name = object["metadata"]["name"].as_str().unwrap_or_default();
-        let is_user_role =
-            ["viewer", "previewer", "replayer", "editor", "admin"].iter().any(|role| name.ends_with(role));
+        let is_user_role = ["viewer", "previewer", "unmasker", "approver", "replayer", "editor", "admin"]
+            .iter()
+            .any(|role| name.ends_with(role));
         if object["kind"] != kind || is_user_role {
             continue;
         }

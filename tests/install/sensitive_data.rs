@@ -27,7 +27,7 @@ async fn install(cluster: &Cluster, user: &User) {
     let bind = "kubectl create rolebinding $role --clusterrole redrive-$role --user $role";
     user.shell(&format!("for role in previewer editor approver unmasker; do {bind}; done"), 0).await;
     user.shell("kubectl create rolebinding both --clusterrole redrive-approver --user editor", 0).await;
-    user.shell("kubectl create role writer --verb get,patch --resource sharegroupdlqs", 0).await;
+    user.shell("kubectl create role writer --verb get,patch,replay,publish --resource sharegroupdlqs", 0).await;
     user.shell("kubectl create rolebinding writer --role writer --user writer", 0).await;
 }
 
@@ -79,6 +79,7 @@ async fn three_roles_resolve_an_incident_without_seeing_a_card_number() {
 
     previewer_sees_no_card(&user).await;
     unmasking_is_recorded(&user, &operator).await;
+    masked_text_is_not_sent_as_a_value(&user).await;
     safeguards_need_their_verbs(&user).await;
     edit_waits_for_a_second_person(&user, &clients).await;
     nothing_is_trusted_without_the_policies(&user, &clients).await;
@@ -125,6 +126,19 @@ async fn unmasking_is_recorded(user: &User, operator: &Operator) {
     assert!(has(&operator.log(), ["unmasker", "PAY-17"]), "{}", operator.log());
 }
 
+async fn masked_text_is_not_sent_as_a_value(user: &User) {
+    let copied =
+        "kubectl redrive export cards --message 0@1 | sed 's/.*\"value\":\\(.*\\),\"headers.*/\\1/' >masked.json";
+    user.shell(copied, 0).await;
+    user.expect_output("edit cards 0@1 -f masked.json --yes --as editor", 1, &["needs the verb unmask"]).await;
+    user.expect_output(
+        "edit cards 0@1 -f masked.json --yes --unmask --reason PAY-17",
+        1,
+        &["would replace a masked value"],
+    )
+    .await;
+}
+
 async fn safeguards_need_their_verbs(user: &User) {
     for (spec, verb) in [
         (json!({"payload": null}), "unmask"),
@@ -138,12 +152,13 @@ async fn safeguards_need_their_verbs(user: &User) {
 }
 
 async fn edit_waits_for_a_second_person(user: &User, clients: &Clients) {
-    user.run("replay cards --edit '.note = .card.pan' --yes --as editor", 4).await;
+    user.expect_output("replay cards --edit '.note = .card.pan' --yes --as editor", 5, &["which the queue masks"])
+        .await;
     let waiting = user
         .run("replay cards --limit 7 --edit '.currency |= ascii_upcase' --reason PAY-18 --yes --as editor", 4)
         .await;
-    let approve = suggested_command(&waiting, "approve").replace(" --as editor", "");
-    let name = approve.trim_start_matches("approve ");
+    let approve = suggested_command(&waiting, "approve");
+    let name = approve.split(' ').nth(1).expect("the name");
     user.expect_output(&format!("{approve} --yes --as editor"), 1, &["another user must approve it"]).await;
     user.expect_output(&format!("{approve} --yes --as unmasker"), 1, &["Ask for the role redrive-approver"]).await;
     for (annotation, denial) in [
@@ -176,7 +191,7 @@ async fn nothing_is_trusted_without_the_policies(user: &User, clients: &Clients)
     until("the policy to end", check, |output| contains_phrase(output, "policies FAIL")).await;
     user.expect_output("messages cards --unmask --reason now --as previewer", 1, &["nothing is unmasked"]).await;
 
-    let approve = suggested_command(&waiting, "approve").replace("--as editor", "--as approver");
+    let approve = format!("{} --as approver", suggested_command(&waiting, "approve"));
     let status = approve.replace("approve ", "status ");
     user.run(&format!("{approve} --yes --no-wait"), 0).await;
     until("the denial", || user.run(&status, 3), |output| contains_phrase(output, "none can be accepted")).await;

@@ -104,9 +104,14 @@ async fn spring_queue_is_replayed_beside_a_share_group_of_the_same_name() {
     scenario.clients.request("deleteRecords", json!({"topic": "kr-spring", "partition": 0, "before": 1})).await;
     user.expect_output("message cgdlq/kr-spring 0@0", 0, &["can differ from the original", "copy0"]).await;
     let preview = user.run("preview cgdlq/kr-spring --allow-reader kr-spring", 4).await;
-    assert_contains(&preview, &["add --allow-inexact-copies", "Sends 1 first", "so every failure shows"]);
+    assert!(preview.contains("add --allow-inexact-copies") && !preview.contains("Sends 1 first"), "{preview}");
     let start = format!("{} --allow-inexact-copies", suggested_command(&preview, "start"));
-    user.expect_output(&start, 0, &["Done: 4 messages. None returned.", "Confirmed:"]).await;
+    user.expect_output(
+        &start,
+        0,
+        &["Sends 1 first", "so every failure shows", "Done: 4 messages. None returned.", "Confirmed:"],
+    )
+    .await;
     assert_eq!(scenario.clients.read("kr-spring", "read_committed").await.len(), 5 + 4);
 
     user.expect_output("status sgdlq/kr-spring", 1, &["has no started replay"]).await;

@@ -147,6 +147,9 @@ async fn message_with_two_causes_is_not_blamed_when_it_returns() {
     let still_broken = json!({"default": "ACCEPT", "rules": [{"then": "REJECT", "value": record(3)["value"]}]});
     scenario.clients.change_rules("kr-overlap", still_broken).await;
     let ended = user.run(&format!("{} --yes --tolerate 1", suggested_command(&output, "replay")), 0).await;
-    assert_contains(&ended, &["The returned message also matches another finding", "kubectl redrive why kr-overlap"]);
+    assert_contains(
+        &ended,
+        &["The returned message also matches another finding, in .tenant", "kubectl redrive why kr-overlap"],
+    );
     assert!(!ended.contains("dismiss"), "{ended}");
 }

@@ -49,6 +49,7 @@ impl Audit {
             query = query.name.as_deref(),
             kind,
             messages,
+            position = spec.message.as_ref().map(|message| format!("{}@{}", message.partition, message.offset)),
             unmasked = unmask.is_some(),
             reason = unmask.map(|unmask| unmask.reason.as_str()),
             "messages were read"
@@ -60,9 +61,12 @@ impl Audit {
             None => "a user whose client sent no name".into(),
         };
         match unmask {
-            Some(unmask) => {
-                self.publish(context, dlq, "Unmasked", format!("{who} ran {kind} unmasked: {}", unmask.reason))
-            }
+            Some(unmask) => self.publish(
+                context,
+                dlq,
+                "Unmasked",
+                format!("{who} unmasked values in a query of type {kind}, with the reason: {}", unmask.reason),
+            ),
             None if spec.export.is_some() => self.publish(context, dlq, "Exported", format!("{who} exported messages")),
             None => {}
         }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// The longest path or reason in a [`FilterReport`].
 pub const MAX_FILTER_REPORT_CHARS: usize = 256;
 const MISSING: &str = "no scanned message has ";
-const CAUTION: &str = "the filter may match more than you intend: ";
+const CAUTION: &str = "the filter may not match what you intend: ";
 const UNMATCHED: &str = " not match because ";
 
 /// Messages that selection.where and selection.contains could not be applied to, and fields that no message has.
@@ -26,7 +26,7 @@ pub struct FilterReport {
     #[schemars(length(min = 1, max = 32), extend("x-kubernetes-list-type" = "atomic"))]
     pub missing_paths: Vec<MissingPath>,
 
-    /// Reasons why selection.where may match more messages than intended.
+    /// Reasons why selection.where may match other messages than intended.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 8), inner(length(max = 256)), extend("x-kubernetes-list-type" = "atomic"))]
     pub cautions: Vec<String>,
@@ -80,7 +80,7 @@ impl FilterReport {
     /// Whether a part of a summary is one of the [notes](Self::notes).
     #[deprecated(note = "`status.preview.scope` has the summary without the notes")]
     pub fn is_note(part: &str) -> bool {
-        part.starts_with(MISSING) || part.starts_with(CAUTION) || part.contains(UNMATCHED)
+        part.starts_with(MISSING) || part.starts_with("the filter may ") || part.contains(UNMATCHED)
     }
 
     /// Adds the report of a query's next page. A path is missing only if it is missing on every page.

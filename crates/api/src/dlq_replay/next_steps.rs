@@ -163,21 +163,24 @@ impl Advice {
         adviser.advice
     }
 
-    /// Corrects the advice once a query has shown that the returned messages share a cause with other open ones.
-    pub fn for_other_cause(mut self, queue: &str, returned: i64) -> Self {
+    /// Corrects the advice once a query has shown that the returned messages share a cause in these `fields` with other open ones.
+    pub fn for_other_cause(mut self, queue: &str, returned: i64, fields: &str) -> Self {
         self.finding = None;
-        self.notes.push(pluralize(returned, "The returned <message|messages> also <matches|match> another finding, which other open messages share. Fix that cause, and replay <it|them> with those"));
-        self.steps.retain(|step| !matches!(step.type_, NextStepType::EditReturned | NextStepType::DismissReturned));
-        let (type_, description) = (NextStepType::ShowQueue, "See that finding".into());
-        let recommended = self.steps.is_empty();
+        let subject = pluralize(returned, "The returned <message also matches|messages also match>");
+        let remedy = pluralize(returned, "Fix that cause, and replay <it|them> with the other messages that have it");
+        self.notes.push(format!("{subject} another finding, in {fields}. {remedy}"));
+        self.steps.retain(|step| step.type_ == NextStepType::SendOthers);
+        let (type_, description, command) =
+            (NextStepType::ShowQueue, "See that finding".into(), format!("why {queue}"));
         self.steps.push(NextStep {
             type_,
             description,
-            command: format!("why {queue}"),
+            command,
             messages: returned,
             tolerance: None,
-            recommended,
+            recommended: false,
         });
+        self.steps[0].recommended = true;
         self
     }
 }

@@ -23,8 +23,12 @@ pub fn successor<'r>(earlier: &DLQReplay, all: impl IntoIterator<Item = &'r DLQR
     if let Some(replay) =
         later.iter().copied().filter(|other| is_unfiltered(other)).min_by_key(|other| start_time(other))
     {
-        return Some(Successor { replay, left: 0 });
+        // If it selected fewer, others with filters had taken the rest before it, and it may have taken none.
+        if progress(replay).selected >= left || replay.spec.selection.is_some() {
+            return Some(Successor { replay, left: 0 });
+        }
     }
+    let later: Vec<_> = later.into_iter().filter(|other| other.spec.selection.is_some()).collect();
     let replay = later.iter().copied().max_by_key(|other| start_time(other))?;
     // Selections can overlap, so only the messages that were handled add up.
     let handled: i64 = later.iter().map(|other| handled(other)).sum();

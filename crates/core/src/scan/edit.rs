@@ -13,6 +13,7 @@ use crate::kafka::record::{Header, Headers, Record};
 use crate::ledger::ReplayRef;
 use crate::schemas::{PayloadError, Payloads, RecordRef};
 use futures::stream::{self, BoxStream, StreamExt};
+use redrive_payload::HIDDEN;
 use redrive_payload::edit::{self, Outcome};
 use redrive_payload::{DecodedMessage, Decoder, Masks};
 use serde_json::json;
@@ -73,11 +74,11 @@ pub enum InvalidEdit {
     )]
     OtherQueue,
     #[error(
-        "the edit names {0}, which the queue masks; nothing is sent. Change only other fields, or replace a whole value with kubectl redrive edit --unmask"
+        "the edit names {0}, which the queue masks; nothing is sent. Change only other fields, or replace a whole value: the command edit takes --unmask and --reason"
     )]
     Masked(String),
     #[error(
-        "the queue has masks, so replacing a whole value needs the verb unmask; nothing is sent. Use a rule, or kubectl redrive edit --unmask"
+        "the queue has masks, so replacing a whole value needs the verb unmask; nothing is sent. Use a rule, or unmask the message with --unmask and --reason"
     )]
     NeedsUnmask,
 }
@@ -87,6 +88,10 @@ pub enum InvalidEdit {
 pub enum EditFailure {
     #[error(transparent)]
     Value(edit::Failure),
+    #[error(
+        "it has {HIDDEN} where the original does not, which would replace a masked value. Start from the unmasked message"
+    )]
+    Placeholder,
     #[error("the new value was written for another message")]
     OtherMessage,
     #[error("the edit is no longer available, because the operator's leader or the CRD has changed")]
@@ -243,7 +248,15 @@ impl Editor {
             ValueChange::Keep => Outcome::Unchanged,
             ValueChange::Rules(rules) => self.apply_rules(rules, &editable.decode(decoder), findings),
             ValueChange::Replace(new) if (new.partition, new.offset) == editable.dead_letter => {
-                edit::replace(&editable.decode(decoder), &new.document)
+                let real = editable.decode(decoder);
+                let count =
+                    |bytes: &[u8]| bytes.windows(HIDDEN.len()).filter(|part| *part == HIDDEN.as_bytes()).count();
+                if !self.masks.is_empty()
+                    && count(new.document.as_bytes()) > count(real.raw_value().unwrap_or_default())
+                {
+                    return Err(EditFailure::Placeholder);
+                }
+                edit::replace(&real, &new.document)
             }
             ValueChange::Replace(_) => return Err(EditFailure::OtherMessage),
             ValueChange::Unavailable => return Err(EditFailure::Unavailable),

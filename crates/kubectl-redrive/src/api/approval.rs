@@ -6,7 +6,7 @@ use crate::failure::{Failure, unless_forbidden};
 use crate::views::text::number;
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
-use redrive_api::dlq_query::{Change, MessagesQuestion, Order};
+use redrive_api::dlq_query::{Change, MessageState, MessagesQuestion, Order};
 use redrive_api::{APPROVAL_ID, APPROVED_BY, Action, DLQReplay, DLQReplaySpec, Operation, Selection};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -57,11 +57,15 @@ impl Cluster {
             whole_diff: true,
             ..MessagesQuestion::default()
         };
+        let may_resend = self.previewed_spec(replay).await?.selection.is_some_and(|selection| selection.may_resend());
         let mut diffs = Diffs::default();
         loop {
             let pager = self.query_pages(&replay.spec.dlq_ref, question.clone()).await?;
             for message in pager.answer.unwrap_or_default().messages {
                 let (partition, offset) = (message.partition, message.offset);
+                if message.state != MessageState::Open && !may_resend {
+                    return Err(unreviewable(&format!("{partition}@{offset} has since been sent or dismissed")));
+                }
                 let diff = message.edit.unwrap_or_default();
                 if let Some(cause) = diff.error {
                     return Err(unreviewable(&format!("{partition}@{offset} can no longer be edited: {cause}")));

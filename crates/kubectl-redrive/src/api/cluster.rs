@@ -115,6 +115,11 @@ impl Cluster {
         }
     }
 
+    /// Like [`Self::command`], without the flags that would make another user act as this one.
+    pub fn command_for_other_user(&self, words: &str) -> String {
+        format!("kubectl redrive {words} -n {}", shell_quote(&self.namespace))
+    }
+
     /// Sanitizes an operator message and adds the user's connection flags, which the operator cannot know, to its
     /// commands.
     pub fn with_connection_flags(&self, message: &str) -> String {

@@ -1,11 +1,13 @@
 //! Counts which of a finished replay's messages are open now, because they may have been handled since it ended.
 
 use super::{Cluster, status};
-use crate::args::{by_partition, offset_ranges};
+use crate::args::{by_partition, distinct, offset_ranges};
 use crate::failure::Failure;
 use kube::ResourceExt;
 use redrive_api::dlq_query::{GroupsAnswer, GroupsQuestion, OpenCount};
 use redrive_api::{DLQReplay, Diagnosis, DlqRef, Leftovers, Selection};
+use redrive_payload::Filter;
+use redrive_payload::filter::Path;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -48,9 +50,9 @@ impl Cluster {
         Ok((Some(left), remainder.open.or(unconfirmed.open)))
     }
 
-    /// Whether the returned messages all match a finding that the replay did not select, and that other open messages share. Their
-    /// fault is then not theirs alone. This only refines advice, so a slow or failed query counts as no.
-    pub async fn have_returned_for_other_cause(&self, replay: &DLQReplay) -> bool {
+    /// Returns the fields of a finding that the replay did not select, if the returned messages and other open ones match it. It
+    /// leaves out the values, because the result goes to logs. This only refines advice, so a slow or failed query finds none.
+    pub async fn other_cause(&self, replay: &DLQReplay) -> Option<String> {
         let returned = replay.status.iter().flat_map(|status| &status.returned);
         let ranges = offset_ranges(returned.clone().map(|entry| status::returned_dead_letter(replay, entry)));
         let count = returned.count() as u64;
@@ -58,7 +60,7 @@ impl Cluster {
             || status::progress(replay).settled == 0
             || Diagnosis::of_stopped(replay) == Some(Diagnosis::Consumer)
         {
-            return false;
+            return None;
         }
         let queue = &replay.spec.dlq_ref;
         let selected = replay.spec.selection.clone().unwrap_or_default().r#where;
@@ -68,14 +70,18 @@ impl Cluster {
                 findings.into_iter().filter(|finding| finding.failed > count && !selected.contains(&finding.expression))
             {
                 let offsets = by_partition(ranges.iter().map(|range| range.ranges()));
-                let selection = Selection { offsets, r#where: vec![finding.expression], ..Selection::default() };
+                let selection =
+                    Selection { offsets, r#where: vec![finding.expression.clone()], ..Selection::default() };
                 if self.count_matching(queue, selection, 1).await.ok()??.messages == count {
-                    return Some(());
+                    let paths = distinct(&Vec::from_iter(
+                        Filter::parse(&finding.expression).ok()?.paths().iter().map(Path::redacted),
+                    ));
+                    return Some(if paths.is_empty() { "their value".into() } else { paths.join(" and ") });
                 }
             }
             None
         };
-        timeout(OTHER_CAUSE_TIMEOUT, search).await == Ok(Some(()))
+        timeout(OTHER_CAUSE_TIMEOUT, search).await.ok()?
     }
 
     /// Returns `None` if the scan did not finish. No scan is needed if nothing matched when the replay ended.

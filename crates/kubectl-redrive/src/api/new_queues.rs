@@ -11,7 +11,7 @@ use crate::args::{CreateArgs, Retention};
 use crate::views::text::is_unsafe_char;
 use names::Names;
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoveredGroup, InferredMapping, TopicHistory};
-use redrive_api::{DeadLetterFormat, Kafka, PayloadSpec, Provisioner, QueueKind};
+use redrive_api::{Approval, DeadLetterFormat, Kafka, PayloadSpec, Provisioner, QueueKind};
 use serde_json::{Value, json};
 
 /// The settings that all new queues share.
@@ -20,6 +20,7 @@ pub struct Template {
     pub kafka: Kafka,
     pub provisioner: Provisioner,
     pub payload: Option<PayloadSpec>,
+    pub approval: Option<Approval>,
 }
 
 pub struct NewQueue {
@@ -99,6 +100,11 @@ impl Planner<'_> {
             };
             plan.skipped.extend(result.err().map(|cause| (group.id.clone(), cause)));
         }
+        if self.args.retention.is_some() && plan.queues.iter().any(|queue| queue.kind() == QueueKind::ConsumerGroupDLQ)
+        {
+            plan.warnings
+                .push("--retention does not apply to a consumer group, whose topic Redrive only reads.".into());
+        }
         plan.replay_topic_commands = self.replay_topic_commands();
         plan
     }
@@ -149,6 +155,9 @@ impl Planner<'_> {
         spec["groupId"] = json!(group.id);
         if let Some(payload) = &self.template.payload {
             spec["payload"] = json!(payload);
+        }
+        if let Some(approval) = self.template.approval {
+            spec["approval"] = json!(approval);
         }
         // A message can move between a group's queues, so a further one sends where the others do.
         let mut siblings =

@@ -72,23 +72,13 @@ impl QueueView {
         self.object.resource().approval()
     }
 
-    /// Returns the fields that the queue names for its lists.
-    pub fn columns(&self) -> Result<Vec<Column>, Failure> {
-        let invalid = |error| {
-            Failure::new(format!(
-                "spec.payload.columns of {} is not valid. Correct it, or choose columns yourself.\n{error}",
-                self.name()
-            ))
-        };
-        let lists = self
-            .object
-            .resource()
-            .payload()
-            .iter()
-            .flat_map(|payload| &payload.columns)
-            .map(|list| Column::parse_list(list).map_err(invalid))
-            .collect::<Result<Vec<_>, _>>()?;
-        Ok(lists.concat())
+    /// Returns the fields that the queue names for its lists, or a warning.
+    pub fn columns(&self) -> Result<Vec<Column>, String> {
+        let lists = self.object.resource().payload().into_iter().flat_map(|payload| &payload.columns);
+        let columns = lists.map(|list| Column::parse_list(list)).collect::<Result<Vec<_>, _>>();
+        Ok(columns
+            .map_err(|error| format!("The queue's spec.payload.columns is ignored until you correct it: {error}"))?
+            .concat())
     }
 
     pub fn has_masks(&self) -> bool {
@@ -143,6 +133,7 @@ impl QueueView {
         Template {
             kafka: self.kafka().clone(),
             provisioner,
+            approval: self.approval(),
             payload: payload.filter(|payload| *payload != PayloadSpec::default()),
         }
     }

@@ -69,7 +69,7 @@ pub struct CreateArgs {
 #[command(next_help_heading = "Kafka [default: that of the namespace's queues]")]
 #[command(group(ArgGroup::new("kafka_source")))]
 pub struct KafkaFlags {
-    /// Use this queue's connection, topic provisioner and schemas
+    /// Use this queue's connection, topic provisioner, schemas, masks and approval
     #[arg(long, value_name = "QUEUE", group = "kafka_source", value_parser = TypedName::parse)]
     pub like: Option<TypedName>,
     /// Brokers, as the operator reaches them

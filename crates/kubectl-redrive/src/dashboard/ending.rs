@@ -93,7 +93,7 @@ pub async fn from_objects(context: &RequestContext, replay: &DLQReplay) -> Resul
     Ok(Some(Ending {
         is_taken_over: at_end.unconfirmed + at_end.returned_as_new == 0 && later.is_some_and(|later| later.left == 0),
         live,
-        next: next_steps(context, replay, left, later, false).await?,
+        next: next_steps(context, replay, left, later, None).await?,
         others: OtherOpen::at_end(replay, &context.cluster.queue_of(replay)),
     }))
 }
@@ -107,9 +107,9 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         tokio::try_join!(neighbors(&context, &replay), context.cluster.count_leftovers(&replay))?;
     let later = successor(&replay, &neighbors.replays);
     let at_end = Leftovers::at_end(&replay);
-    let has_other_cause = context.cluster.have_returned_for_other_cause(&replay).await;
+    let other_cause = context.cluster.other_cause(&replay).await;
     let mut next =
-        next_steps(&context, &replay, counted.unwrap_or(at_end).without_taken(later), later, has_other_cause).await?;
+        next_steps(&context, &replay, counted.unwrap_or(at_end).without_taken(later), later, other_cause).await?;
     next.is_resolved = at_end.total() > 0 && counted.is_some_and(|left| left.total() == 0) && later.is_none();
     let open = neighbors.queue.and_then(|queue| queue.open(live.as_ref(), false));
     let id = context.cluster.queue_of(&replay);
@@ -137,7 +137,7 @@ async fn next_steps(
     replay: &DLQReplay,
     left: Leftovers,
     later: Option<Successor<'_>>,
-    has_other_cause: bool,
+    other_cause: Option<String>,
 ) -> Result<NextSteps, Failure> {
     let queue = &replay.spec.dlq_ref;
     let (preview_denial, dismiss_denial) = tokio::try_join!(
@@ -146,8 +146,8 @@ async fn next_steps(
     )?;
     let name = context.cluster.queue_of(replay).to_string();
     let mut advice = Advice::new(replay, &name, left);
-    if has_other_cause {
-        advice = advice.for_other_cause(&name, left.returned);
+    if let Some(fields) = &other_cause {
+        advice = advice.for_other_cause(&name, left.returned, fields);
     }
     let queue_path = context.queue_path_of(replay);
     let choices: Vec<_> = advice.steps.iter().filter_map(|step| choices::render(step, replay, &queue_path)).collect();

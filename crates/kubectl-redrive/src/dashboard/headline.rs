@@ -108,10 +108,9 @@ impl Headline {
         let [settled, returned] = [progress.settled, progress.returned].map(number);
         let these = if progress.returned == 1 { "this message" } else { "these messages" };
         let (lead, detail) = match diagnosis {
-            Diagnosis::Messages { .. } => (
-                format!("The problem is probably {these}, not the consumer."),
-                format!("The consumer {processed} {settled} others."),
-            ),
+            Diagnosis::Messages { .. } => {
+                (format!("Find out what sets {these} apart."), format!("The consumer {processed} {settled} others."))
+            }
             Diagnosis::Consumer if progress.settled > progress.returned => (
                 "Fix the consumer first.".into(),
                 format!("It {processed} {settled}, but nearly all messages of the last step returned."),
@@ -179,7 +178,7 @@ mod tests {
     #[test]
     fn advice_follows_the_ratio() {
         for (settled, returned, expected) in [
-            (119, 1, "The problem is probably this message, not the consumer."),
+            (119, 1, "Find out what sets this message apart."),
             (0, 10, "Fix the consumer first."),
             (5, 5, "The problem may be the consumer or these messages."),
         ] {

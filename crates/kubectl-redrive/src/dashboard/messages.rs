@@ -51,8 +51,11 @@ struct MessageTable<'a> {
 pub async fn fragment(context: RequestContext) -> Fragment {
     let RequestContext { queue, params, .. } = &context;
     let mut chosen = chosen_columns(params)?;
-    if chosen.is_empty() {
-        chosen = context.queue_if_allowed().await?.map(|queue| queue.columns()).transpose()?.unwrap_or_default();
+    let mut notes = Vec::new();
+    if chosen.is_empty()
+        && let Some(queue) = context.queue_if_allowed().await?
+    {
+        chosen = queue.columns().map_err(|problem| notes.push(problem)).unwrap_or_default();
     }
     let is_default = chosen.is_empty() && !params.has("where") && !params.has("contains");
     let findings = if is_default { context.recent_findings(queue).await } else { Vec::new() };
@@ -67,7 +70,6 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         context.missing_permission(Permission::Preview, queue),
         context.missing_permission(Permission::Dismiss, queue)
     )?;
-    let mut notes = Vec::new();
     if search.next_query().is_some() {
         let (scanned, remaining) = (view::messages(search.scanned), text::number(search.remaining));
         notes.push(format!("Searched {scanned} so far; {remaining} older ones remain."));

@@ -118,7 +118,10 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
             let (filter, path) = (Params::default().with("dismissed-by", &context.name), context.queue_path_of(replay));
             [filter.url(&format!("{path}/sample")), filter.url(&path)]
         }),
-        denial: denial.filter(|_| controls.is_some() || undo.is_some()),
+        denial: denial.filter(|_| controls.is_some() || undo.is_some()).map(|denial| match awaited {
+            Some(_) => "To turn it down, ask a user who may replay to cancel it.".into(),
+            None => denial,
+        }),
         undo,
         controls,
     };

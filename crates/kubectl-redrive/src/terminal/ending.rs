@@ -10,7 +10,7 @@ use crate::views::{open, settlement, summary};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
-use redrive_api::{Advice, DLQReplay, Leftovers, Progress, SettlementStrength};
+use redrive_api::{Advice, DLQReplay, Leftovers, Progress, SettlementStrength, Tolerance};
 
 /// For this long after the end, the replay's own counts still describe the queue.
 const RECENT: SignedDuration = SignedDuration::from_secs(15);
@@ -27,7 +27,7 @@ pub struct Aftermath {
     open: Option<OpenSummary>,
     /// The replay's messages that are open now, if they were counted.
     counted: Option<Leftovers>,
-    has_other_cause: bool,
+    other_cause: Option<String>,
 }
 
 impl Aftermath {
@@ -40,14 +40,14 @@ impl Aftermath {
         let ended = replay.status.as_ref().and_then(|status| status.completion_time.as_ref());
         let is_recent = ended.is_some_and(|time| Timestamp::now().duration_since(time.0) < RECENT);
         let is_latest = !replays.iter().any(|other| status::has_started_after(other, &replay));
-        let has_other_cause = cluster.have_returned_for_other_cause(&replay).await;
+        let other_cause = cluster.other_cause(&replay).await;
         if is_recent && is_latest && status::progress(&replay).other_open.is_some() {
-            return Self { replay, replays, open: None, counted: None, has_other_cause };
+            return Self { replay, replays, open: None, counted: None, other_cause };
         }
         let (queue, counts) = tokio::join!(cluster.queue(&replay.spec.dlq_ref), cluster.count_leftovers(&replay));
         let (counted, live) = counts.unwrap_or_default();
         let open = queue.ok().and_then(|queue| queue.open(live.as_ref(), false));
-        Self { replay, replays, open, counted, has_other_cause }
+        Self { replay, replays, open, counted, other_cause }
     }
 
     fn leftovers(&self) -> Leftovers {
@@ -83,8 +83,8 @@ pub fn add(page: &mut Page, cluster: &Cluster, aftermath: &Aftermath) {
     }
     let queue = cluster.queue_of(replay).to_string();
     let mut advice = Advice::new(replay, &queue, left.without_taken(later));
-    if aftermath.has_other_cause {
-        advice = advice.for_other_cause(&queue, left.returned);
+    if let Some(fields) = &aftermath.other_cause {
+        advice = advice.for_other_cause(&queue, left.returned, fields);
     }
     for sentence in advice.notes.iter().map(String::as_str).chain(advice.finding) {
         page.text(format!("{}.", text::sentence(sentence)));
@@ -143,7 +143,14 @@ fn headline(replay: &DLQReplay) -> Option<(Tone, String)> {
             let within = if is_automatic {
                 String::new()
             } else {
-                format!(", within --tolerate {}", replay.spec.canary.max_returned)
+                let tolerance = replay.spec.canary.max_returned;
+                let allowed = tolerance.allowed(progress.sent.cast_unsigned());
+                let count = if matches!(tolerance, Tolerance::Count(_)) {
+                    String::new()
+                } else {
+                    format!(", which allows {allowed}")
+                };
+                format!(", within --tolerate {tolerance}{count}")
             };
             let (settled, returned) = (number(progress.settled), number(progress.returned));
             (

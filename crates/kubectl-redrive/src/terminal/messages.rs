@@ -1,7 +1,7 @@
 //! The `messages` command, which lists a queue's messages one per line.
 
 use super::{Exit, Session, filter_notes, hints};
-use crate::api::{Cluster, QueueView};
+use crate::api::Cluster;
 use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Table, Tone};
@@ -31,8 +31,10 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     // Scripts get the same columns whatever the queue holds.
     let is_for_person = session.printer.is_text() && !session.printer.no_headers;
     let mut requested = columns.clone();
+    let mut columns_problem = None;
     if columns.is_empty() && is_for_person {
-        requested = default_columns(&session.cluster, &view, &args.filters).await?;
+        let own = view.columns().inspect_err(|problem| columns_problem = Some(problem.clone())).unwrap_or_default();
+        requested = default_columns(&session.cluster, queue, own, &args.filters).await;
     }
     let question = MessagesQuestion {
         selection: selection.clone(),
@@ -61,6 +63,13 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     if let Some(selection) = selection.as_ref().filter(|_| shown == 0 && is_complete && session.printer.is_text()) {
         page.colored(Tone::Warning, header_hint(&session.cluster, queue, selection).await.unwrap_or_default());
     }
+    if args.filters.error_contains.is_some() && view.has_masks() && session.cluster.unmask.is_none() {
+        page.colored(
+            Tone::Warning,
+            "The queue masks the text of exceptions, so --error-contains finds only classes and stack frames.",
+        );
+    }
+    page.colored(Tone::Warning, columns_problem.unwrap_or_default());
     if let Some(before) = &before {
         let total = matching.map_or("shown".into(), |all| format!("of {} matching", number(all.cast_signed())));
         page.text(format!(
@@ -97,19 +106,23 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     Ok(Exit::Success)
 }
 
-/// Returns the fields of the filters, and those that the queue names. Without either, it returns those of the findings, unless
+/// Returns the fields of the filters, and the queue's `own`. Without either, it returns those of the findings, unless
 /// these are slow or fail.
-async fn default_columns(cluster: &Cluster, queue: &QueueView, filters: &Filters) -> Result<Vec<String>, Failure> {
-    let own = queue.columns()?;
+async fn default_columns(
+    cluster: &Cluster,
+    queue: &DlqRef,
+    own: Vec<redrive_payload::Column>,
+    filters: &Filters,
+) -> Vec<String> {
     let mut expressions = filters.r#where.clone();
     if own.is_empty()
         && expressions.is_empty()
         && filters.contains.is_empty()
-        && let Ok(Ok(Some(answer))) = timeout(FINDINGS_TIMEOUT, cluster.masked().why(queue.id(), None)).await
+        && let Ok(Ok(Some(answer))) = timeout(FINDINGS_TIMEOUT, cluster.masked().why(queue, None)).await
     {
         expressions.extend(answer.findings.into_iter().map(|finding| finding.expression));
     }
-    Ok(columns::names(own.iter().chain(&columns::named_by(&expressions))))
+    columns::names(own.iter().chain(&columns::named_by(&expressions)))
 }
 
 /// Counts the matches if one query page is enough. Listing twenty messages should not wait for a scan of a million.

@@ -84,8 +84,8 @@ fn counts(replay: &DLQReplay) -> String {
 
 fn add_progress(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
     if status::awaited_approval(replay).is_some() {
-        let [approve, cancel] =
-            ["approve", "cancel"].map(|verb| cluster.command(&format!("{verb} {}", replay.name_any())));
+        let approve = cluster.command_for_other_user(&format!("approve {}", replay.name_any()));
+        let cancel = cluster.command(&format!("cancel {}", replay.name_any()));
         page.colored(
             Tone::Warning,
             format!("Waiting for approval. Nothing changes until another user runs:\n  {approve}"),

@@ -324,9 +324,12 @@ impl Launch<'_> {
     }
 
     async fn start(&self, preview: &DLQReplay, token: &str, interrupt: &Interrupt) -> Result<Exit, Failure> {
+        let needs_approval = self.session.cluster.needs_approval(&preview.spec, self.operation).await?;
         // Ctrl-C does not interrupt this request, or the user would not know whether the replay has started.
         let started = self.session.cluster.start(preview, token, self.operation, self.overrides).await?;
-        watch_started(self.session, started, self.script, interrupt).await
+        // A replay that waits for approval has not started, and the watch ends as soon as it says so.
+        let script = ScriptFlags { no_wait: self.script.no_wait && !needs_approval, ..self.script };
+        watch_started(self.session, started, script, interrupt).await
     }
 }
 

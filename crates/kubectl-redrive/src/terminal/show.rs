@@ -1,7 +1,7 @@
 //! The `show` command: a queue's open messages by cause, what they have in common, and its replays.
 
 use super::{Exit, Session, hints, lost, or_dash, why};
-use crate::api::{Cluster, QueueId, QueueView, Scope, object_json};
+use crate::api::{Cluster, QueueId, QueueView, Scope, object_json, status};
 use crate::args::TypedName;
 use crate::failure::{Failure, FailureKind};
 use crate::terminal::Column::*;
@@ -15,6 +15,7 @@ use crate::views::queue::{QueueSummary, notices, replay_topics};
 use crate::views::text::{ago, exact_time, number, shell_quote, short_user};
 use crate::views::why::WhyReport;
 use jiff::Timestamp;
+use kube::ResourceExt;
 use redrive_api::dlq_query::{GroupsQuestion, WhyAnswer};
 use redrive_api::{Cause, DLQReplay};
 use serde_json::{Value, json};
@@ -90,6 +91,9 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
     }
     if groups.as_ref().is_ok_and(|groups| !groups.is_empty()) {
         page.blank_line().text(format!("List them:   {}", cluster.command(&format!("messages {name}"))));
+    }
+    for waiting in replays.iter().filter(|replay| status::awaited_approval(replay).is_some()) {
+        hints::add(&mut page, cluster, &[("Review and approve", format!("approve {}", waiting.name_any()))]);
     }
     add_auto_replay(&mut page, cluster, name, &summary.auto_replay);
     if let Some(open) = summary.open.as_ref().filter(|_| session.printer.is_text()) {

@@ -55,7 +55,7 @@ fn page(report: &WhyReport<'_>, suggestions: &Suggestions<'_>) -> Page {
     page.text(&report.basis).colored(Tone::Warning, report.warnings.join("\n"));
     add_exceptions(&mut page, report, suggestions);
     if !report.findings.is_empty() {
-        page.blank_line().table(table(&report.findings));
+        page.blank_line().table(table(&report.findings)).text(report.overlap.unwrap_or_default());
         let filters =
             report.findings.iter().map(|row| (format!(" --where {}", shell_quote(row.expression)), row.can_be_fixed));
         suggestions.add(&mut page, &Vec::from_iter(filters));
@@ -77,7 +77,8 @@ fn page(report: &WhyReport<'_>, suggestions: &Suggestions<'_>) -> Page {
             page.verbatim(format!("{}   {}", WhyReport::HINT, hint.expression));
         }
         if verdict.suggests_reading {
-            page.verbatim(format!("Read them instead:   {}", suggestions.build("messages", "", &[])));
+            let them = if report.answer.messages == 1 { "it" } else { "them" };
+            page.verbatim(format!("Read {them} instead:   {}", suggestions.build("messages", "", &[])));
         }
     }
     page

@@ -45,7 +45,7 @@ pub fn of_preview(preview: &Preview) -> impl Iterator<Item = ProblemView<'_>> {
 
 /// Says how recently the selected messages failed, if that was just before the preview. Nothing shows whether that has been fixed since.
 pub fn recent_failure(preview: &Preview, operation: Operation) -> Option<String> {
-    let last = preview.last_failure_time.as_ref().filter(|_| preview.is_failing_now())?;
+    let last = preview.last_failure_time.as_ref().filter(|_| preview.is_failing_now() && preview.edit.is_none())?;
     let effect = match operation {
         Operation::Reopen => return None,
         Operation::Dismiss => "Later failures stay open.",

@@ -169,7 +169,14 @@ impl QueueView {
                 self.name()
             ));
         }
-        let running = self.latest_replay(replays).filter(|replay| !status::is_finished(replay))?;
+        let unfinished = self.replays(replays).into_iter().filter(|replay| !status::is_finished(replay));
+        let running = unfinished.min_by_key(|replay| status::awaited_approval(replay).is_some())?;
+        if status::awaited_approval(running).is_some() {
+            let name = running.name_any();
+            return Some(format!(
+                "{name} is waiting for approval. This does not wait for it, and ends it if both take the same message."
+            ));
+        }
         Some(format!(
             "{} has not finished. A replay waits for it, then starts automatically, unless that one has sent any of the same messages.",
             running.name_any()

@@ -22,6 +22,8 @@ pub struct WhyReport<'a> {
     pub exceptions: Vec<ExceptionRow<'a>>,
     pub more_exceptions: usize,
     pub findings: Vec<FindingRow<'a>>,
+    /// Says that the counts of the findings do not add up.
+    pub overlap: Option<&'static str>,
     pub outages: Vec<OutageRow<'a>>,
     /// A sentence about messages that repeat an ID, and their addresses.
     pub duplicates: Option<(String, String)>,
@@ -109,6 +111,9 @@ impl<'a> WhyReport<'a> {
             more_exceptions: answer.exceptions.len().saturating_sub(MAX_EXCEPTIONS),
             findings: answer.findings.iter().map(|finding| FindingRow::new(finding, answer)).collect(),
             outages: answer.outages.iter().map(|outage| OutageRow::new(outage, answer, queue, format_time)).collect(),
+            overlap: (answer.findings.iter().map(|finding| finding.failed).sum::<u64>() + answer.unexplained
+                > answer.failed)
+                .then_some("Some messages match several findings, and will return until all of those are fixed."),
             duplicates,
             unexplained: has_unexplained.then(|| format!("Not explained: {}", counted(answer.unexplained, "message"))),
             verdict: (answer.messages > 0 && !is_explained).then(|| verdict(answer, is_filtered)),

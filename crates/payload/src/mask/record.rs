@@ -133,14 +133,14 @@ impl<'m> Masker<'m> {
         Self { masks, matched, secrets: Secrets::default(), buffer: Vec::new(), has_unknown_fields: false }
     }
 
-    /// Plain text, such as XML or CSV, has no fields by which a mask could find its value.
+    /// A tombstone, or plain text such as XML or CSV, has no fields by which a mask could find its value.
     fn is_unreadable(&self, value: &Decoded) -> bool {
         let names_fields = |mask: &Mask| match &mask.target {
             Target::Path(path) => path.root == Root::Value && !path.steps.is_empty(),
             Target::Field(_) => true,
         };
         match &value.value {
-            Ok(Value::String(_) | Value::Number(_)) => self.masks.iter().any(names_fields),
+            Ok(Value::String(_) | Value::Number(_) | Value::Null) => self.masks.iter().any(names_fields),
             Ok(_) => false,
             Err(_) => true,
         }
@@ -189,7 +189,7 @@ impl<'m> Masker<'m> {
                     has_hidden |= if self.has_unknown_fields && name.starts_with('#') {
                         self.hide(value, 0)
                     } else {
-                        self.visit(value, &self.into_field(pending, name), depth + 1)
+                        self.visit(value, &self.below_field(pending, name), depth + 1)
                     };
                 }
             }
@@ -218,7 +218,24 @@ impl<'m> Masker<'m> {
         has_hidden
     }
 
-    fn into_field(&self, pending: &[Pending<'m>], name: &str) -> Vec<Pending<'m>> {
+    /// A flattened name such as `card.pan` also counts as that path.
+    fn below_field(&self, pending: &[Pending<'m>], name: &str) -> Vec<Pending<'m>> {
+        let mut below = self.below_name(pending, name);
+        if name.contains('.') {
+            let step = |mut pending: Vec<Pending<'m>>, part| {
+                let mut next = self.below_name(&pending, part);
+                pending.retain(|(_, steps)| steps.is_empty());
+                next.append(&mut pending);
+                next
+            };
+            below.extend(name.split('.').fold(pending.to_vec(), step));
+            below.sort_unstable_by_key(|(index, steps)| (*index, steps.len()));
+            below.dedup();
+        }
+        below
+    }
+
+    fn below_name(&self, pending: &[Pending<'m>], name: &str) -> Vec<Pending<'m>> {
         let is_name = |lowercase: &str| {
             if name.is_ascii() { name.eq_ignore_ascii_case(lowercase) } else { name.to_lowercase() == lowercase }
         };

@@ -190,3 +190,15 @@ proptest! {
         prop_assert_eq!(observe(&pan, &email, &token, &guesses), observe(&other_pan, &other_email, &other_token, &guesses));
     }
 }
+
+#[test]
+fn flattened_names_and_tombstones_hide_the_value_too() {
+    let flattened = br#"{"payment.card.pan":"4111111111111111","user.email":"a@example.com"}"#;
+    for value in [Some(&flattened[..]), None] {
+        masks().read(&DecodedMessage::new(Some(b"k-4111111111111111"), value, []), |shown| {
+            let shown = [shown.raw_key(), shown.raw_value()].map(Option::unwrap_or_default).concat();
+            let shown = String::from_utf8(shown).unwrap();
+            assert!(!shown.contains("41111") && !shown.contains("example"), "{shown}");
+        });
+    }
+}

@@ -65,13 +65,17 @@ fn exclusions(scan: &ScanResult, running_replay: Option<&str>) -> Vec<String> {
         Some(replay) => format!("dead letter<|s> that the running replay {replay} is about to send"),
         None => "dead letter<|s> that an operator process was sending when it stopped, with an unknown outcome: the next replay or dismissal resolves <it|them> first".into(),
     };
+    // Closed dead letters are skipped before their payloads are read.
+    let unread = if scan.matching.filters.is_some() { ", matching or not," } else { "" };
+    let replayed = format!("dead letter<|s>{unread} whose <message was|messages were> already replayed or resent");
+    let dismissed = format!("dead letter<|s>{unread} that <was|were> dismissed");
     let exclusions = [
-        (scan.skipped.replayed, "dead letter<|s> whose <message was|messages were> already replayed or resent"),
+        (scan.skipped.replayed, replayed.as_str()),
         (
             scan.skipped.unconfirmed,
             "unconfirmed dead letter<|s> whose <message|messages> may or may not have been processed",
         ),
-        (scan.skipped.dismissed, "dead letter<|s> that <was|were> dismissed"),
+        (scan.skipped.dismissed, dismissed.as_str()),
         (scan.skipped.in_doubt, in_doubt.as_str()),
         (
             scan.skipped.unsearchable,

@@ -65,15 +65,19 @@ fn nothing_to_create(args: &CreateArgs, plan: &Plan) -> String {
 }
 
 fn settings(queue: &NewQueue) -> String {
+    let mut settings = Vec::new();
     match queue.settings {
-        Settings::Consumer(format) => format!("format {format}"),
+        Settings::Consumer(format) => settings.push(format!("format {format}")),
         Settings::Share { copy_records, isolation, retention } => {
-            let mut settings = vec![if copy_records { "copyRecords" } else { "no copies" }.to_owned()];
+            settings.push(if copy_records { "copyRecords" } else { "no copies" }.into());
             settings.extend((isolation == Isolation::Set).then(|| "read_committed".into()));
             settings.extend(retention.map(|retention| format!("retention {retention}")));
-            settings.join(", ")
         }
     }
+    let spec = &queue.manifest["spec"];
+    settings.extend(spec["payload"]["mask"].is_array().then(|| "masks".into()));
+    settings.extend(spec["approval"].is_object().then(|| "approval".into()));
+    settings.join(", ")
 }
 
 fn add_effects(page: &mut Page, plan: &Plan) {

@@ -1,7 +1,6 @@
 //! Follows a queue's automatic replays: how the last one ended, and which old ones can go. Pure.
 
 use crate::api::outcome::{self, Reason, Stage};
-use crate::api::replay_status;
 use crate::api::{Action, AutoReplayRun, AutoReplayStatus, DLQReplay, DLQReplayStatus, Hold, Time};
 use kube::ResourceExt;
 use redrive_core::backlog::Holds;
@@ -20,7 +19,6 @@ pub struct ReplaySummary {
     pub run: Option<u32>,
     pub has_started: bool,
     pub is_paused: bool,
-    pub awaits_approval: bool,
     pub is_canceled: bool,
     pub end: Option<End>,
     /// Whether the operator still needs the object to find out what happened to its messages.
@@ -52,16 +50,15 @@ impl ReplaySummary {
             run: replay.auto_replay_run(),
             has_started: status.is_some_and(|status| status.owner.is_some()),
             is_paused: replay.spec.suspend,
-            awaits_approval: replay_status::reason(replay) == Some(Reason::AwaitingApproval),
             is_canceled: replay.spec.cancel,
             end: status.and_then(End::new),
             is_watched: status.is_some_and(is_watched),
         })
     }
 
-    /// Whether the replay is running or about to. One that waits for a user before it starts holds nothing up.
+    /// Whether the replay is running or about to. One that was paused before it started holds nothing up.
     pub fn is_active(&self) -> bool {
-        self.end.is_none() && (self.has_started || !(self.is_paused || self.awaits_approval) || self.run.is_some())
+        self.end.is_none() && (self.has_started || !self.is_paused || self.run.is_some())
     }
 }
 

@@ -61,7 +61,7 @@ pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     }
     let found = MessageProblem::new(ProblemType::PayloadUnavailable, &input.observed.scan.payloads.inexact, |count| {
         format!(
-            "the <original|originals> of {count} dead <letter|letters> cannot be found, because of retention, a migration or a missing position. Only the application's own <copy is|copies are> left, which can lack fields or differ from the original. Inspect <it|them> first"
+            "the <original|originals> of {count} dead <letter|letters> cannot be found, because of retention, a migration, or a position that is missing or never existed. Only the application's own <copy is|copies are> left, which can lack fields or differ from the original. Inspect <it|them> first"
         )
     });
     let allow = Remedy::set("send the <copy|copies> anyway", [SpecField::AllowInexactCopies.to(true)]);
