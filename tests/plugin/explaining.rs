@@ -1,6 +1,6 @@
 //! `why` on a real incident, and the commands that it prints.
 
-use super::user::{User, assert_contains, suggested_command};
+use super::user::{User, assert_contains, contains_phrase, suggested_command};
 use crate::support::registry::{Framing, Registry, Schema};
 use crate::support::{Kafka, Scenario, accept, accept_except, base64, until};
 use serde_json::{Value, json};
@@ -142,7 +142,9 @@ async fn message_with_two_causes_is_not_blamed_when_it_returns() {
         &output,
         &[r#"replay kr-overlap --where '.currency == "chf"'"#, "replay kr-overlap --where '.tenant == null'"],
     );
-    user.expect_output("messages kr-overlap", 0, &["KEY .currency .tenant"]).await;
+    // A list does without the fields of the findings if those are slow.
+    let list = || user.run("messages kr-overlap", 0);
+    until("the fields of the findings", list, |list| contains_phrase(list, "KEY .currency .tenant")).await;
 
     let still_broken = json!({"default": "ACCEPT", "rules": [{"then": "REJECT", "value": record(3)["value"]}]});
     scenario.clients.change_rules("kr-overlap", still_broken).await;

@@ -200,7 +200,7 @@ fn properties(replay: &DLQReplay) -> Vec<(&'static str, String)> {
             match status::time_left(replay) {
                 Some(left) => format!("About {}", duration(left)),
                 // Keep the row, so that the buttons below it do not move.
-                None if status::is_running(replay) => "Unknown".into(),
+                None if status::is_running(replay) && status::awaited_approval(replay).is_none() => "Unknown".into(),
                 None => String::new(),
             },
         ),

@@ -18,7 +18,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 const DEFAULT_LIMIT: i32 = 20;
-const FINDINGS_TIMEOUT: Duration = Duration::from_secs(1);
+const FINDINGS_TIMEOUT: Duration = Duration::from_secs(3);
 const HEADER_SAMPLE_SIZE: i32 = 20;
 
 pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failure> {

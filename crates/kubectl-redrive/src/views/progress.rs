@@ -64,7 +64,9 @@ impl ReplaySteps {
         let messages = if has_remaining { progress.selected - progress.skipped } else { 0 };
         let mut sizes = status::planned_steps(&replay.spec, messages).skip(last as usize);
         // A step does not count the messages of an aborted or open transaction.
-        let unsent = if progress.uncertain + progress.in_doubt > 0 { "not sent or possibly sent" } else { "not sent" };
+        let has_open_transaction = progress.in_doubt > 0 && status::is_finished(replay);
+        let unsent =
+            if progress.uncertain > 0 || has_open_transaction { "not sent or possibly sent" } else { "not sent" };
         Self {
             begun: begun.into_iter().map(|step| StepProgress { results: results(&step, unsent), step }).collect(),
             planned: (last + 1..).zip(sizes.by_ref().take(MAX_PLANNED_STEPS)).collect(),
