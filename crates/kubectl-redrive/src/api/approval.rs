@@ -12,7 +12,7 @@ use serde_json::json;
 use std::collections::BTreeMap;
 
 const PAGE_SIZE: i32 = 1000;
-/// Nobody can review more than this, which also bounds the memory.
+/// A larger diff is too long to review. The limit also bounds the memory.
 const MAX_DIFF_BYTES: usize = 8 << 20;
 
 /// The messages in which an edit makes the same changes.

@@ -93,7 +93,7 @@ pub fn approved_by(replay: &DLQReplay) -> Option<&str> {
     replay.status.as_ref()?.approval.as_ref()?.approved_by.as_deref()
 }
 
-/// Returns the ID to approve, if the replay waits for that and nobody has approved it yet.
+/// Returns the ID to approve, if the replay waits for that and has no approval yet.
 pub fn awaited_approval(replay: &DLQReplay) -> Option<&str> {
     let id = replay.status.as_ref()?.approval.as_ref()?.id.as_str();
     let is_waiting = reason(replay) == Some(Reason::AwaitingApproval) && is_observed(replay) && !replay.spec.cancel;

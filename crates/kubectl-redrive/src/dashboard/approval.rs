@@ -1,4 +1,4 @@
-//! The review of a replay that waits for approval. The button comes with the whole diff, so that nobody can approve without it.
+//! The review of a replay that waits for approval. The button comes with the whole diff, so that no user approves without it.
 
 use super::context::RequestContext;
 use super::page::{Fragment, render};
