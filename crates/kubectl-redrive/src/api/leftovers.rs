@@ -56,14 +56,13 @@ impl Cluster {
         let returned = replay.status.iter().flat_map(|status| &status.returned);
         let ranges = offset_ranges(returned.clone().map(|entry| status::returned_dead_letter(replay, entry)));
         let count = returned.count() as u64;
-        if count == 0
-            || status::progress(replay).settled == 0
-            || Diagnosis::of_stopped(replay) == Some(Diagnosis::Consumer)
-        {
+        let selected = replay.spec.selection.clone().unwrap_or_default().r#where;
+        // Otherwise the finding is probably the very cause that the user meant to have fixed.
+        let has_another_cause = status::progress(replay).settled > 0 || !selected.is_empty();
+        if count == 0 || !has_another_cause || Diagnosis::of_stopped(replay) == Some(Diagnosis::Consumer) {
             return None;
         }
         let queue = &replay.spec.dlq_ref;
-        let selected = replay.spec.selection.clone().unwrap_or_default().r#where;
         let search = async {
             let findings = self.why(queue, None).await.ok()??.findings;
             for finding in

@@ -174,7 +174,7 @@ impl QueueView {
         if status::awaited_approval(running).is_some() {
             let name = running.name_any();
             return Some(format!(
-                "{name} is waiting for approval. This does not wait for it, and ends it if both take the same message."
+                "{name} is waiting for approval. This does not wait for it. If both take the same message, cancel that one."
             ));
         }
         Some(format!(
