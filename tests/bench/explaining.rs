@@ -1,6 +1,6 @@
 //! Measures `why` on a large queue, in which half of all orders fail for a combination of two fields.
 
-use super::{FILL_BATCH_SIZE, TIMEOUT, env_number, print_comparison, start_scenario};
+use super::{FILL_BATCH_SIZE, TIMEOUT, env_number, format_seconds, start_scenario};
 use crate::query::run_query;
 use crate::support::outgoing_dead_letter;
 use crate::support::{Scenario, until_within};
@@ -13,7 +13,6 @@ use std::time::{Duration, Instant};
 
 const PARTITIONS: usize = 2;
 const ROUNDS: usize = 5;
-const TARGET: Duration = Duration::from_secs(3);
 
 fn is_chf(id: usize) -> bool {
     !id.is_multiple_of(3)
@@ -88,11 +87,7 @@ async fn why_on_a_large_queue() {
             slowest = slowest.max(start.elapsed());
             assert_eq!(answer.findings[0].expression, r#".total.currency == "CHF" and .payment.iban == null"#);
         }
-        print_comparison(
-            &format!("{label} on {count} dead letters, slowest of {ROUNDS}, vs. the target"),
-            slowest,
-            TARGET,
-        );
+        println!("{label} on {count} dead letters, slowest of {ROUNDS}: {}", format_seconds(slowest));
     }
     println!("peak memory of the operator: {} MiB", scenario.operator.peak_memory() >> 20);
 }

@@ -2,7 +2,7 @@
 
 use super::filtering::json_order;
 use super::{env_number, fill_with, print_comparison, start_scenario};
-use crate::query::run_query;
+use crate::query::{new_pager, round_trip, run_query};
 use crate::support::{Scenario, until};
 use redrive::api::dlq_query::{ExportQuestion, MessagesQuestion};
 use serde_json::{Value, json};
@@ -17,9 +17,9 @@ async fn export_with_masks() {
     fill_with(&scenario, count, json_order, 2, 1).await;
     let masks = json!({"mask": [{"path": ".payment.iban", "keepLast": 4}, {"field": "email"}, {"path": "$headers.authorization"}]});
     // The first export warms up the broker and the operator.
-    export(&scenario, count, json!({})).await;
+    export(&scenario, count, json!({"columns": [".orderId"]})).await;
     let masked = export(&scenario, count, masks).await;
-    let plain = export(&scenario, count, json!({})).await;
+    let plain = export(&scenario, count, json!({"columns": [".orderId"]})).await;
     print_comparison(&format!("exporting {count} JSON messages with three masks vs. without"), masked, plain);
 }
 
@@ -29,8 +29,16 @@ async fn export(scenario: &Scenario, count: usize, payload: Value) -> Duration {
     scenario.apply_dlq(json!({"kafka": kafka, "topic": {"partitions": 1}, "payload": payload})).await;
     let is_masked = async || run_query::<MessagesQuestion>(scenario, json!({"limit": 1})).await.messages[0].masked;
     until("the new spec", is_masked, |is_masked| *is_masked == has_masks).await;
-    let start = Instant::now();
-    let answer = run_query::<ExportQuestion>(scenario, json!({})).await;
-    assert_eq!(answer.messages.len(), count + 2);
-    start.elapsed()
+    let mut pager = new_pager::<ExportQuestion>(scenario, json!({}));
+    let (mut exported, mut elapsed) = (0, Duration::ZERO);
+    while let Some(query) = pager.next_query() {
+        // Decrypting a page takes the client as long with masks as without, which would make them look cheaper.
+        let start = Instant::now();
+        let answered = round_trip(scenario, &query).await;
+        elapsed += start.elapsed();
+        pager.take(&answered).expect("the query succeeds");
+        exported += pager.answer.as_ref().map_or(0, |page| page.messages.len());
+    }
+    assert_eq!(exported, count + 2);
+    elapsed
 }
