@@ -19,17 +19,17 @@ async function previewNamesOtherAndCurrentFailures() {
   await request("consume", { default: "REJECT" });
   await grant(NAME, "admin", `--user ${NAME}`);
   user = await BrowserUser.visit(await (await startDashboard(["dashboard", "-n", NAME, "--as", NAME])).loginUrl(0));
-  await produce(NAME, orders(0, 60));
+  await produce(NAME, orders(0, 59));
   await until("the first dead letters", async () => {
     await user.open(QUEUE);
     await user.page.locator("#open-count[data-filled-by]").waitFor();
-    return (await user.text()).includes("Replay 60…");
+    return (await user.text()).includes("Replay 59…");
   });
   await user.press("More filters");
   await user.type("Message", `${NAME}-0@0-59`, "Enter");
   await user.page.waitForURL(/0-59/);
-  // These fail last, because a failure counts as current for only 30 seconds.
-  await produce(NAME, orders(60, 3));
+  // One selected message fails last, because a failure counts as current for only 30 seconds.
+  await produce(NAME, orders(59, 4));
   // Reloading does not wait for the queue's status, so the headline has to come from the live count.
   await until("all dead letters", async () => {
     await user.page.reload();
