@@ -89,9 +89,11 @@ bench: rust-tools test-environment
 	@$(if $(and $(filter-out regression,$(BENCH)),$(filter $(target)/image/%,$(REDRIVE_OPERATOR) $(REDRIVE_PLUGIN))),cargo build --locked --profile image --workspace --bins)
 	@mkdir -p $(target) && : > $(target)/bench.log
 	@for run in $$(seq $(RUNS)); do for name in $(filter-out regression,$(BENCH)); do \
-	  cargo test --release --workspace --test redrive -- bench::$$name --ignored --nocapture --test-threads=1 | tee -a $(target)/bench.log; done; done
+	  cargo test --release --workspace --test redrive -- bench::$$name --ignored --nocapture --test-threads=1 | tee -a $(target)/bench.log \
+	  || echo "FAILED: $$name" >> $(target)/bench.log; done; done
 	@$(if $(filter regression,$(BENCH)),$(MAKE) released; env -u REDRIVE_OPERATOR cargo test --workspace --test redrive -- bench::regression --ignored --nocapture | tee -a $(target)/bench.log)
 	@python3 tests/bench/report.py $(target)/bench.log $(target)/bench.svg
+	@! grep '^FAILED: ' $(target)/bench.log
 
 test-environment: cluster kafka old-kafka frameworks registry test-tools gitops
 
