@@ -4,9 +4,13 @@
 //! exception is a message of which only the embedded payload is left, which takes about twenty bytes.
 
 mod breakdown;
+mod earlier;
+mod skipped;
 mod targets;
 
 pub use self::breakdown::{Breakdown, BreakdownGroup};
+pub use self::earlier::{EarlierReplay, EarlierReplays, Received};
+pub use self::skipped::Skipped;
 use super::added_partitions::{AddedPartitions, HashedKey};
 use super::edit::EditResult;
 use super::identity::MessageSet;
@@ -21,35 +25,11 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::dead_letter::Source;
 use crate::ledger::dead_letter::{Cause, DeadLetter};
-use crate::ledger::{Action, Position, PositionSet, ReplayRef};
+use crate::ledger::{Action, Position, PositionSet};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// The number of sample messages in a preview.
 const MAX_SAMPLES: usize = 20;
-
-/// An earlier replay of a message.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct EarlierReplay {
-    /// Milliseconds since the epoch.
-    pub at: i64,
-    pub replay: Arc<ReplayRef>,
-}
-
-impl EarlierReplay {
-    /// The replay that last handled the message, or that it returned from.
-    pub fn of(message: &Message) -> Option<Self> {
-        let returned_from =
-            || message.returned_from().map(|replay| Self { at: replay.started_at, replay: replay.clone() });
-        message.action.as_ref().map(Self::from).or_else(returned_from)
-    }
-}
-
-impl From<&Action> for EarlierReplay {
-    fn from(action: &Action) -> Self {
-        Self { at: action.at, replay: action.replay.clone() }
-    }
-}
 
 /// What the scanner determined about the record of a selected message.
 #[derive(Default)]
@@ -148,62 +128,6 @@ pub struct Matching {
     pub filters: Option<FilterReport>,
     /// Source addresses in the selection that no dead letter has, with the filter that each belongs to.
     pub unmatched_addresses: Vec<(Filter, Coordinates)>,
-}
-
-/// The records that were scanned but not selected, for reasons other than a filter.
-#[derive(Clone, Debug, Default)]
-pub struct Skipped {
-    /// Dead letters skipped because a replay sent their message and it has not returned.
-    pub replayed: u64,
-    /// Dead letters skipped because their message was dismissed.
-    pub dismissed: u64,
-    /// Dead letters skipped because their message is unconfirmed.
-    pub unconfirmed: u64,
-    /// Dead letters for offsets that hold no record (transaction markers, compacted records).
-    pub phantoms: u64,
-    pub phantom_offsets: PartitionSets,
-    /// Records in the dead-letter topic that cannot be parsed, and the error for the first.
-    pub unreadable: u64,
-    pub first_unreadable: Option<String>,
-    /// Dead letters of other groups that share the topic.
-    pub from_other_groups: u64,
-    /// Dead letters skipped because a replay began to send them and the outcome is, or was at the preview, unknown.
-    pub in_doubt: u64,
-    pub in_doubt_offsets: PartitionSets,
-    /// Whether the ledger still has some of them in doubt.
-    pub needs_recovery: bool,
-    /// Dead letters that content filters cannot be applied to, because the original record is gone.
-    pub unsearchable: u64,
-    /// Dead letters that content filters cannot be applied to, because Read is denied, by source topic.
-    pub read_denied: BTreeMap<String, u64>,
-}
-
-/// What earlier replays did with the messages.
-#[derive(Clone, Debug, Default)]
-pub struct EarlierReplays {
-    /// The latest replay of any message seen.
-    pub last: Option<EarlierReplay>,
-    /// Selected messages that returned from an earlier replay.
-    pub returned: u64,
-    /// Selected messages that were replayed and did not return. Sending them again duplicates them.
-    pub repeated: u64,
-    /// Selected messages that may or may not have been processed.
-    pub unconfirmed: u64,
-    /// Selected messages that were dismissed before.
-    pub dismissed: u64,
-    /// Selected messages that were replayed or dismissed before, by the UID of the last replay that handled them.
-    pub replayed_by: BTreeMap<String, PartitionSets>,
-    pub received: Option<Received>,
-    /// Selected messages whose dismissal was undone.
-    pub reopened: PartitionSets,
-}
-
-/// The selected messages that another replay has delivered to the group.
-#[derive(Clone, Debug, Default)]
-pub struct Received {
-    pub dead_letters: PartitionSets,
-    /// `namespace/name` of one of those replays.
-    pub replay: String,
 }
 
 /// Where the selected messages can be read from.
@@ -418,63 +342,6 @@ impl ScanResult {
             if applies {
                 insert(dead_letters, dead_letter);
             }
-        }
-    }
-}
-
-impl Skipped {
-    pub fn already_handled(&self) -> u64 {
-        self.replayed + self.dismissed + self.unconfirmed
-    }
-
-    pub fn add_in_doubt(&mut self, dead_letter: &DeadLetter) {
-        self.in_doubt += 1;
-        self.in_doubt_offsets.insert(dead_letter.partition, dead_letter.offset);
-    }
-
-    /// Counts a dead letter that content filters cannot be applied to. `is_denied` means that ACLs are the reason.
-    pub fn add_unsearchable(&mut self, source: &Coordinates, is_denied: bool) {
-        let count =
-            if is_denied { self.read_denied.entry(source.topic.clone()).or_default() } else { &mut self.unsearchable };
-        *count += 1;
-    }
-
-    pub fn add_unreadable(&mut self, error: impl ToString) {
-        self.unreadable += 1;
-        self.first_unreadable.get_or_insert_with(|| error.to_string());
-    }
-}
-
-impl EarlierReplays {
-    /// Selected messages that an earlier replay sent or dismissed.
-    pub fn selected_again(&self) -> u64 {
-        self.returned + self.repeated + self.unconfirmed + self.dismissed
-    }
-
-    fn add(&mut self, message: &Message) {
-        match message.state {
-            State::Sent | State::Duplicate => self.repeated += 1,
-            State::Dismissed => self.dismissed += 1,
-            State::Unconfirmed(_) => self.unconfirmed += 1,
-            _ => self.returned += u64::from(message.returns() > 0),
-        }
-        if message.is_reopened {
-            insert(&mut self.reopened, &message.dead_letter);
-        }
-        if let Some(replay) = message.redelivery.as_ref().and_then(|redelivery| redelivery.replay.as_ref()) {
-            let received = self.received.get_or_insert_default();
-            received.replay.clone_from(replay);
-            insert(&mut received.dead_letters, &message.dead_letter);
-        }
-        if let Some(earlier) = EarlierReplay::of(message) {
-            insert(self.replayed_by.entry(earlier.replay.uid.clone()).or_default(), &message.dead_letter);
-            self.track_last(earlier);
-        }
-    }
-
-    fn track_last(&mut self, earlier: EarlierReplay) {
-        if self.last.as_ref().is_none_or(|last| earlier.at > last.at) {
-            self.last = Some(earlier);
         }
     }
 }
