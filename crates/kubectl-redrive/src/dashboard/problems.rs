@@ -60,6 +60,8 @@ impl ProblemPanel {
             acknowledgments: Vec::new(),
             fixes: Vec::new(),
         };
+        let mut settings = view.remedies.iter().flat_map(|remedy| &remedy.settings);
+        let can_skip = settings.any(|setting| setting.field == SpecField::OnUnsendable);
         for remedy in &view.remedies {
             if let Some(command) = &remedy.command {
                 panel.commands.push((remedy.description.clone(), command.clone()));
@@ -79,6 +81,8 @@ impl ProblemPanel {
                     let label = format!("Leave {} in the queue, and send the others", view::messages(problem.messages));
                     panel.acknowledge(Some(setting.clone()), label);
                 }
+                // That checkbox leaves out the same messages.
+                [setting] if can_skip && setting.field == SpecField::ExcludeOffsets => {}
                 _ => panel.fixes.push(Fix::new(remedy)),
             }
         }

@@ -16,7 +16,7 @@ use crate::views::text::{ago, exact_time, number, shell_quote, short_user};
 use crate::views::why::WhyReport;
 use jiff::Timestamp;
 use kube::ResourceExt;
-use redrive_api::dlq_query::{GroupsQuestion, WhyAnswer};
+use redrive_api::dlq_query::{Group, GroupsQuestion, WhyAnswer};
 use redrive_api::{Cause, DLQReplay};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -57,23 +57,13 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
     let are_states_unknown = result.as_ref().is_ok_and(|(answer, _)| answer.states_unknown);
     let groups = result.map(|(answer, _)| answer.groups);
     let replays = queue.replays(&all);
-    let mut page = Page::new();
-    page.text(summary.paragraph(now));
-    if let Some(topic) = replay_topics(&queue) {
-        page.text(format!("Replays go to the replay topic {topic}."));
-    }
-    if are_states_unknown {
-        page.colored(Tone::Warning, STATES_UNKNOWN);
-    }
+    let mut page = headline(&queue, &summary, are_states_unknown, now);
     match &groups {
         Ok(groups) => {
             let max_rows = if report.is_some() { MAX_CAUSES - why::SUMMARY_LINES } else { MAX_CAUSES };
             add_causes(&mut page, &queue, &CauseTable::new(&queue, groups, max_rows), now, is_wide);
             if is_truncated {
-                let counted = number(groups.iter().map(|group| group.count.cast_signed()).sum());
-                page.text(format!(
-                    "There are too many distinct causes, so only the newest {counted} messages were counted."
-                ));
+                page.text(truncation_note(groups));
             }
         }
         Err(failure) => {
@@ -89,12 +79,7 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
     if !replays.is_empty() {
         page.blank_line().table(history(name, &replays, now, is_wide));
     }
-    if groups.as_ref().is_ok_and(|groups| !groups.is_empty()) {
-        page.blank_line().text(format!("List them:   {}", cluster.command(&format!("messages {name}"))));
-    }
-    for waiting in replays.iter().filter(|replay| status::awaited_approval(replay).is_some()) {
-        hints::add(&mut page, cluster, &[("Review and approve", format!("approve {}", waiting.name_any()))]);
-    }
+    add_commands(&mut page, cluster, name, groups.as_ref().is_ok_and(|groups| !groups.is_empty()), &replays);
     add_auto_replay(&mut page, cluster, name, &summary.auto_replay);
     if let Some(open) = summary.open.as_ref().filter(|_| session.printer.is_text()) {
         hints::add_unconfirmed(&mut page, cluster, name, open.unconfirmed);
@@ -128,6 +113,32 @@ fn problems(cluster: &Cluster, queue: &QueueView) -> Page {
         page.colored(tone, format!("{}: {}", notice.title, cluster.with_connection_flags(&notice.text)));
     }
     page
+}
+
+fn headline(queue: &QueueView, summary: &QueueSummary, are_states_unknown: bool, now: Timestamp) -> Page {
+    let mut page = Page::new();
+    page.text(summary.paragraph(now));
+    if let Some(topic) = replay_topics(queue) {
+        page.text(format!("Replays go to the replay topic {topic}."));
+    }
+    if are_states_unknown {
+        page.colored(Tone::Warning, STATES_UNKNOWN);
+    }
+    page
+}
+
+fn truncation_note(groups: &[Group]) -> String {
+    let counted = number(groups.iter().map(|group| group.count.cast_signed()).sum());
+    format!("There are too many distinct causes, so only the newest {counted} messages were counted.")
+}
+
+fn add_commands(page: &mut Page, cluster: &Cluster, queue: &QueueId, has_messages: bool, replays: &[&DLQReplay]) {
+    if has_messages {
+        page.blank_line().text(format!("List them:   {}", cluster.command(&format!("messages {queue}"))));
+    }
+    for waiting in replays.iter().filter(|replay| status::awaited_approval(replay).is_some()) {
+        hints::add(page, cluster, &[("Review and approve", format!("approve {}", waiting.name_any()))]);
+    }
 }
 
 fn add_causes(page: &mut Page, queue: &QueueView, table: &CauseTable<'_>, now: Timestamp, is_wide: bool) {
