@@ -52,17 +52,19 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let RequestContext { queue, params, .. } = &context;
     let mut chosen = chosen_columns(params)?;
     let mut notes = Vec::new();
-    if chosen.is_empty()
-        && let Some(queue) = context.queue_if_allowed().await?
-    {
-        chosen = queue.columns().map_err(|problem| notes.push(problem)).unwrap_or_default();
+    let view = if chosen.is_empty() { context.queue_if_allowed().await? } else { None };
+    if let Some(view) = &view {
+        chosen = view.columns().map_err(|problem| notes.push(problem)).unwrap_or_default();
     }
     let is_default = chosen.is_empty() && !params.has("where") && !params.has("contains");
     let findings = if is_default { context.recent_findings(queue).await } else { Vec::new() };
     let expressions = params.all("where").into_iter().chain(findings.into_iter().map(|finding| finding.expression));
     let named = columns::named_by(&Vec::from_iter(expressions));
-    let question =
-        MessagesQuestion { columns: columns::names(named.iter().chain(&chosen)), ..question(&context).await? };
+    let mut requested = columns::names(named.iter().chain(&chosen));
+    if requested.is_empty() {
+        requested.extend(view.iter().flat_map(columns::fallback));
+    }
+    let question = MessagesQuestion { columns: requested, ..question(&context).await? };
     let is_filtered = question.selection.is_some();
     let lists_dismissed = question.selection.as_ref().and_then(Selection::closed_state) == Some(ClosedState::Dismissed);
     let (search, preview_denial, dismiss_denial) = tokio::try_join!(

@@ -1,7 +1,7 @@
 //! The `messages` command, which lists a queue's messages one per line.
 
 use super::{Exit, Session, filter_notes, hints};
-use crate::api::Cluster;
+use crate::api::{Cluster, QueueView};
 use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Table, Tone};
@@ -10,7 +10,7 @@ use crate::views::payload::{self, position};
 use crate::views::text::{age, number, shell_quote, without_unknown_times};
 use crate::views::{application, columns, history, uncertain};
 use jiff::Timestamp;
-use redrive_api::dlq_query::{GroupsQuestion, MessagesQuestion, QueryPager};
+use redrive_api::dlq_query::{GroupsQuestion, MessagesAnswer, MessagesQuestion, QueryPager};
 use redrive_api::{DlqRef, Selection};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
@@ -30,12 +30,11 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     let selection = view.resolve(selection)?;
     // Scripts get the same columns whatever the queue holds.
     let is_for_person = session.printer.is_text() && !session.printer.no_headers;
-    let mut requested = columns.clone();
-    let mut columns_problem = None;
-    if columns.is_empty() && is_for_person {
-        let own = view.columns().inspect_err(|problem| columns_problem = Some(problem.clone())).unwrap_or_default();
-        requested = default_columns(&session.cluster, queue, own, &args.filters).await;
-    }
+    let (requested, columns_problem) = if columns.is_empty() && is_for_person {
+        default_columns(&session.cluster, &view, &args.filters).await
+    } else {
+        (columns.clone(), None)
+    };
     let question = MessagesQuestion {
         selection: selection.clone(),
         limit: args.filters.limit.or(Some(DEFAULT_LIMIT)),
@@ -63,12 +62,6 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     if let Some(selection) = selection.as_ref().filter(|_| shown == 0 && is_complete && session.printer.is_text()) {
         page.colored(Tone::Warning, header_hint(&session.cluster, queue, selection).await.unwrap_or_default());
     }
-    if args.filters.error_contains.is_some() && view.has_masks() && session.cluster.unmask.is_none() {
-        page.colored(
-            Tone::Warning,
-            "The queue masks the text of exceptions, so --error-contains finds only classes and stack frames.",
-        );
-    }
     page.colored(Tone::Warning, columns_problem.unwrap_or_default());
     if let Some(before) = &before {
         let total = matching.map_or("shown".into(), |all| format!("of {} matching", number(all.cast_signed())));
@@ -78,20 +71,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
             shell_quote(before)
         ));
     }
-    if let Some(uncounted) = view.open(answer.open.as_ref(), false).and_then(|open| open.uncounted.sentence()) {
-        page.text(uncounted);
-    }
-    page.text(uncertain::causes(&answer.messages, queue.kind).join("\n"));
-    if list.has_original_timestamps {
-        page.text(application::ORIGINAL_TIMESTAMPS);
-    }
-    page.colored(Tone::Warning, list.decoding_problems().join("\n")).colored(Tone::Warning, list.warnings.join("\n"));
-    filter_notes::add(&mut page, answer.filters.as_ref());
-    if !args.filters.chooses_state()
-        && let Some(uncertain) = &answer.uncertain
-    {
-        hints::add_unconfirmed(&mut page, &session.cluster, queue, uncertain.count.cast_signed());
-    }
+    add_notes(&mut page, &session.cluster, &view, &args.filters, &answer, &list);
     let data = json!({
         "items": without_unknown_times(json!(answer.messages)),
         "columns": answer.columns,
@@ -106,23 +86,55 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     Ok(Exit::Success)
 }
 
-/// Returns the fields of the filters, and the queue's `own`. Without either, it returns those of the findings, unless
-/// these are slow or fail.
-async fn default_columns(
+/// Says what the list leaves out, and what could mislead in it.
+fn add_notes(
+    page: &mut Page,
     cluster: &Cluster,
-    queue: &DlqRef,
-    own: Vec<redrive_payload::Column>,
+    view: &QueueView,
     filters: &Filters,
-) -> Vec<String> {
+    answer: &MessagesAnswer,
+    list: &MessageList<'_>,
+) {
+    let queue = view.id();
+    if filters.error_contains.is_some() && view.has_masks() && cluster.unmask.is_none() {
+        page.colored(
+            Tone::Warning,
+            "The queue masks the text of exceptions, so --error-contains finds only classes and stack frames.",
+        );
+    }
+    if let Some(uncounted) = view.open(answer.open.as_ref(), false).and_then(|open| open.uncounted.sentence()) {
+        page.text(uncounted);
+    }
+    page.text(uncertain::causes(&answer.messages, queue.kind).join("\n"));
+    if list.has_original_timestamps {
+        page.text(application::ORIGINAL_TIMESTAMPS);
+    }
+    page.colored(Tone::Warning, list.decoding_problems().join("\n")).colored(Tone::Warning, list.warnings.join("\n"));
+    filter_notes::add(page, answer.filters.as_ref());
+    if !filters.chooses_state()
+        && let Some(uncertain) = &answer.uncertain
+    {
+        hints::add_unconfirmed(page, cluster, queue, uncertain.count.cast_signed());
+    }
+}
+
+/// Returns the fields of the filters and the queue's own columns, with the reason if those are ignored. Without either,
+/// it returns the fields of the findings, unless these are slow or fail.
+async fn default_columns(cluster: &Cluster, view: &QueueView, filters: &Filters) -> (Vec<String>, Option<String>) {
+    let (own, problem) = match view.columns() {
+        Ok(own) => (own, None),
+        Err(problem) => (Vec::new(), Some(problem)),
+    };
     let mut expressions = filters.r#where.clone();
     if own.is_empty()
         && expressions.is_empty()
         && filters.contains.is_empty()
-        && let Ok(Ok(Some(answer))) = timeout(FINDINGS_TIMEOUT, cluster.masked().why(queue, None)).await
+        && let Ok(Ok(Some(answer))) = timeout(FINDINGS_TIMEOUT, cluster.masked().why(view.id(), None)).await
     {
         expressions.extend(answer.findings.into_iter().map(|finding| finding.expression));
     }
-    columns::names(own.iter().chain(&columns::named_by(&expressions)))
+    let names = columns::names(own.iter().chain(&columns::named_by(&expressions)));
+    (if names.is_empty() { columns::fallback(view) } else { names }, problem)
 }
 
 /// Counts the matches if one query page is enough. Listing twenty messages should not wait for a scan of a million.

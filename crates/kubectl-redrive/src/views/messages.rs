@@ -1,6 +1,7 @@
 //! A list of messages, and how every list names a message.
 
 use super::application;
+use super::columns::CONNECT_PAYLOAD;
 use super::open::STATES_UNKNOWN;
 use super::payload::{self, Part, position};
 use super::text::{self, counted, number, sentence};
@@ -82,13 +83,18 @@ impl<'a> MessageList<'a> {
         if answer.states_unknown {
             warnings.push(STATES_UNKNOWN.into());
         }
+        // Connect's payload stands for the value if every message has one, and is left out if none has.
+        let is_fallback = chosen.is_empty() && answer.columns == [CONNECT_PAYLOAD];
+        let payloads = messages.iter().filter(|message| message.columns.iter().any(has_value)).count();
+        let columns = if is_fallback && payloads == 0 { &[] } else { answer.columns.as_slice() };
+        let replaces_values = !chosen.is_empty() || (is_fallback && payloads == messages.len());
         Self {
-            rows: messages.iter().map(|message| MessageRow::new(message, has_causes, answer.columns.len())).collect(),
-            columns: &answer.columns,
+            rows: messages.iter().map(|message| MessageRow::new(message, has_causes, columns.len())).collect(),
+            columns,
             has_causes,
             has_exceptions: !has_causes && messages.iter().any(application::has_exception),
             has_matches: messages.iter().any(|message| !message.matches.is_empty()),
-            has_values: chosen.is_empty() || answer.columns.is_empty(),
+            has_values: columns.is_empty() || !replaces_values,
             has_original_timestamps: messages.iter().any(|message| message.original_timestamp),
             warnings,
         }
@@ -147,6 +153,10 @@ pub fn addresses(ranges: &[OffsetRange]) -> String {
     Vec::from_iter(ranges.iter().map(address)).join(",")
 }
 
+fn has_value(cell: &Option<Content>) -> bool {
+    cell.as_ref().is_some_and(|json| json.bytes != b"null"[..])
+}
+
 fn is_plain_binary(decoded: &Decoded) -> bool {
     decoded.format == Decoded::BINARY && decoded.schema_id.is_none() && !decoded.schema_unavailable
 }
@@ -169,8 +179,8 @@ pub struct EmptyColumns(Vec<bool>);
 impl EmptyColumns {
     pub fn observe(&mut self, message: &Message) {
         self.0.resize(message.columns.len(), false);
-        for (has_value, cell) in self.0.iter_mut().zip(&message.columns) {
-            *has_value |= cell.as_ref().and_then(Content::text).is_some_and(|json| json != "null");
+        for (had_value, cell) in self.0.iter_mut().zip(&message.columns) {
+            *had_value |= has_value(cell);
         }
     }
 
