@@ -6,7 +6,9 @@ use jiff::{SignedDuration, Timestamp};
 use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::Reason;
 use redrive_api::{APPROVAL_ID, APPROVED_BY, EDITED_BY, REPLAY_REQUESTED_BY, SettlementStrength, conditions};
-use redrive_api::{Action, Condition, DLQReplay, DLQReplaySpec, Preview, Progress, Selection, Step, Strategy};
+use redrive_api::{
+    Action, Condition, DLQReplay, DLQReplaySpec, DlqReason, Preview, Progress, Selection, Step, Strategy,
+};
 use std::time::Duration;
 
 pub use redrive_api::replay_status::*;
@@ -35,6 +37,14 @@ pub fn is_previewed(replay: &DLQReplay) -> bool {
         condition.status == "True" && condition.observed_generation == replay.metadata.generation
     };
     is_finished(replay) || conditions::find(conditions(replay), conditions::PREVIEWED).is_some_and(is_current)
+}
+
+/// Whether the preview cannot be taken until a user corrects the queue's schemas, so that waiting for it is of no use.
+pub fn lacks_schemas(replay: &DLQReplay) -> bool {
+    conditions::find(conditions(replay), conditions::PREVIEWED).is_some_and(|condition| {
+        condition.reason == DlqReason::PayloadConfigInvalid.to_string()
+            && condition.observed_generation == replay.metadata.generation
+    })
 }
 
 /// Fails if the preview comes from an older operator that ignores the edit or a filter, and so would send other messages

@@ -287,17 +287,7 @@ impl Launch<'_> {
             preview::add_others(&mut page, cluster, &ready);
             return printer.print_object(&page, earlier).map(|()| Confirmation::NotStartable(Exit::Success));
         }
-        let is_needed = !self.script.yes || ready.spec.edit.is_some();
-        let listed = if is_needed { sample::read(cluster, &ready, self.operation).await? } else { Vec::new() };
-        let shows_payloads = shows_payloads(self.session, self.script);
-        let described =
-            if self.script.yes { ready.clone() } else { filter_notes::with_nearest_paths(cluster, &ready).await? };
-        let mut page =
-            preview::describe(cluster, &described, self.operation, if shows_payloads { &listed } else { &[] });
-        if !shows_payloads {
-            let changes = listed.iter().filter_map(|message| message.edit.as_ref()).flat_map(|diff| &diff.changes);
-            diffs::add_paths(&mut page, "In the first messages, the edit changes", changes);
-        }
+        let mut page = self.describe(&ready).await?;
         let Some(shown) = preview::startable(&ready).filter(|shown| !(stop_if_blocked && status::is_blocked(shown)))
         else {
             return printer.print_object(&page, &ready).map(|()| Confirmation::NotStartable(Exit::for_replay(&ready)));
@@ -321,6 +311,21 @@ impl Launch<'_> {
         }
         stream.show(Page::new().blank_line())?;
         Ok(Confirmation::Confirmed { preview: ready.into(), token })
+    }
+
+    async fn describe(&self, ready: &DLQReplay) -> Result<Page, Failure> {
+        let cluster = &self.session.cluster;
+        let needs_sample = !self.script.yes || ready.spec.edit.is_some();
+        let listed = if needs_sample { sample::read(cluster, ready, self.operation).await? } else { Vec::new() };
+        let described =
+            if self.script.yes { ready.clone() } else { filter_notes::with_nearest_paths(cluster, ready).await? };
+        if shows_payloads(self.session, self.script) {
+            return Ok(preview::describe(cluster, &described, self.operation, &listed));
+        }
+        let mut page = preview::describe(cluster, &described, self.operation, &[]);
+        let changes = listed.iter().filter_map(|message| message.edit.as_ref()).flat_map(|diff| &diff.changes);
+        diffs::add_paths(&mut page, "In the first messages, the edit changes", changes);
+        Ok(page)
     }
 
     async fn start(&self, preview: &DLQReplay, token: &str, interrupt: &Interrupt) -> Result<Exit, Failure> {
@@ -392,6 +397,9 @@ async fn poll_preview(cluster: &Cluster, mut object: DLQReplay, live: &mut LiveV
             Some(Reason::WaitingForDLQ | Reason::DLQNotReady | Reason::KafkaUnreachable)
         ) {
             let reason = sentence(&cluster.with_connection_flags(status::message(&object)));
+            if status::lacks_schemas(&object) {
+                return Err(Failure::new(format!("{reason}\nNothing was changed.")));
+            }
             if waiting_since.get_or_insert_with(Instant::now).elapsed() > OPERATOR_TIMEOUT {
                 return Err(Failure::new(format!("{reason}\nTimed out. Nothing was changed.")));
             }

@@ -2,7 +2,7 @@
 
 use super::{Controller, ReconcileError};
 use crate::api::outcome::Reason;
-use crate::api::{Action as ReplayAction, DLQReplay, DLQReplaySpec, Preview, Progress};
+use crate::api::{Action as ReplayAction, DLQReplay, DLQReplaySpec, DlqReason, Preview, Progress};
 use crate::controllers::replay::CONTROLLER;
 use crate::controllers::replay::reference;
 use crate::controllers::replay::start::{self, PreviewScan, Purpose, StartError};
@@ -118,10 +118,15 @@ impl Controller {
 
     async fn report_preview_error(&self, object: &DLQReplay, error: &StartError) -> Result<Action, ReconcileError> {
         let reason = error.reason();
-        let message = format!("cannot take the preview: {error}. Retrying automatically");
+        let message = format!("cannot take the preview: {}", error.message());
         self.context.metrics.failed(CONTROLLER, &reason.to_string());
         let mut status = object.status.clone().unwrap_or_default();
-        report::set_previewed(&mut status, false, reason, &message, object.metadata.generation);
+        let cause = if error.is_payload_config_invalid() {
+            DlqReason::PayloadConfigInvalid.to_string()
+        } else {
+            reason.to_string()
+        };
+        report::set_previewed(&mut status, false, cause, &message, object.metadata.generation);
         self.write(object, status, reason, &message).await?;
         Ok(Action::requeue(self.objects.backoff.next_delay(object)))
     }

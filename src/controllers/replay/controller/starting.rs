@@ -107,7 +107,7 @@ impl Controller {
         error: &StartError,
     ) -> Result<Action, ReconcileError> {
         let reason = error.reason();
-        let message = format!("the replay cannot start yet: {error}. Retrying automatically");
+        let message = format!("the replay cannot start yet: {}", error.message());
         self.context.metrics.failed(CONTROLLER, &reason.to_string());
         // A suspended replay keeps its reason, and the error is added to the message.
         let (reason, message) =

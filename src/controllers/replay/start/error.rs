@@ -46,6 +46,19 @@ impl StartError {
         )
     }
 
+    /// Whether retries fail until a user corrects the queue's schemas or its registry settings.
+    pub fn is_payload_config_invalid(&self) -> bool {
+        matches!(
+            self,
+            Self::Scan(ScanError::LoadSchemas(error) | ScanError::LoadEditSchemas(error)) if !error.is_transient()
+        )
+    }
+
+    /// The cause, for a status. It mentions the retries only if they alone can help.
+    pub fn message(&self) -> String {
+        if self.is_payload_config_invalid() { self.to_string() } else { format!("{self}. Retrying automatically") }
+    }
+
     /// Whether Kafka did not respond, as opposed to responding with an error.
     fn is_unreachable(&self) -> bool {
         match self {
