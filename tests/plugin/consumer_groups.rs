@@ -153,16 +153,16 @@ async fn connect_queue_without_headers_needs_a_target_and_claims_no_more_than_it
     scenario.clients.produce("kr-sink", 2, 1).await;
     let app = Application::start(&scenario, 2).await;
     let produced = jiff::Timestamp::now().as_millisecond() - 3 * 3_600_000;
-    let envelope = base64(r#"{"schema":{"type":"struct","fields":[]},"payload":{"id":7}}"#);
+    let values = [r#"{"schema":{"type":"struct","fields":[]},"payload":{"id":7}}"#, r#"{"id":8}"#].map(base64);
     app.dead_letter(
-        (0..2).map(|n| json!({"key": base64(&format!("k{n}")), "value": envelope, "timestamp": produced})).collect(),
+        (0..2).map(|n| json!({"key": base64(&format!("k{n}")), "value": values[n], "timestamp": produced})).collect(),
     )
     .await;
     app.declare(&user, "sink", json!({"format": "Connect", "gracePeriodSeconds": 3})).await;
 
     user.expect_output("show sink", 0, &["The oldest was produced 3 h ago.", "2 not recorded (unknown)"]).await;
     let listed = user.run("messages sink", 0).await;
-    assert!(listed.contains(r#"{"id":7}"#) && !listed.contains("schema"), "{listed}");
+    assert_contains(&listed, &[r#"k0 {"id":7}"#, r#"k1 {"id":8}"#]);
     user.expect_output("message sink 0@0", 0, &["does not say where", "(3 h ago) Produced."]).await;
     assert_eq!(user.json("export sink --limit 1", 0).await["failure"]["deadLetteredAt"], Value::Null);
     let blocked = user.run("preview sink", 4).await;
@@ -182,7 +182,7 @@ async fn connect_queue_without_headers_needs_a_target_and_claims_no_more_than_it
         json!([String::from_utf8_lossy(name), value.as_ref().map(|value| BASE64_STANDARD.encode(value))])
     };
     let headers: Vec<_> = sent.headers.iter().map(header).collect();
-    app.dead_letter(vec![json!({"key": base64("k0"), "value": envelope, "headers": headers})]).await;
+    app.dead_letter(vec![json!({"key": base64("k0"), "value": values[0], "headers": headers})]).await;
     let stopped = user.run("status sink --watch", 2).await;
     assert_lacks(&stopped, &["--returned", "stay open"]);
     let retry = suggested_command(&stopped, "replay");

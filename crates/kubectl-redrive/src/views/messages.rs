@@ -83,18 +83,16 @@ impl<'a> MessageList<'a> {
         if answer.states_unknown {
             warnings.push(STATES_UNKNOWN.into());
         }
-        // Connect's payload stands for the value if every message has one, and is left out if none has.
         let is_fallback = chosen.is_empty() && answer.columns == [CONNECT_PAYLOAD];
-        let payloads = messages.iter().filter(|message| message.columns.iter().any(has_value)).count();
-        let columns = if is_fallback && payloads == 0 { &[] } else { answer.columns.as_slice() };
-        let replaces_values = !chosen.is_empty() || (is_fallback && payloads == messages.len());
+        let columns = if is_fallback { &[] } else { answer.columns.as_slice() };
+        let rows = messages.iter().map(|message| MessageRow::new(message, has_causes, columns.len()));
         Self {
-            rows: messages.iter().map(|message| MessageRow::new(message, has_causes, columns.len())).collect(),
+            rows: if is_fallback { rows.map(MessageRow::without_schema).collect() } else { rows.collect() },
             columns,
             has_causes,
             has_exceptions: !has_causes && messages.iter().any(application::has_exception),
             has_matches: messages.iter().any(|message| !message.matches.is_empty()),
-            has_values: columns.is_empty() || !replaces_values,
+            has_values: chosen.is_empty() || columns.is_empty(),
             has_original_timestamps: messages.iter().any(|message| message.original_timestamp),
             warnings,
         }
@@ -143,6 +141,16 @@ impl<'a> MessageRow<'a> {
             decoding_error: value.decoded.and_then(|decoded| decoded.error.as_deref()).map(text::capitalize),
         }
     }
+
+    /// Shows the column [`CONNECT_PAYLOAD`] as the value, if that is one of Connect's envelopes.
+    fn without_schema(mut self) -> Self {
+        if let [Some(json)] = self.message.columns.as_slice()
+            && self.value.starts_with(r#"{"schema":"#)
+        {
+            self.value = payload::cell(Some(json));
+        }
+        self
+    }
 }
 
 /// Formats ranges as `--message` takes them: `0@1-3,1@7`.
@@ -151,10 +159,6 @@ pub fn addresses(ranges: &[OffsetRange]) -> String {
         if first == last { format!("{partition}@{first}") } else { format!("{partition}@{first}-{last}") }
     };
     Vec::from_iter(ranges.iter().map(address)).join(",")
-}
-
-fn has_value(cell: &Option<Content>) -> bool {
-    cell.as_ref().is_some_and(|json| json.bytes != b"null"[..])
 }
 
 fn is_plain_binary(decoded: &Decoded) -> bool {
@@ -179,8 +183,8 @@ pub struct EmptyColumns(Vec<bool>);
 impl EmptyColumns {
     pub fn observe(&mut self, message: &Message) {
         self.0.resize(message.columns.len(), false);
-        for (had_value, cell) in self.0.iter_mut().zip(&message.columns) {
-            *had_value |= has_value(cell);
+        for (has_value, cell) in self.0.iter_mut().zip(&message.columns) {
+            *has_value |= cell.as_ref().and_then(Content::text).is_some_and(|json| json != "null");
         }
     }
 
