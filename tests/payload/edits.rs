@@ -146,6 +146,8 @@ async fn values_and_keys_without_a_schema_are_taken_for_what_they_are() {
     user.expect_output(&format!("message {topic} 0@0 -o yaml"), 0, &["offset: 0"]).await;
     let substitute = format!(r#"replay {topic} --message 0@3 --edit '. |= sub("abc"; "x")' --yes"#);
     user.expect_output(&substitute, 4, &["CBOR"]).await;
+    let blocked = user.run(&format!("preview {topic} --message 0@1,0@3 --edit '.packed = false'"), 4).await;
+    assert!(blocked.contains("compressed") && !blocked.contains("redrive edit"), "{blocked}");
 
     let rule = "(.items[] | select(.qty == 0) | .qty) = 1";
     user.run(&format!("replay {topic} --key 42 --edit '{rule}' --yes"), 0).await;

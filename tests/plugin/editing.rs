@@ -93,6 +93,8 @@ async fn mistyped_rule_is_stopped_and_a_wrong_one_can_be_corrected() {
 
     let blocked = user.shell(&replay("--edit '.amount = .amuont'"), 4).await;
     assert_contains(&blocked, &["message has .amuont (the nearest path is .amount)"]);
+    let blocked = user.run("preview kr-edit-rules --edit '.amount = .amuont'", 4).await;
+    assert!(!blocked.contains("redrive start"), "{blocked}");
     let preview = "kubectl redrive preview kr-edit-rules --where '.ts > 1790000000000' --edit '.curency = 1'";
     let warned = user.shell(preview, 0).await;
     assert_contains(&warned, &["the nearest path is .currency", "(.ts | fromdateiso8601)"]);

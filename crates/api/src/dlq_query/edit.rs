@@ -52,6 +52,9 @@ pub struct EditDiff {
     /// Why the message cannot be edited.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// Set with an error if no other edit could change the value either, not even a replacement.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub read_only: bool,
 }
 
 /// One changed field or header. Long values are cut.

@@ -85,7 +85,9 @@ impl Problem {
 
     /// Whether the problem blocks, and every remedy for it needs another DLQReplay.
     pub fn needs_new_preview(&self) -> bool {
-        self.blocking && !self.remedies.is_empty() && !self.remedies.iter().any(Remedy::keeps_preview)
+        // An edit cannot be corrected in place.
+        let is_of_edit = self.subtype == Some(ProblemSubtype::EditFailed.to_string());
+        self.blocking && (is_of_edit || !self.remedies.is_empty()) && !self.remedies.iter().any(Remedy::keeps_preview)
     }
 
     /// Returns the text to show above the remedies. An older operator has only written the message, which includes its advice.

@@ -40,7 +40,9 @@ pub fn diff(editor: &Editor, resolved: &ResolvedMessage<Record>, decoding: &Deco
     let record = match editor.apply(&decoding.decoder, &editable) {
         Ok(Applied::Changed(record)) => record,
         Ok(Applied::Unchanged | Applied::AlreadyEdited) => return EditDiff::default(),
-        Err(EditFailure::Value(failure)) => return failed(explain(&failure, decoding)),
+        Err(EditFailure::Value(failure)) => {
+            return EditDiff { read_only: failure.cause.is_permanent(), ..failed(explain(&failure, decoding)) };
+        }
         Err(other) => return failed(other.to_string()),
     };
     let edited = Editable { record, topic: editable.topic.clone(), replay: None, ..editable };
@@ -52,7 +54,11 @@ pub fn diff(editor: &Editor, resolved: &ResolvedMessage<Record>, decoding: &Deco
             None => replacement_diff(&decoding.masks, shown, [&old, &new], limits),
         };
         let changes = changes.into_iter().map(|edit::Change { path, before, after }| Change { path, before, after });
-        EditDiff { changes: changes.chain(header_changes(editor, shown, limits)).collect(), omitted, error: None }
+        EditDiff {
+            changes: changes.chain(header_changes(editor, shown, limits)).collect(),
+            omitted,
+            ..EditDiff::default()
+        }
     })
 }
 

@@ -34,7 +34,7 @@ pub fn add(page: &mut Page, cluster: &Cluster, spec: &DLQReplaySpec, preview: &P
             sanitize(&format!("{} cannot be edited: {}", message.label.position, message.error)),
         );
     }
-    if let Some(message) = failed.iter().find(|message| message.has_value) {
+    if let Some(message) = failed.iter().find(|message| message.can_be_replaced) {
         let words = format!("edit {} {}", cluster.queue_id(&spec.dlq_ref), message.label.position);
         hints::add(page, cluster, &[("Replace its value", words)]);
     }

@@ -24,8 +24,7 @@ pub struct ChangedMessage<'a> {
 pub struct UneditableMessage<'a> {
     pub label: MessageLabel,
     pub error: &'a str,
-    /// A tombstone has no value to replace.
-    pub has_value: bool,
+    pub can_be_replaced: bool,
 }
 
 impl<'a> EditSamples<'a> {
@@ -35,7 +34,11 @@ impl<'a> EditSamples<'a> {
             let Some(diff) = &message.edit else { continue };
             let label = MessageLabel::new(message);
             if let Some(error) = &diff.error {
-                failed.push(UneditableMessage { label, error, has_value: message.value.is_some() });
+                failed.push(UneditableMessage {
+                    label,
+                    error,
+                    can_be_replaced: message.value.is_some() && !diff.read_only,
+                });
             } else if !diff.changes.is_empty() {
                 changed.push(ChangedMessage { label, diff });
             }

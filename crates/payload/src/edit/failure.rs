@@ -110,6 +110,11 @@ impl Failure {
 }
 
 impl Cause {
+    /// Whether every other edit of the value would fail too.
+    pub fn is_permanent(&self) -> bool {
+        matches!(self, Self::Tombstone | Self::Compressed | Self::Undecodable(DecodeError::Unsupported(_)))
+    }
+
     pub(super) fn into_eval_error(self) -> EvalError {
         match self {
             Self::WrongType { operation, found } => EvalError::WrongType { operation, found },
