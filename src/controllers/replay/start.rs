@@ -334,7 +334,7 @@ pub fn explain_change(before: &Preview, after: &Preview, observed: &PreviewObser
     } else if let Some(last) = later_replay {
         format!("{} has replayed or dismissed some since", last.replay.name)
     } else {
-        "some were replayed, dismissed or deleted by retention since, or a source or target topic was recreated or became readable"
+        "some were replayed, dismissed or deleted by retention since, a source or target topic was recreated or became readable, or the queue's schemas or masks changed what a filter sees"
             .to_string()
     };
     let count = if after.messages == before.messages {

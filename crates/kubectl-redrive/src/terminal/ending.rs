@@ -10,7 +10,7 @@ use crate::views::{open, settlement, summary};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
-use redrive_api::{Advice, DLQReplay, Leftovers, Progress, SettlementStrength, Tolerance};
+use redrive_api::{Advice, DLQReplay, Leftovers, Progress, SettlementStrength};
 
 /// For this long after the end, the replay's own counts still describe the queue.
 const RECENT: SignedDuration = SignedDuration::from_secs(15);
@@ -127,6 +127,17 @@ fn add_still_open(page: &mut Page, replay: &DLQReplay) {
 }
 
 /// Returns `None` if only the operator knows the cause.
+fn within_tolerance(replay: &DLQReplay, sent: u64) -> String {
+    let tolerance = replay.spec.canary.max_returned;
+    if replay.auto_replay_run().is_some() {
+        String::new()
+    } else if tolerance.is_percentage() && tolerance.allowed(sent) == tolerance.allowed(0) {
+        format!(", within --tolerate {tolerance}, which always allows at least {}", tolerance.allowed(0))
+    } else {
+        format!(", within --tolerate {tolerance}")
+    }
+}
+
 fn headline(replay: &DLQReplay) -> Option<(Tone, String)> {
     let progress = status::progress(replay);
     let watch = replay.status.as_ref().and_then(|status| status.watch.clone()).unwrap_or_default();
@@ -139,19 +150,7 @@ fn headline(replay: &DLQReplay) -> Option<(Tone, String)> {
             (Tone::Good, format!("Done: {sent}. {result}"))
         }
         Some(Reason::WithinTolerance) => {
-            let is_automatic = replay.auto_replay_run().is_some();
-            let within = if is_automatic {
-                String::new()
-            } else {
-                let tolerance = replay.spec.canary.max_returned;
-                let allowed = tolerance.allowed(progress.sent.cast_unsigned());
-                let count = if matches!(tolerance, Tolerance::Count(_)) {
-                    String::new()
-                } else {
-                    format!(", which allows {allowed}")
-                };
-                format!(", within --tolerate {tolerance}{count}")
-            };
+            let within = within_tolerance(replay, progress.sent.cast_unsigned());
             let (settled, returned) = (number(progress.settled), number(progress.returned));
             (
                 Tone::Good,

@@ -103,8 +103,14 @@ impl LiveView {
         if lines == self.shown {
             return Ok(());
         }
+        if !self.stream.can_redraw() {
+            // The earlier lines stay in the log, so they are not repeated.
+            let new: Vec<_> = lines.iter().filter(|line| !self.shown.contains(line)).cloned().collect();
+            self.shown = lines;
+            return self.stream.write(self.stream.colorize(&new).as_bytes());
+        }
         let rows = self.rows(&self.shown);
-        let erase = if rows > 0 && self.stream.can_redraw() { format!("\r\x1b[{rows}A\x1b[J") } else { String::new() };
+        let erase = if rows > 0 { format!("\r\x1b[{rows}A\x1b[J") } else { String::new() };
         self.shown = lines;
         self.stream.write((erase + &self.stream.colorize(&self.shown)).as_bytes())
     }

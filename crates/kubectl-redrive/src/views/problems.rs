@@ -46,12 +46,15 @@ pub fn of_preview(preview: &Preview) -> impl Iterator<Item = ProblemView<'_>> {
 /// Says how recently the selected messages failed, if that was just before the preview. Nothing shows whether that has been fixed since.
 pub fn recent_failure(preview: &Preview, operation: Operation) -> Option<String> {
     let last = preview.last_failure_time.as_ref().filter(|_| preview.is_failing_now() && preview.edit.is_none())?;
+    // The warning about returned messages has the same advice.
+    let has_returned = preview.problems.iter().any(|problem| problem.type_ == ProblemType::AlreadyReplayed);
     let effect = match operation {
         Operation::Reopen => return None,
-        Operation::Dismiss => "Later failures stay open.",
-        Operation::Preview | Operation::Replay => "Unless the cause is fixed, they will return.",
+        Operation::Dismiss => " Later failures stay open.",
+        Operation::Preview | Operation::Replay if has_returned => "",
+        Operation::Preview | Operation::Replay => " Unless the cause is fixed, they will return.",
     };
-    Some(format!("The newest of these failed {}. {effect}", ago(last.0, preview.taken_at.0)))
+    Some(format!("The newest of these failed {}.{effect}", ago(last.0, preview.taken_at.0)))
 }
 
 /// Drops what a preview saw of the consumers at the time, which says nothing about them now. The replay reports them itself.

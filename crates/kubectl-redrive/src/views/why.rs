@@ -252,6 +252,7 @@ fn basis(answer: &WhyAnswer, queue: &QueueView, is_filtered: bool) -> String {
         (0, _, true) => "No message in a sample of the queue matches. Narrow it to a time range.".into(),
         (0, _, false) => format!("There are no {noun}s in {}.", queue.id().label()),
         (_, 0, true) if answer.failed > 0 => format!("{total}. The counts below are from {sample}."),
+        (_, 0, _) if !answer.findings.is_empty() => format!("{total}, with no neighbors to compare."),
         (_, 0, _) => format!("{total}."),
         (_, _, true) => format!("{total}. Compared {sample} with {neighbors}."),
         (_, _, false) => format!("{total}, compared with {neighbors}."),
