@@ -162,7 +162,7 @@ async fn connect_queue_without_headers_needs_a_target_and_claims_no_more_than_it
 
     user.expect_output("show sink", 0, &["The oldest was produced 3 h ago.", "2 not recorded (unknown)"]).await;
     let listed = user.run("messages sink", 0).await;
-    assert_contains(&listed, &[r#"k0 {"id":7}"#, r#"k1 {"id":8}"#]);
+    assert_contains(&listed, &[r#"k0 {…,"payload":{"id":7}}"#, r#"k1 {"id":8}"#]);
     user.expect_output("message sink 0@0", 0, &["does not say where", "(3 h ago) Produced."]).await;
     assert_eq!(user.json("export sink --limit 1", 0).await["failure"]["deadLetteredAt"], Value::Null);
     let blocked = user.run("preview sink", 4).await;

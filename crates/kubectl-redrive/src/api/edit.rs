@@ -133,7 +133,8 @@ impl Cluster {
         let rows = self.diffs(&message.queue, message.offsets(), &edit).await?;
         let diff = rows.into_iter().find_map(|row| row.edit).ok_or_else(Failure::cannot_edit)?;
         if let Some(error) = diff.error {
-            return Ok(Checked::Invalid(sanitize(&format!("The new value is not valid: {error}."))));
+            let lead = if diff.read_only { "The value cannot be replaced" } else { "The new value is not valid" };
+            return Ok(Checked::Invalid(sanitize(&format!("{lead}: {error}."))));
         }
         if diff.changes.is_empty() {
             return Ok(Checked::Invalid(

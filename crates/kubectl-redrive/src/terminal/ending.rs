@@ -127,15 +127,12 @@ fn add_still_open(page: &mut Page, replay: &DLQReplay) {
 }
 
 /// Returns `None` if only the operator knows the cause.
-fn within_tolerance(replay: &DLQReplay, sent: u64) -> String {
-    let tolerance = replay.spec.canary.max_returned;
+fn within_tolerance(replay: &DLQReplay, sent: i64) -> String {
     if replay.auto_replay_run().is_some() {
-        String::new()
-    } else if tolerance.is_percentage() && tolerance.allowed(sent) == tolerance.allowed(0) {
-        format!(", within --tolerate {tolerance}, which always allows at least {}", tolerance.allowed(0))
-    } else {
-        format!(", within --tolerate {tolerance}")
+        return String::new();
     }
+    let tolerance = replay.spec.canary.max_returned;
+    format!(", within --tolerate {tolerance}{}", text::tolerance_minimum(tolerance, sent))
 }
 
 fn headline(replay: &DLQReplay) -> Option<(Tone, String)> {
@@ -150,7 +147,7 @@ fn headline(replay: &DLQReplay) -> Option<(Tone, String)> {
             (Tone::Good, format!("Done: {sent}. {result}"))
         }
         Some(Reason::WithinTolerance) => {
-            let within = within_tolerance(replay, progress.sent.cast_unsigned());
+            let within = within_tolerance(replay, progress.sent);
             let (settled, returned) = (number(progress.settled), number(progress.returned));
             (
                 Tone::Good,

@@ -4,7 +4,7 @@ use super::{diffs, filter_notes, hints, sample};
 use crate::api::{Cluster, QueueId, status};
 use crate::terminal::{Page, Tone};
 use crate::views::problems::{self, ProblemView};
-use crate::views::text::{ago, counted, number, sentence};
+use crate::views::text::{ago, counted, number, sentence, tolerance_minimum};
 use crate::views::{open, settlement};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
@@ -180,7 +180,10 @@ fn steps(spec: &DLQReplaySpec, preview: &Preview) -> String {
     let unless = if tolerance.is_zero() {
         "unless a message returns".into()
     } else {
-        format!("unless more than {tolerance} return")
+        format!(
+            "unless more than {tolerance} return{}",
+            tolerance_minimum(tolerance, sizes.first().copied().unwrap_or(0))
+        )
     };
     let plan = match sizes[..] {
         [first, _] if first >= spec.canary.max_step_size.into() => {

@@ -142,12 +142,12 @@ impl<'a> MessageRow<'a> {
         }
     }
 
-    /// Shows the column [`CONNECT_PAYLOAD`] as the value, if that is one of Connect's envelopes.
+    /// Shortens one of Connect's envelopes to the column [`CONNECT_PAYLOAD`]. The field's name stays, because filters need it.
     fn without_schema(mut self) -> Self {
         if let [Some(json)] = self.message.columns.as_slice()
             && self.value.starts_with(r#"{"schema":"#)
         {
-            self.value = payload::cell(Some(json));
+            self.value = format!(r#"{{…,"payload":{}}}"#, payload::line(&json.bytes, json.is_truncated()));
         }
         self
     }

@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::text::with_separators;
-use redrive_api::{Cause, Time};
+use redrive_api::{Cause, Time, Tolerance};
 use serde_json::Value;
 
 pub use redrive_api::text::{counted, is_unsafe_char, pluralize, shell_quote};
@@ -81,6 +81,15 @@ pub fn cause(cause: Cause) -> &'static str {
 /// Formats ` by alice`, or an empty string if the user is unknown.
 pub fn by_user(user: Option<&str>) -> String {
     user.map(|user| format!(" by {user}")).unwrap_or_default()
+}
+
+/// Returns ` (or 5 messages, if that is more)` if a percentage of so few messages would be less than the tolerance allows.
+pub fn tolerance_minimum(tolerance: Tolerance, messages: i64) -> String {
+    let minimum = tolerance.allowed(0);
+    if !tolerance.is_percentage() || minimum == 0 || tolerance.allowed(messages.cast_unsigned()) > minimum {
+        return String::new();
+    }
+    format!(" (or {}, if that is more)", counted(minimum, "message"))
 }
 
 /// Drops the prefix that all service accounts share, which would fill a table's cell: `shop:deployer`.

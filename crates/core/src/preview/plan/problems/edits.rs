@@ -23,7 +23,7 @@ pub(super) fn edit_failed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let Some(edit) = &input.observed.scan.edit else { return Vec::new() };
     let found = MessageProblem::new(ProblemType::PayloadUnavailable, &edit.failed, |count| {
         format!(
-            "{count} message<|s> cannot be edited, and <is|are> never sent unedited. Correct the edit, or replace <its|each> whole value"
+            "{count} message<|s> cannot be edited, and <is|are> never sent unedited. Depending on the cause, correct the edit, replace <its|each> whole value, or replay <it|them> without an edit"
         )
     });
     let Some(mut found) = found else { return Vec::new() };
