@@ -107,10 +107,11 @@ final class Consumers implements AutoCloseable {
             try (consumer) {
                 while (!stopped) {
                     int polled = consumer.poll(Duration.ofMillis(200)).count();
+                    // A stop can interrupt the commit after the broker has stored it.
+                    count += polled;
                     if (polled > 0 && !stuck) {
                         consumer.commitSync();
                     }
-                    count += polled;
                 }
             } catch (WakeupException woken) {
                 // A wakeup is the normal way to stop the consumer.
