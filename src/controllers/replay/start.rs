@@ -329,7 +329,7 @@ pub fn explain_change(before: &Preview, after: &Preview, observed: &PreviewObser
     let later_replay = observed.scan.earlier.last.as_ref().filter(|last| last.at >= taken_at + 1000);
     let cause = if after.messages > before.messages {
         // Nothing else can add messages within the same bounds.
-        "some could not be selected then, because another replay was about to send them or reading their records was denied"
+        "some could not be selected then, because another replay was about to send them or reading their records was denied, or the queue's schemas or masks changed what a filter sees"
             .to_string()
     } else if let Some(last) = later_replay {
         format!("{} has replayed or dismissed some since", last.replay.name)

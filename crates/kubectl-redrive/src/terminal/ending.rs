@@ -126,7 +126,6 @@ fn add_still_open(page: &mut Page, replay: &DLQReplay) {
     });
 }
 
-/// Returns `None` if only the operator knows the cause.
 fn within_tolerance(replay: &DLQReplay, sent: i64) -> String {
     if replay.auto_replay_run().is_some() {
         return String::new();
@@ -135,6 +134,7 @@ fn within_tolerance(replay: &DLQReplay, sent: i64) -> String {
     format!(", within --tolerate {tolerance}{}", text::tolerance_minimum(tolerance, sent))
 }
 
+/// Returns `None` if only the operator knows the cause.
 fn headline(replay: &DLQReplay) -> Option<(Tone, String)> {
     let progress = status::progress(replay);
     let watch = replay.status.as_ref().and_then(|status| status.watch.clone()).unwrap_or_default();
