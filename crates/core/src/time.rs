@@ -3,6 +3,12 @@
 use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;
 
+#[cfg(target_os = "linux")]
+const BOOT_CLOCK: ClockId = ClockId::Boottime;
+/// macOS has no CLOCK_BOOTTIME, but its monotonic clock keeps running during sleep.
+#[cfg(not(target_os = "linux"))]
+const BOOT_CLOCK: ClockId = ClockId::Monotonic;
+
 /// Milliseconds, as a duration or as a time since the Unix epoch.
 pub type Millis = i64;
 
@@ -11,8 +17,8 @@ pub fn now() -> Millis {
     jiff::Timestamp::now().as_millisecond()
 }
 
-/// Time since boot, including time the machine was suspended (CLOCK_BOOTTIME).
+/// Time since boot, including time the machine was suspended.
 pub fn boot_time() -> Duration {
-    let now = clock_gettime(ClockId::Boottime);
+    let now = clock_gettime(BOOT_CLOCK);
     Duration::new(now.tv_sec.unsigned_abs(), u32::try_from(now.tv_nsec).unwrap_or(0))
 }
