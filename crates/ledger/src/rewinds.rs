@@ -94,7 +94,8 @@ mod tests {
 
     #[test]
     fn crash_loop_leaves_one_rewind() {
-        assert_eq!(rewinds((1..100).map(|end| (end, 7))), rewinds([(99, 7)].into_iter()));
+        let last = Rewind { dead_letter_ends: [(0, 99)].into(), offsets: [(ID, [(0, 7)].into())].into() };
+        assert_eq!(rewinds((1..100).map(|end| (end, 7))).rewinds, [last]);
     }
 
     #[test]

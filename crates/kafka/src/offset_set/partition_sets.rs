@@ -154,7 +154,11 @@ mod tests {
     fn serialized_form_is_a_map_by_partition() {
         let sets = PartitionSets::from_pairs([(0, 5), (0, 6), (12, 1)]);
         let json = serde_json::to_string(&sets).expect("JSON");
-        assert_eq!(json, serde_json::to_string(&sets.0).expect("JSON"));
+        // The ledger stores this text. Each value is a 64-bit Roaring bitmap in its portable format.
+        assert_eq!(
+            json,
+            r#"{"0":"AQAAAAAAAAAAAAAAOjAAAAEAAAAAAAEAEAAAAAUABgA=","12":"AQAAAAAAAAAAAAAAOjAAAAEAAAAAAAAAEAAAAAEA"}"#
+        );
         assert_eq!(serde_json::from_str::<PartitionSets>(&json).expect("the sets"), sets);
     }
 }

@@ -255,9 +255,17 @@ proptest! {
     #[test]
     fn unrelated_records_are_never_trusted(value in ".{0,40}", headers in prop::collection::vec(("[a-z]{0,3}(topic|offset|partition)?", any::<Vec<u8>>()), 0..6)) {
         let headers: Vec<_> = headers.iter().map(|(name, value)| (name.as_str(), value.clone())).collect();
-        let samples = located(|original| record(0, 0, original.key.as_deref().map(|key| str::from_utf8(key).unwrap()), &value, &headers));
-        if let Inference::Mapping(inferred) = infer_with(&["orders"], &samples) {
-            prop_assert!(!inferred.mapping.copy.is_trusted());
-        }
+        let unrelated = |original: &Record, position: &[(&str, Vec<u8>)]| {
+            Record { key: original.key.clone(), ..record(0, 0, None, &value, &[&headers, position].concat()) }
+        };
+        let inference = infer_with(&["orders"], &located(|original| unrelated(original, &[])));
+        prop_assert!(!matches!(inference, Inference::Mapping(_)), "{inference:?}");
+
+        // A true position yields a mapping, but the value is still no copy.
+        let samples = located(|original| {
+            let position = [("source-partition", original.partition.to_string().into()), ("source-offset", original.offset.to_string().into())];
+            unrelated(original, &position)
+        });
+        prop_assert!(!mapping(infer_with(&["orders"], &samples)).mapping.copy.is_trusted());
     }
 }
