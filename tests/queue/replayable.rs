@@ -97,14 +97,11 @@ async fn create_reports_a_policy_that_forbids_the_ledger() {
     let scenario = GroupScenario::start_on(strict_broker().await, name).await;
     let offset = json!({"group": name, "topic": name, "partition": 0, "offset": 0});
     scenario.base.clients.request("alterConsumerOffset", offset).await;
-    // A first queue makes sure that the broker, which may just have started, has answered the connection's checks.
-    scenario.apply_named_queue("first", json!({"groupId": "rights-first"})).await;
-    scenario.until_reason("first", "Replayable", "InternalTopicMissing").await;
     let create = format!(
         "create {name} --dead-letter-topic {name}-dlt --format spring --bootstrap-server {} --yes",
         scenario.base.kafka.proxied()
     );
     User::in_namespace(name).await.expect_output(&create, 0, &["compaction needs approval"]).await;
-
+    scenario.until_reason(name, "Replayable", "InternalTopicMissing").await;
     scenario.until_reason(name, "Ready", "Ready").await;
 }

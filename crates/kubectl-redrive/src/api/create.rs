@@ -8,7 +8,7 @@ use crate::failure::{Failure, FailureKind};
 use kube::api::{ApiResource, DeleteParams, DynamicObject, PostParams};
 use kube::{Api, ResourceExt};
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoverQuestion};
-use redrive_api::{ConsumerGroupDLQ, DeadLetterFormat, DlqRef, Kafka, QueueKind, ShareGroupDLQ};
+use redrive_api::{ConsumerGroupDLQ, DeadLetterFormat, DlqReason, DlqRef, Kafka, QueueKind, ShareGroupDLQ, conditions};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -107,14 +107,16 @@ impl Cluster {
         self.post(&format!("create queue {}", queue.name), queue.kind(), &queue.manifest, true).await.map(drop)
     }
 
-    /// Returns the queues once each is ready or stalled, or as they are after a minute.
+    /// Returns the queues once each is stalled, or ready and checked for replays, or as they are after a minute.
     pub async fn await_queues(&self, new: &[NewQueue]) -> Result<Vec<QueueView>, Failure> {
         let wanted: BTreeSet<_> = new.iter().map(|queue| queue.name.as_str()).collect();
         let deadline = Instant::now() + READY_TIMEOUT;
         loop {
             let mut queues = self.queues(Scope::Namespace).await?;
             queues.retain(|queue| wanted.contains(queue.name()));
-            if queues.iter().all(QueueView::has_settled) || Instant::now() >= deadline {
+            if queues.iter().all(|queue| queue.has_settled() && !awaits_replay_checks(queue))
+                || Instant::now() >= deadline
+            {
                 return Ok(queues);
             }
             sleep(POLL_INTERVAL).await;
@@ -140,4 +142,11 @@ impl Cluster {
         };
         Api::namespaced_with(self.client.clone(), &encode_segment(&self.namespace), &resource)
     }
+}
+
+/// The first queue of a connection can be ready before Kafka has answered whether it permits replays.
+fn awaits_replay_checks(queue: &QueueView) -> bool {
+    let replayable = queue.condition(conditions::REPLAYABLE);
+    queue.not_ready_message().is_none()
+        && replayable.is_some_and(|condition| condition.reason == DlqReason::Progressing.to_string())
 }
