@@ -91,7 +91,7 @@ async fn add_avro_schema(scenario: &Scenario) {
 
 /// Reads only the source topic, whereas Redrive also reads the dead letters. `grep` drops the scenario's first two records, which are not JSON.
 async fn kcat_and_jq(scenario: &Scenario, matches: usize) -> Duration {
-    let script = r#"set -o pipefail; "$1" -q -b "$2" -C -t "$3" -o beginning -e | grep '^{' | "$4" -c "select($5)""#;
+    let script = r#"set -o pipefail; "$1" -q -b "$2" -C -t "$3" -o beginning -e -X fetch.wait.max.ms=1 | grep '^{' | "$4" -c "select($5)""#;
     let mut pipeline = Command::new("bash");
     pipeline.args(["-c", script, "bash"]).arg(tool("kcat")).args([&scenario.kafka.direct(), &scenario.name]);
     let start = Instant::now();

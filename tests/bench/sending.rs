@@ -1,11 +1,11 @@
 //! Replays all messages in one step, without a rate limit.
 
 use super::{TIMEOUT, env_number, filled_scenario, ledger_entries, print_row, producer_rate, replay_rate};
-use crate::support::{Kafka, Scenario, accept, message, reason, until};
+use crate::support::{Kafka, Scenario, accept, message, reason, tool, until};
 use redrive::api::DLQReplayStatus;
 use serde_json::json;
-use std::process::Command;
 use std::time::Instant;
+use tokio::process::Command;
 
 #[tokio::test]
 #[ignore = "benchmark: run with make bench"]
@@ -59,10 +59,9 @@ async fn measure(size: usize, count: usize, has_share_group: bool) {
     let job = format!("sending {count} records of {size} B{}", if has_share_group { " to a share group" } else { "" });
     let label = format!("{job} vs. kafka-producer-perf-test");
     print_row(&label, format_rate(measured), format_rate(baseline), measured / baseline);
-    if let Some(kcat) = kcat_rate(scenario.kafka, &name, &format!("{name}-kcat"), count).await {
-        let label = format!("{job} vs. kcat -C \\| kcat -P");
-        print_row(&label, format_rate(measured), format_rate(kcat), measured / kcat);
-    }
+    let kcat = kcat_rate(scenario.kafka, &name, &format!("{name}-kcat"), count).await;
+    let label = format!("{job} vs. kcat -C \\| kcat -P");
+    print_row(&label, format_rate(measured), format_rate(kcat), measured / kcat);
     println!(
         "{} batches; ledger: {:.3} bytes per message; peak memory of the operator: {} MiB",
         ledger_entries(&scenario, "outcome").await.len(),
@@ -71,19 +70,17 @@ async fn measure(size: usize, count: usize, has_share_group: bool) {
     );
 }
 
-/// Returns the records per second of a typical kcat pipeline, or `None` if kcat is not installed.
-async fn kcat_rate(kafka: &Kafka, from: &str, to: &str, count: usize) -> Option<f64> {
-    if !Command::new("kcat").arg("-V").output().is_ok_and(|output| output.status.success()) {
-        return None;
-    }
+/// Returns the records per second of a typical kcat pipeline.
+async fn kcat_rate(kafka: &Kafka, from: &str, to: &str, count: usize) -> f64 {
     let servers = kafka.direct();
-    let script = format!(
-        "kcat -q -b {servers} -C -t {from} -o beginning -e -c {count} | kcat -b {servers} -P -t {to} -X acks=all -X enable.idempotence=true"
-    );
+    let consume = format!("-q -b {servers} -C -t {from} -o beginning -e -c {count}");
+    let produce = format!("-b {servers} -P -t {to} -X acks=all -X enable.idempotence=true");
+    let script = format!(r#"set -o pipefail; "$0" {consume} | "$0" {produce}"#);
+
     let start = Instant::now();
-    let status = tokio::task::spawn_blocking(move || Command::new("sh").args(["-c", &script]).status()).await;
-    assert!(status.expect("a thread").expect("a shell").success());
-    Some(count as f64 / start.elapsed().as_secs_f64())
+    let status = Command::new("bash").args(["-c", &script]).arg(tool("kcat")).status().await;
+    assert!(status.expect("a shell").success());
+    count as f64 / start.elapsed().as_secs_f64()
 }
 
 async fn ledger_bytes(scenario: &Scenario) -> usize {
