@@ -45,7 +45,9 @@ shop topic >/dev/null
 say "API server: $(kubectl config view -o jsonpath='{.clusters[0].cluster.server}'), Kafka: $bootstrap, logs: $work"
 
 chapter "1. Install Redrive"
-show manifests/apply.sh
+bold '$ manifests/apply.sh'
+manifests/apply.sh >"$work/install.log"
+say "Applied $(grep -c 'serverside-applied$' "$work/install.log") objects, including the CRDs, roles and admission policies."
 kubectl wait crd --all --for=condition=Established --timeout=30s >/dev/null
 start_operator
 say "No pod runs on this API server, so the operator runs as a process, with the token of its ServiceAccount."
