@@ -2,7 +2,7 @@
 
 use super::plugin::current_plugin;
 use super::queue::Queue;
-use super::{C4CC839, CONSUMER_GROUP, R1A606706, Release, assert_preserved};
+use super::{C4CC839, CONSUMER_GROUP_675E2EE2, EXTENDED, R675E2EE2, Release, assert_preserved};
 use crate::support::{Cluster, free_port, until};
 use serde_json::json;
 use std::process::Stdio;
@@ -123,12 +123,22 @@ async fn routes_of_c4cc839_are_preserved() {
     assert_routes_preserved(C4CC839).await;
 }
 
+#[test]
+fn routes_of_675e2ee2_include_those_of_1a606706() {
+    for (old, new) in EXTENDED {
+        let mut later_rows = new.rows("routes.tsv").into_iter();
+        for row in old.rows("routes.tsv") {
+            assert!(later_rows.any(|later| later == row), "{new:?} lacks {row:?}");
+        }
+    }
+}
+
 #[tokio::test]
-async fn routes_of_1a606706_are_preserved() {
-    assert_routes_preserved(R1A606706).await;
+async fn routes_of_675e2ee2_are_preserved() {
+    assert_routes_preserved(R675E2EE2).await;
 }
 
 #[tokio::test]
 async fn routes_of_a_consumer_group_are_preserved() {
-    assert_routes_preserved(CONSUMER_GROUP).await;
+    assert_routes_preserved(CONSUMER_GROUP_675E2EE2).await;
 }

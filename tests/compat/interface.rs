@@ -1,11 +1,12 @@
 //! Manifests, chart values, flags, alerts and runbooks written for a released version keep working.
 
 use super::plugin::current_plugin;
-use super::{C4CC839, R1A606706, RELEASES, assert_preserved};
+use super::{C4CC839, FE5CB2A, R1A606706, R675E2EE2, RELEASES, assert_preserved};
 use crate::install::chart::{chart, documents};
 use crate::support::{Cluster, Scenario, accept, message, reason, until};
 use redrive::api::{self, DlqReason, ProblemType, outcome::Reason};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::process::{Command, Output};
 
 #[tokio::test]
@@ -46,7 +47,8 @@ fn crd_fields_are_backward_compatible() {
 /// A changed name or selector would make `helm upgrade` fail or start a second leader.
 #[tokio::test]
 async fn chart_values_render_the_same_objects() {
-    for (release, file) in RELEASES.into_iter().zip(["deployment.yaml", "rendered.yaml", "rendered.yaml"]) {
+    for release in RELEASES {
+        let file = if release.0 == FE5CB2A.0 { "deployment.yaml" } else { "rendered.yaml" };
         let template = ["template", "dead", &chart(), "-f", &release.path("values.yaml")];
         let rendered = documents(&Cluster::shared().await.helm(&template).await.expect("the values are accepted"));
         for old in documents(&release.read(file)) {
@@ -70,7 +72,8 @@ fn run_with_help(command_line: &str) -> Output {
 
 #[test]
 fn commands_and_flags_are_accepted() {
-    for command_line in [C4CC839, R1A606706].map(|release| release.read("commands.txt")).concat().lines() {
+    let commands = [C4CC839, R1A606706, R675E2EE2].map(|release| release.read("commands.txt")).concat();
+    for command_line in BTreeSet::from_iter(commands.lines()) {
         let output = run_with_help(command_line);
         assert!(output.status.success(), "{command_line}: {}", String::from_utf8_lossy(&output.stderr));
     }
@@ -125,7 +128,7 @@ fn reasons_and_annotations_keep_their_names() {
 #[test]
 fn operator_contains_released_names() {
     let operator = std::fs::read(env!("CARGO_BIN_EXE_redrive")).expect("the operator");
-    for row in R1A606706.rows("literals.tsv") {
+    for row in BTreeSet::from_iter([R1A606706, R675E2EE2].map(|release| release.rows("literals.tsv")).concat()) {
         assert!(memchr::memmem::find(&operator, row[1].as_bytes()).is_some(), "the {} {} is gone", row[0], row[1]);
     }
 }

@@ -4,7 +4,9 @@ use super::dashboard::Dashboard;
 use super::plugin::{Session, current_plugin};
 use super::queue::Queue;
 use crate::support::{Cluster, Scenario, cache, reason};
-use redrive::api::QueueKind;
+use kube::api::Patch;
+use redrive::api::{Problem, QueueKind};
+use serde_json::json;
 use std::process::{Output, Stdio};
 use tokio::process::Child;
 
@@ -46,22 +48,28 @@ fn expect_exit(output: Output, code: i32) -> String {
 async fn assert_current_plugin_works(name: &str, kind: QueueKind) {
     let queue = Queue::start(name, kind).await;
     let scenario = &queue.scenario;
-    let _operator = start_released_operator(scenario, 0).await;
+    let mut operator = start_released_operator(scenario, 0).await;
     queue.fill(10, 0).await;
     let mut session = Session::new(current_plugin(), name);
     let dashboard = Dashboard::local(name).await;
 
-    // The released operator explains a problem only in its message, so the plugin has to show that.
     let blocked = "preview {queue} --to {queue}-absent";
     expect_exit(session.run_json(blocked).await.0, 4);
     let problems = scenario.until_previewed(session.replay()).await.problems;
     let problem = problems.iter().find(|problem| problem.blocking).expect("a blocking problem");
-    let explanation = &problem.message;
-    for command in [blocked, "status {replay}"] {
-        assert_mentions(&expect_exit(session.run(command).await, 4), explanation);
+    let blocked_name = session.replay().to_owned();
+    let blocked_page = format!("/replays/{name}/{blocked_name}");
+    assert!(!problem.remedies.is_empty(), "{problem:?}");
+    for text in [
+        expect_exit(session.run(blocked).await, 4),
+        expect_exit(session.run("status {replay}").await, 4),
+        html_text(&dashboard.page(&blocked_page).await),
+    ] {
+        assert_mentions(&text, problem.cause.as_ref().expect("a cause"));
+        for remedy in &problem.remedies {
+            assert_mentions(&text, &remedy.description);
+        }
     }
-    let page = dashboard.page(&format!("/replays/{name}/{}", session.replay())).await;
-    assert_mentions(&html_text(&page), explanation);
 
     let text = expect_exit(queue.with_one_failure(session.run("replay {queue} --first-step 1 --yes")).await, 2);
     assert_mentions(&text, "kubectl redrive rest");
@@ -82,9 +90,16 @@ async fn assert_current_plugin_works(name: &str, kind: QueueKind) {
     assert_eq!(scenario.replayed(name, session.replay(), "read_uncommitted").await, expected);
     assert_mentions(&expect_exit(session.run("status {replay}").await, 0), session.replay());
     assert_mentions(&dashboard.page(&format!("/replays/{name}/{}", session.replay())).await, session.replay());
+
+    // The operator of 1a606706 explains a problem only in its message, so the plugin has to show that.
+    operator.kill().await.expect("the operator stops");
+    let older = Problem { cause: None, remedies: Vec::new(), ..problem.clone() };
+    let patch = Patch::Merge(json!({"status": {"preview": {"problems": [older]}}}));
+    scenario.replays().patch_status(&blocked_name, &Default::default(), &patch).await.expect("the patch is accepted");
+    assert_mentions(&expect_exit(session.run(&format!("status {blocked_name}")).await, 4), &problem.message);
+    assert_mentions(&html_text(&dashboard.page(&blocked_page).await), &problem.message);
 }
 
-// tests/run.sh skips the tests with `released_plugin` in their names if the released binaries are missing.
 #[tokio::test]
 async fn operator_of_released_plugin_serves_current_plugin_for_a_share_group() {
     assert_current_plugin_works("compat-old-operator", QueueKind::ShareGroupDLQ).await;

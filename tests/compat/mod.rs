@@ -10,7 +10,12 @@ mod released_api;
 #[rustfmt::skip]
 #[path = "fixtures/1a606706/api.rs"]
 mod released_api_1a606706;
+#[rustfmt::skip]
+#[path = "fixtures/675e2ee2/api.rs"]
+mod released_api_675e2ee2;
 mod requests;
+mod snapshot;
+mod states;
 mod stored;
 
 pub use self::plugin::current_plugin;
@@ -25,12 +30,17 @@ struct Release(&'static str);
 const FE5CB2A: Release = Release("fe5cb2a");
 const C4CC839: Release = Release("c4cc839");
 const R1A606706: Release = Release("1a606706");
-const RELEASES: [Release; 3] = [FE5CB2A, C4CC839, R1A606706];
+const R675E2EE2: Release = Release("675e2ee2");
+const RELEASES: [Release; 4] = [FE5CB2A, C4CC839, R1A606706, R675E2EE2];
 
 const AUTOMATIC: Release = Release("1a606706/automatic");
 const CONSUMER_GROUP: Release = Release("1a606706/consumer-group");
 const EDITS: Release = Release("1a606706/edits");
 const EXPIRED: Release = Release("1a606706/expired");
+const CONSUMER_GROUP_675E2EE2: Release = Release("675e2ee2/consumer-group");
+
+/// The plugin session and the routes of each second fixture include those of the first, so only the second is run.
+const EXTENDED: [(Release, Release); 2] = [(R1A606706, R675E2EE2), (CONSUMER_GROUP, CONSUMER_GROUP_675E2EE2)];
 
 impl Release {
     fn queue_kind(self) -> QueueKind {
@@ -68,8 +78,8 @@ fn assert_preserved(old: &Value, new: &Value, path: &str) {
             }
         }
         (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
-            for (old, new) in old.iter().zip(new) {
-                assert_preserved(old, new, path);
+            for (index, (old, new)) in old.iter().zip(new).enumerate() {
+                assert_preserved(old, new, &format!("{path}[{index}]"));
             }
         }
         _ => assert_eq!(old, new, "{path}"),

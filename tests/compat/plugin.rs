@@ -1,13 +1,13 @@
 //! Runs the plugin session recorded in plugin.tsv, and compares exit codes, reasons and the shape of the JSON output.
 
 use super::queue::Queue;
-use super::{C4CC839, CONSUMER_GROUP, R1A606706, Release};
+use super::{C4CC839, CONSUMER_GROUP_675E2EE2, EXTENDED, R1A606706, R675E2EE2, Release};
 use crate::plugin::user::assert_contains;
 use crate::query::run_query;
 use crate::support::{Cluster, Scenario, WAIT_TIMEOUT, cache, until};
-use redrive::api::dlq_query::SentQuestion;
+use redrive::api::dlq_query::{ActivityQuestion, MessageQuestion, MessagesQuestion, SentQuestion};
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 use std::time::Instant;
@@ -178,31 +178,103 @@ async fn output_metrics_and_events_of_c4cc839_are_preserved() {
     until_names_appear(C4CC839, &scenario).await;
 }
 
+#[test]
+fn session_of_675e2ee2_includes_that_of_1a606706() {
+    for (old, new) in EXTENDED {
+        let rows = new.rows("plugin.tsv");
+        for (index, row) in old.rows("plugin.tsv").iter().enumerate() {
+            // A later release may list further problems at the end of a row.
+            let [row, later] = [row, &rows[index]].map(|cells| cells.join(" ") + " ");
+            assert!(later.starts_with(&row), "{new:?} lacks {row}");
+        }
+
+        let [shapes, later]: [BTreeMap<String, BTreeSet<String>>; 2] =
+            [old, new].map(|release| serde_json::from_str(&release.read("plugin-output.json")).expect("JSON"));
+        for (name, shape) in shapes {
+            assert!(shape.is_subset(&later[&name]), "{new:?} lacks a part of {name}");
+        }
+
+        let [names, later] = [old, new].map(|release| BTreeSet::from_iter(release.rows("names.txt")));
+        assert!(names.is_subset(&later), "{new:?} lacks {:?}", &names - &later);
+    }
+}
+
 #[tokio::test]
-async fn output_metrics_and_events_of_1a606706_are_preserved() {
-    let scenario = assert_session_matches(R1A606706, current_plugin(), "compat-current").await;
-    until_names_appear(R1A606706, &scenario).await;
+async fn output_metrics_and_events_of_675e2ee2_are_preserved() {
+    let scenario = assert_session_matches(R675E2EE2, current_plugin(), "compat-current").await;
+    until_names_appear(R675E2EE2, &scenario).await;
 }
 
 #[tokio::test]
 async fn output_metrics_and_events_of_a_consumer_group_are_preserved() {
-    let scenario = assert_session_matches(CONSUMER_GROUP, current_plugin(), "compat-current").await;
-    until_names_appear(CONSUMER_GROUP, &scenario).await;
+    let scenario = assert_session_matches(CONSUMER_GROUP_675E2EE2, current_plugin(), "compat-current").await;
+    until_names_appear(CONSUMER_GROUP_675E2EE2, &scenario).await;
+}
+
+/// Returns the values at a path such as `status.steps[].verdict`.
+fn values_at<'v>(root: &'v Value, path: &str) -> Vec<&'v Value> {
+    let mut values = vec![root];
+    for step in path.split('.') {
+        let fields = values.into_iter().map(|value| &value[step.trim_end_matches("[]")]);
+        values = if step.ends_with("[]") {
+            fields.filter_map(Value::as_array).flatten().collect()
+        } else {
+            fields.filter(|value| !value.is_null()).collect()
+        };
+    }
+    values
+}
+
+/// The plugin of 1a606706 fails on a list of objects or an answer that has a single unknown enum value.
+async fn assert_1a606706_knows_enum_values(scenario: &Scenario) {
+    let objects = json!({
+        "DLQReplay": scenario.replays().list(&Default::default()).await.expect("the DLQReplays").items,
+        "ShareGroupDLQ": [scenario.dlqs().get(&scenario.name).await.expect("the queue")],
+    });
+    for row in R1A606706.rows("fields.tsv") {
+        let schema: Value = serde_json::from_str(&row[1]).expect("JSON");
+        let Some(known) = schema["enum"].as_array() else { continue };
+        for value in values_at(&objects, &row[0].replacen('.', "[].", 1)) {
+            assert!(known.contains(value), "1a606706 does not know {value} in {}", row[0]);
+        }
+    }
+
+    let all = json!({"selection": {"includeReplayed": true}, "limit": 100});
+    let mut messages = run_query::<MessagesQuestion>(scenario, all).await.messages;
+    messages.push(run_query::<MessageQuestion>(scenario, json!({"partition": 0, "offset": 10})).await.message);
+    let answers = json!({"messages": messages, "log": run_query::<ActivityQuestion>(scenario, json!({})).await});
+    // These are the variants in fixtures/1a606706/api.rs.
+    for (path, known) in [
+        ("log.replays[].action", "Preview Replay Dismiss"),
+        ("messages[].state", "Open Replayed Dismissed Uncertain"),
+        ("messages[].cause", "Rejected DeliveryLimit Other"),
+        ("messages[].origin", "Source Copy Gone Forbidden"),
+    ] {
+        let values = values_at(&answers, path);
+        assert!(!values.is_empty(), "no answer has {path}");
+        for value in values {
+            assert!(known.split(' ').any(|name| value == name), "1a606706 does not know {value} in {path}");
+        }
+    }
+    for value in values_at(&answers, "messages[].unconfirmed") {
+        assert!(matches!(value.as_str(), Some("Interrupted" | "Expired" | "Skipped" | "Ambiguous")), "{value}");
+    }
 }
 
 #[tokio::test]
 async fn released_plugin_works_with_current_operator_for_a_share_group() {
     let plugin = cache("released").join("kubectl-redrive");
-    let scenario = assert_session_matches(R1A606706, plugin.clone(), "compat-old").await;
+    let scenario = assert_session_matches(R675E2EE2, plugin.clone(), "compat-old").await;
 
-    // That plugin fails on a list of DLQReplays or an answer that has a single unknown enum value.
-    let reopened = Session::new(current_plugin(), &scenario.name).run("reopen {queue} --yes").await;
+    let reopened = Session::new(current_plugin(), &scenario.name).run("reopen {queue} --reason again --yes").await;
     assert!(reopened.status.success(), "{reopened:?}");
+    assert_1a606706_knows_enum_values(&scenario).await;
+
     let released = Session::new(plugin, &scenario.name);
     for (command, expected) in [
         ("queues", scenario.name.as_str()),
-        ("show {queue}", "Reopened"),
-        ("log", "Reopened"),
+        ("show {queue}", "3 reopened again"),
+        ("log", "3 reopened again"),
         ("messages {queue} --include-replayed --limit 100", "0@10"),
         ("message {queue} 0@10", "0@10: from"),
         ("replay {queue} --yes", "dismissed and then reopened"),
@@ -211,9 +283,10 @@ async fn released_plugin_works_with_current_operator_for_a_share_group() {
         assert!(output.status.success(), "{command}: {output:?}");
         assert_contains(&String::from_utf8_lossy(&output.stdout), &[expected]);
     }
+    assert_1a606706_knows_enum_values(&scenario).await;
 }
 
 #[tokio::test]
 async fn released_plugin_works_with_current_operator_for_a_consumer_group() {
-    assert_session_matches(CONSUMER_GROUP, cache("released").join("kubectl-redrive"), "compat-old").await;
+    assert_session_matches(CONSUMER_GROUP_675E2EE2, cache("released").join("kubectl-redrive"), "compat-old").await;
 }

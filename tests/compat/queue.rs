@@ -1,9 +1,13 @@
 //! A queue of either kind with the records that the fixtures were recorded on.
 
 use crate::support::apply::merge_patch;
-use crate::support::{Cluster, ConsumedRecord, Kafka, Scenario, accept_except, base64, until};
+use crate::support::{
+    Cluster, ConsumedRecord, Kafka, Scenario, WAIT_TIMEOUT, accept_except, base64, until, until_within,
+};
 use base64::{Engine, prelude::BASE64_STANDARD};
-use redrive::api::{QueueKind, ShareGroupDLQStatus, conditions};
+use kube::CustomResourceExt;
+use kube::api::{Api, DynamicObject};
+use redrive::api::{ConsumerGroupDLQ, QueueKind, ShareGroupDLQ, ShareGroupDLQStatus, conditions};
 use serde_json::{Value, json};
 
 /// The queue, its namespace, its group and its source topic share one name. Each topic has one partition.
@@ -124,7 +128,8 @@ impl Queue {
         // An application writes the dead letter before it commits, so the consumer is stopped until then.
         clients.request("stopConsumer", json!({"name": name})).await;
         let application = async {
-            until("a new record", &end, |end| *end > next).await;
+            // `work` can be a whole session, which runs twenty commands before it sends anything.
+            until_within(4 * WAIT_TIMEOUT, "a new record", &end, |end| *end > next).await;
             let failed = async || self.source_records().await.into_iter().find(|record| record.offset == next);
             self.dead_letter(until("its commit", failed, Option::is_some).await.as_slice()).await;
             self.start_application().await;
@@ -148,8 +153,12 @@ impl Queue {
 
     pub async fn object(&self) -> Value {
         let name = &self.scenario.name;
-        let get = ["-n", name, "get", &self.kind.to_string(), name, "-o", "json"];
-        serde_json::from_str(&Cluster::shared().await.kubectl(&get).await.expect("the queue")).expect("JSON")
+        let resource = match self.kind {
+            QueueKind::ShareGroupDLQ => ShareGroupDLQ::api_resource(),
+            QueueKind::ConsumerGroupDLQ => ConsumerGroupDLQ::api_resource(),
+        };
+        let queues = Api::<DynamicObject>::namespaced_with(self.scenario.dlqs().into_client(), name, &resource);
+        json!(queues.get(name).await.expect("the queue"))
     }
 
     pub async fn create_replay(&self, name: &str, spec: Value) {

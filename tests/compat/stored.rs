@@ -3,17 +3,19 @@
 use super::plugin::until_names_appear;
 use super::queue::{Queue, order};
 use super::{
-    AUTOMATIC, C4CC839, CONSUMER_GROUP, EDITS, EXPIRED, FE5CB2A, R1A606706, RELEASES, Release, assert_preserved,
+    AUTOMATIC, C4CC839, CONSUMER_GROUP, CONSUMER_GROUP_675E2EE2, EDITS, EXPIRED, FE5CB2A, R1A606706, R675E2EE2,
+    RELEASES, Release, assert_preserved,
 };
 use crate::query::{round_trip, run_query};
 use crate::support::{Cluster, Kafka, Operator, Scenario, accept, base64, dead_letter_headers, message, reason, until};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams};
 use redrive::api::dlq_query::MessagesQuestion;
 use redrive::api::{ConsumerGroupDLQ, DLQQuery, DLQReplay, PartitionRanges, QueueKind, ShareGroupDLQ};
 use redrive::kafka::TopicId;
 use redrive::kafka::admin::Admin;
-use redrive::kafka::offset_set::PartitionSets;
+use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive::ledger::{Follower, History, Ledger, LedgerSpec};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -24,7 +26,7 @@ use std::sync::Arc;
 const TOPIC_IDS: [&str; 3] = ["/status/topic/id", "/status/sources/0/id", "/status/broker/ledgerTopicId"];
 const CLUSTER_ID: &str = "/status/broker/clusterId";
 
-fn parse_objects(text: &str) -> Vec<Value> {
+pub fn parse_objects(text: &str) -> Vec<Value> {
     serde_json::from_str(&text.replace("KAFKA", "kafka:9092")).expect("JSON")
 }
 
@@ -32,31 +34,34 @@ fn find_replay(objects: &str, name: &str) -> Value {
     parse_objects(objects).into_iter().find(|object| object["metadata"]["name"] == name).expect(name)
 }
 
-fn string_at<'v>(object: &'v Value, pointer: &str) -> &'v str {
+pub fn string_at<'v>(object: &'v Value, pointer: &str) -> &'v str {
     object.pointer(pointer).and_then(Value::as_str).expect(pointer)
 }
 
 /// Converts a topic ID from base64, as statuses have it, to a UUID, as the ledger has it.
-fn to_uuid(topic_id: &str) -> String {
+pub fn to_uuid(topic_id: &str) -> String {
     let bytes = BASE64_URL_SAFE_NO_PAD.decode(topic_id).expect("base64");
     TopicId::from_slice(&bytes).expect("16 bytes").to_string()
 }
 
 /// Creates the object with its status, and returns what the API server stored.
-async fn restore(namespace: &str, object: &Value) -> Value {
-    let cluster = Cluster::shared().await;
+pub async fn restore(namespace: &str, object: &Value) -> Value {
     let mut object = object.clone();
-    let labels = object["metadata"].get("labels").cloned().unwrap_or(json!({}));
-    object["metadata"] = json!({"name": object["metadata"]["name"], "namespace": namespace, "labels": labels});
-    let apply = ["apply", "--server-side", "--validate=strict", "-o", "json", "-f", "-"];
-    cluster.kubectl_with_stdin(&apply, &object.to_string()).await.expect("the spec is accepted");
-    let apply_status = [&apply[..], &["--subresource=status", "--force-conflicts"]].concat();
-    let stored = cluster.kubectl_with_stdin(&apply_status, &object.to_string()).await.expect("the status is accepted");
-    serde_json::from_str(&stored).expect("JSON")
+    let metadata = object["metadata"].as_object_mut().expect("metadata");
+    metadata.retain(|field, _| ["name", "labels", "annotations"].contains(&field.as_str()));
+    let name = string_at(&object, "/metadata/name");
+
+    let resource =
+        ApiResource::from_gvk(&GroupVersionKind::gvk("redrive.dev", "v1alpha1", string_at(&object, "/kind")));
+    let api = Api::<DynamicObject>::namespaced_with(Cluster::shared().await.client().await, namespace, &resource);
+    let params = PatchParams::apply("kubectl").validation_strict();
+    let patch = Patch::Apply(&object);
+    api.patch(name, &params, &patch).await.expect("the spec is accepted");
+    json!(api.patch_status(name, &params.force(), &patch).await.expect("the status is accepted"))
 }
 
 /// Writes each row of ledger.tsv to its original partition, modulo `partitions`.
-async fn restore_ledger(topic: &str, partitions: i32, rows: &str) -> Ledger {
+pub async fn restore_ledger(topic: &str, partitions: i32, rows: &str) -> Ledger {
     let kafka = Kafka::shared().await;
     let spec = LedgerSpec::new(topic.into(), partitions, None);
     let ledger = Ledger::ensure(&Admin::connect(&kafka.settings()), &spec).await.expect("a ledger");
@@ -84,7 +89,7 @@ fn dead_letter_ids(topic: &str, sets: &PartitionSets) -> Vec<String> {
 }
 
 /// Like [`dead_letter_ids`], for the ranges of each partition in turn.
-fn ids_in(topic: &str, ranges: &[&str]) -> Vec<String> {
+pub fn ids_in(topic: &str, ranges: &[&str]) -> Vec<String> {
     let ranges = (0..).zip(ranges).map(|(partition, ranges)| json!({"partition": partition, "ranges": ranges}));
     let ranges: Vec<PartitionRanges> = serde_json::from_value(ranges.collect()).expect("ranges");
     dead_letter_headers(topic, &[&ranges])
@@ -92,7 +97,7 @@ fn ids_in(topic: &str, ranges: &[&str]) -> Vec<String> {
 
 #[tokio::test]
 async fn objects_round_trip_without_loss() {
-    for release in RELEASES.into_iter().chain([AUTOMATIC, CONSUMER_GROUP, EDITS, EXPIRED]) {
+    for release in RELEASES.into_iter().chain([AUTOMATIC, CONSUMER_GROUP, EDITS, EXPIRED, CONSUMER_GROUP_675E2EE2]) {
         let namespace = release.name("released-objects");
         Cluster::shared().await.create_namespace(&namespace).await;
         for object in parse_objects(&release.read("objects.json")) {
@@ -211,6 +216,58 @@ async fn entries_in_format_2_are_read_without_loss() {
     assert_eq!(Vec::from_iter(kinds), ["intent", "outcome", "start", "uncertain", "unconfirmed"]);
 }
 
+/// Replaces each offset set with its offsets, because Roaring can encode a short run in two ways.
+fn expand_offset_sets(value: &Value) -> Value {
+    match value {
+        Value::Object(fields) => fields.iter().map(|(name, field)| (name.clone(), expand_offset_sets(field))).collect(),
+        Value::Array(items) => items.iter().map(expand_offset_sets).collect(),
+        // The encoding starts with the number of 32-bit bitmaps, which is one.
+        Value::String(text) if text.starts_with("AQAAAAAAAAA") => {
+            serde_json::from_value::<OffsetSet>(value.clone()).expect("an offset set").iter().collect()
+        }
+        _ => value.clone(),
+    }
+}
+
+#[tokio::test]
+async fn entries_in_format_3_are_read_without_loss() {
+    let mut entries = Vec::new();
+    for release in [R675E2EE2, CONSUMER_GROUP_675E2EE2] {
+        let (_, history) = read_ledger(release, "released-format-3").await;
+        let latest: BTreeMap<_, _> = release.rows("ledger.tsv").into_iter().map(|row| (row[1].clone(), row)).collect();
+        for (key, row) in latest {
+            let record: Value = serde_json::from_str(&row[2]).expect("JSON");
+            if record["v"] != 3 {
+                continue;
+            }
+            let replay = record["entry"]["uid"].as_str().and_then(|uid| history.started(uid));
+            let kind = string_at(&record, "/kind");
+            let read = match (kind, replay) {
+                ("loss", _) => json!(history.loss),
+                ("rewinds", _) => json!(history.rewinds[string_at(&record, "/entry/group")]),
+                ("start", Some(replay)) => json!(replay.start()),
+                ("reopened", Some(replay)) => json!(replay.reopened[0]),
+                ("unconfirmed", Some(replay)) => json!(replay.unconfirmed),
+                _ => panic!("{key} was not read"),
+            };
+            assert_preserved(&expand_offset_sets(&record["entry"]), &expand_offset_sets(&read), &key);
+            entries.push(json!({kind: read}));
+        }
+    }
+
+    for needs_format_3 in [
+        "/loss",
+        "/rewinds",
+        "/reopened",
+        "/unconfirmed/taken_back",
+        "/start/reopens",
+        "/start/destination/replay_topics",
+        "/start/destination/is_elsewhere",
+    ] {
+        assert!(entries.iter().any(|entry| entry.pointer(needs_format_3).is_some()), "no entry has {needs_format_3}");
+    }
+}
+
 /// Stops the operator, so that it cannot see a half-restored state. Returns the queue, whose status has this run's IDs.
 async fn stop_operator(scenario: &Scenario, queue: impl AsyncFn() -> Value) -> Value {
     let queue =
@@ -313,12 +370,17 @@ impl Restored {
         let matches = |actual: &[_; 2]| expected.iter().zip(actual).all(|(old, new)| old.is_none() || old == new);
         until(&format!("the counts {expected:?}"), async || counts(&self.queue.object().await), matches).await;
 
-        for old in objects.iter().filter(|object| is_plain_ledger_query(&object["spec"])) {
-            let query = json!({"metadata": {"generateName": "again-"}, "spec": old["spec"]});
-            let new = json!(round_trip(&self.queue.scenario, &serde_json::from_value(query).expect("a query")).await);
-            let answer = |query| serde_json::from_str(string_at(query, "/status/answer")).expect("JSON");
-            assert_preserved(&answer(old), &answer(&new), string_at(old, "/metadata/name"));
-        }
+        assert_ledger_queries_match(&self.queue.scenario, &objects).await;
+    }
+}
+
+/// Repeats the stored queries that only read the ledger, and compares the answers.
+pub async fn assert_ledger_queries_match(scenario: &Scenario, objects: &[Value]) {
+    for old in objects.iter().filter(|object| is_plain_ledger_query(&object["spec"])) {
+        let query = json!({"metadata": {"generateName": "again-"}, "spec": old["spec"]});
+        let new = json!(round_trip(scenario, &serde_json::from_value(query).expect("a query")).await);
+        let answer = |query| serde_json::from_str(string_at(query, "/status/answer")).expect("JSON");
+        assert_preserved(&answer(old), &answer(&new), string_at(old, "/metadata/name"));
     }
 }
 
