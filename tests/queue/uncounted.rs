@@ -148,7 +148,7 @@ async fn sent_messages_are_shown_until_they_settle() {
         queue.fill(2, 0).await;
         scenario.clients.request(&format!("stop{client}"), json!({"name": name})).await;
         queue.create_replay("all", json!({"action": "Replay", "canary": {"stepTimeoutSeconds": 1}})).await;
-        scenario.until_finished("all").await;
+        assert_eq!(scenario.until_finished("all").await.0, "NoneSettled", "{kind}");
         queue.until_backlog("unsettled", 2).await;
         assert_reported(&queue, &scenario.operator, "2 messages sent but not settled", "redrive_unsettled_messages")
             .await;
