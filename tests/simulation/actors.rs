@@ -6,6 +6,7 @@ mod consumer;
 mod dismissal;
 mod invariants;
 mod oracle;
+mod regressions;
 mod replay_topic;
 mod user;
 
@@ -73,7 +74,17 @@ impl<K: Kind> Actors<K> {
         let cast = cast::choose(&consumer, replay_topic.is_some(), &mut rng);
         trace(format!("automatic replay: {is_automatic}; actors: {cast:?}"));
         let is_compacted = cast.iter().any(|(actor, _)| *actor == Actor::Update);
-        if is_compacted {
+        let diverts_failures = cast.iter().any(|(actor, _)| matches!(actor, Actor::Skip | Actor::SecondTopic));
+        let facts = Facts { is_automatic, is_compacted, diverts_failures, ..Facts::default() };
+        Self { cast, replay_topic, ..Self::new(consumer, facts) }.into_world(kafka, rng)
+    }
+
+    fn new(consumer: Consumer, facts: Facts) -> Self {
+        Self { consumer, cast: Vec::new(), facts, replay_topic: None, has_policy: false, serial: 0, kind: PhantomData }
+    }
+
+    fn into_world(self, mut kafka: Kafka, rng: Rng) -> World<Self> {
+        if self.facts.is_compacted {
             kafka.configure_topic(SOURCE, CLEANUP, "compact");
         }
         let mut operators = Operators::new(Duration::from_millis(RESYNC as u64), |context, shutdown| {
@@ -84,10 +95,7 @@ impl<K: Kind> Actors<K> {
         });
         operators.config.resync_seconds = (RESYNC / 1000) as u32;
         operators.config.ledger_partitions = 1;
-        let diverts_failures = cast.iter().any(|(actor, _)| matches!(actor, Actor::Skip | Actor::SecondTopic));
-        let facts = Facts { is_automatic, is_compacted, diverts_failures, ..Facts::default() };
-        let workload = Self { consumer, cast, facts, replay_topic, has_policy: false, serial: 0, kind: PhantomData };
-        let mut world = World::new(workload, kafka, operators, rng);
+        let mut world = World::new(self, kafka, operators, rng);
         world.network.latency = world.rng.pick(&[10, 30, 30]);
         world
     }
@@ -151,6 +159,7 @@ impl<K: Kind> Workload for Actors<K> {
     fn check_step(world: &mut World<Self>) {
         world.workload.consumer.advance(&mut world.kafka);
         world.workload.facts.had_faults |= world.faults.any_injected();
+        world.workload.facts.has_leader_changed = world.operators.term > 1;
         // A clock that stayed an hour behind would postpone every attempt by that hour.
         if now() > world.faults.all_ended_at + NOTICE_TIME {
             world.operators.all.iter_mut().for_each(|operator| operator.skew = 0);

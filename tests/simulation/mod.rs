@@ -70,9 +70,26 @@ fn consumer_group_actor_invariants_hold() {
     run_seeds::<Actors<ConsumerGroups>>();
 }
 
+/// The seeds of `make test`. They follow the default ones, so that `make test-all` runs none twice.
+#[test]
+fn a_few_seeds_of_each_workload_hold() {
+    fn check<W: Workload>(count: u64) {
+        check_seeds::<W>(W::DEFAULT_SEEDS.end..W::DEFAULT_SEEDS.end + count);
+    }
+    check::<Replays>(40);
+    check::<Queues>(8);
+    check::<AutoReplays>(2);
+    check::<Applications>(4);
+    check::<Actors<ShareGroups>>(4);
+    check::<Actors<ConsumerGroups>>(4);
+}
+
 fn run_seeds<W: Workload>() {
     run_if_child(W::run);
-    let seeds = env::var("REDRIVE_SEEDS").map_or(W::DEFAULT_SEEDS, |seeds| parse_seeds(&seeds));
+    check_seeds::<W>(env::var("REDRIVE_SEEDS").map_or(W::DEFAULT_SEEDS, |seeds| parse_seeds(&seeds)));
+}
+
+fn check_seeds<W: Workload>(seeds: Range<u64>) {
     let mut coverage = BTreeMap::<String, u64>::new();
     let mut failed = Vec::new();
     let mut run_count = 0;
@@ -94,7 +111,7 @@ fn run_seeds<W: Workload>() {
     println!("seeds {seeds:?}: {coverage:#?}");
     assert!(
         failed.is_empty(),
-        "seeds {failed:?} failed. To see a trace, run: REDRIVE_SEEDS={} cargo test --workspace --test redrive {}",
+        "seeds {failed:?} failed. To see a trace, run: REDRIVE_SEEDS={} cargo test --test redrive {}",
         failed[0],
         W::TEST_NAME
     );
@@ -150,6 +167,13 @@ fn run_in_parallel(test: &'static str, seeds: &Range<u64>) -> Receiver<(u64, Run
         thread::spawn(move || seeds.try_for_each(|seed| sender.send((seed, Run::in_child(test, seed)))));
     }
     runs
+}
+
+/// Simulates a fixed sequence of events as the current test.
+fn run_scripted<W: Workload>(script: fn(Rng) -> World<W>) {
+    run_if_child(script);
+    let Run { trace, passed } = Run::in_child(thread::current().name().expect("a test's thread has its name"), 0);
+    assert!(passed, "{trace}");
 }
 
 /// In a child process, runs the workload and exits. In the parent, does nothing.

@@ -40,7 +40,7 @@ pub struct Operator {
 
 pub struct Operators {
     pub all: Vec<Operator>,
-    term: u64,
+    pub term: u64,
     /// When the lease can be taken.
     pub lease_expires_at: Millis,
     pub config: Config,

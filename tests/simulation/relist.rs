@@ -5,24 +5,20 @@ use super::kafka::GROUP;
 use super::queues::Queues;
 use super::replays::Replays;
 use super::rng::Rng;
+use super::run_scripted;
 use super::system::{Millis, now};
 use super::world::{Workload, World};
-use super::{Run, run_if_child};
 use redrive::api::{DLQReplay, ShareGroupDLQ};
 use serde_json::json;
 
 #[test]
 fn relist_reconciles_queues_on_every_page() {
-    run_if_child(with_queues);
-    let Run { trace, passed } = Run::in_child("simulation::relist::relist_reconciles_queues_on_every_page", 0);
-    assert!(passed, "{trace}");
+    run_scripted(with_queues);
 }
 
 #[test]
 fn relist_reconciles_replays_on_every_page() {
-    run_if_child(with_replays);
-    let Run { trace, passed } = Run::in_child("simulation::relist::relist_reconciles_replays_on_every_page", 0);
-    assert!(passed, "{trace}");
+    run_scripted(with_replays);
 }
 
 fn with_queues(rng: Rng) -> World<Queues> {

@@ -13,7 +13,7 @@ use kafka_protocol::records::Record;
 use redrive::kafka::config::{DLQ_ENABLED, TOPIC_NAME};
 
 /// The name that Spring's `exceptionBasedDltRouting` would choose.
-const ROUTED_TOPIC: &str = "orders-timeout-dlt";
+pub const ROUTED_TOPIC: &str = "orders-timeout-dlt";
 const SECOND_SHARE_TOPIC: &str = "dlq.billing-v2";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -125,7 +125,7 @@ impl<K: Kind> World<Actors<K>> {
         }
     }
 
-    fn dead_letters(&self) -> Vec<DeadLetter> {
+    pub(super) fn dead_letters(&self) -> Vec<DeadLetter> {
         self.workload.consumer.dead_letters(&self.kafka).to_vec()
     }
 
@@ -147,25 +147,30 @@ impl<K: Kind> World<Actors<K>> {
         self.set_stopped(false);
     }
 
-    /// Sends some failed messages back with the headers of their dead letters. A corrected value fails too.
     fn run_script(&mut self) {
-        self.workload.facts.has_script_run = true;
         let dead_letters = self.dead_letters();
         for dead_letter in &dead_letters[self.rng.index(dead_letters.len())..] {
-            let (partition, offset) = dead_letter.location;
-            let mut copy = record(dead_letter.value.clone(), now());
-            copy.key = self.kafka.record_at(dead_letter.source).key.clone();
-            copy.headers = self.kafka.record_at((dead_letter.topic, partition as usize, offset)).headers.clone();
-            if self.rng.one_in(4) {
-                let corrected = self.new_value();
-                self.poison().insert(corrected.clone());
-                copy.value = Some(corrected);
-            }
-            let topic = self.kafka.topic_by_id(dead_letter.source.0).name.clone();
-            let position = self.append(&topic, dead_letter.source.1, copy);
-            if self.workload.consumer.keeps_headers() {
-                self.workload.facts.copies.insert(position, dead_letter.source);
-            }
+            let is_corrected = self.rng.one_in(4);
+            self.resend(dead_letter, is_corrected);
+        }
+    }
+
+    /// Sends a failed message back with the headers of its dead letter. A corrected value fails too.
+    pub(super) fn resend(&mut self, dead_letter: &DeadLetter, is_corrected: bool) {
+        self.workload.facts.has_script_run = true;
+        let (partition, offset) = dead_letter.location;
+        let mut copy = record(dead_letter.value.clone(), now());
+        copy.key = self.kafka.record_at(dead_letter.source).key.clone();
+        copy.headers = self.kafka.record_at((dead_letter.topic, partition as usize, offset)).headers.clone();
+        if is_corrected {
+            let corrected = self.new_value();
+            self.poison().insert(corrected.clone());
+            copy.value = Some(corrected);
+        }
+        let topic = self.kafka.topic_by_id(dead_letter.source.0).name.clone();
+        let position = self.append(&topic, dead_letter.source.1, copy);
+        if self.workload.consumer.keeps_headers() {
+            self.workload.facts.copies.insert(position, dead_letter.source);
         }
     }
 

@@ -27,16 +27,24 @@ impl Consumer {
     pub fn deploy(kind: QueueKind, kafka: &mut Kafka, rng: &mut Rng) -> Self {
         if kind == QueueKind::ShareGroupDLQ {
             let copy_records = !rng.one_in(3);
-            trace(format!("embedded payloads: {copy_records}"));
-            kafka.create_topic(DEAD_LETTERS, 1);
-            kafka.enable_dead_letters(GROUP, rng.one_in(2), copy_records);
-            kafka.group.behavior = ConsumerBehavior::Accepts;
-            return Self::Share { copy_records };
+            return Self::deploy_share(kafka, rng.one_in(2), copy_records);
         }
         // These take several times as long to settle.
         let slow = rng.pick(&[SpringRetryTopics, SmallRye, Connect, Streams]);
         let framework = rng.pick(&[Spring, Spring, Spring, Spring, PositionOnly, BareCopy, slow, slow]);
-        let mut application = Application::deploy(framework, kafka, rng.fork());
+        Self::deploy_application(framework, kafka, rng.fork())
+    }
+
+    pub fn deploy_share(kafka: &mut Kafka, read_committed: bool, copy_records: bool) -> Self {
+        trace(format!("embedded payloads: {copy_records}"));
+        kafka.create_topic(DEAD_LETTERS, 1);
+        kafka.enable_dead_letters(GROUP, read_committed, copy_records);
+        kafka.group.behavior = ConsumerBehavior::Accepts;
+        Self::Share { copy_records }
+    }
+
+    pub fn deploy_application(framework: Framework, kafka: &mut Kafka, rng: Rng) -> Self {
+        let mut application = Application::deploy(framework, kafka, rng);
         application.behavior = Behavior::Accepts;
         Self::Application(Box::new(application))
     }

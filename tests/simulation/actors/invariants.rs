@@ -119,7 +119,7 @@ impl Oracle<'_> {
     fn known_rewinds(&self) -> impl Iterator<Item = (RecordPosition, Millis)> {
         let facts = self.facts;
         let is_forgotten = facts.ledger_lost_at.is_some() && facts.was_watch_disturbed;
-        let restart = facts.restart.filter(|_| !facts.had_faults && !facts.was_watch_disturbed);
+        let restart = facts.restart.filter(|_| !facts.has_leader_changed && !facts.was_watch_disturbed);
         facts.seen_rewinds.iter().copied().chain(restart).filter(move |_| !is_forgotten)
     }
 

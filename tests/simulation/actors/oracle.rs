@@ -20,6 +20,9 @@ pub struct Facts {
     pub is_automatic: bool,
     pub is_compacted: bool,
     pub had_faults: bool,
+    pub has_leader_changed: bool,
+    /// The dead letters that a status has listed as uncertain, as `topic-partition@offset`.
+    pub uncertain: BTreeSet<String>,
     /// Whether the consumer reads the replay topic.
     pub is_subscribed: bool,
     /// The dead-letter topic of each queue.
@@ -170,11 +173,19 @@ impl<'w> Oracle<'w> {
             // A rewind covers every position whose topic is unknown.
             || (is_shifted && (facts.restart.is_some() || facts.rewound_at.is_some()))
             // In a compacted topic, a new owner cannot prove that an interrupted batch was not written.
-            || (facts.is_compacted && facts.had_faults)
+            || (facts.is_compacted && self.was_in_interrupted_batch(message))
             || self.was_corrected(message, now())
             || (facts.is_compacted && (is_shifted || self.has_newer_record(message)))
             || (facts.is_automatic && (predates_ledger || is_shifted || may_have_been_handled))
             || (facts.is_automatic && self.dismissal_of(message).is_some())
+    }
+
+    fn was_in_interrupted_batch(&self, message: Message) -> bool {
+        let mut own = self.dead_letters.iter().filter(|dead_letter| self.message_at(dead_letter.source) == message);
+        self.facts.had_faults
+            && own.any(|DeadLetter { topic, location: (partition, offset), .. }| {
+                self.facts.uncertain.contains(&format!("{}-{partition}@{offset}", self.kafka.topic_by_id(*topic).name))
+            })
     }
 
     /// If the consumer is already running again when Redrive sees a rewind, that covers the whole partition.

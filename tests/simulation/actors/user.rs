@@ -9,6 +9,7 @@ use crate::simulation::kafka::GROUP;
 use crate::simulation::system::{now, trace};
 use crate::simulation::world::World;
 use crate::support::apply::merge_patch;
+use crate::support::dead_letter_headers;
 use kube::ResourceExt;
 use redrive::api::{
     ACCEPT_LEDGER, Action, AutoReplay, AutoReplayState, ConsumerGroupDLQ, DLQReplay, ShareGroupDLQ,
@@ -199,6 +200,8 @@ impl<K: Kind> World<Actors<K>> {
         trace(format!("{} reports {}: {}", replay.name_any(), summary.reason, summary.message));
         let run = self.workload.facts.runs.get_mut(&uid).expect("the replay was seen before");
         run.warned_of_empty_group |= status.watch.as_ref().is_some_and(|watch| watch.group_was_empty);
+        let topic = self.workload.facts.queues[replay.spec.dlq_ref.name.as_str()];
+        self.workload.facts.uncertain.extend(dead_letter_headers(topic, &[&status.uncertain]));
         self.oracle().check_settled(&uid, status);
         self.accept_lost_ledger(&replay.spec.dlq_ref.name, &summary.message);
     }

@@ -1,0 +1,168 @@
+//! Sequences in which random seeds found a duplicate. They are scripted, because a seed's events change with the code.
+
+use super::cast::ROUTED_TOPIC;
+use super::consumer::Consumer;
+use super::oracle::Facts;
+use super::{Actors, ConsumerGroups, Kind, NOTICE_TIME, ShareGroups};
+use crate::simulation::applications::framework::Framework;
+use crate::simulation::kafka::log::Log;
+use crate::simulation::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
+use crate::simulation::rng::Rng;
+use crate::simulation::world::World;
+use crate::simulation::{run_scripted, system};
+use redrive::api::QueueKind;
+
+const KEY: &str = "key";
+/// The value of the message that fails, and that of the next record with its key.
+const FAILED: &str = "failed";
+const NEWER: &str = "newer";
+
+#[test]
+fn copy_that_fails_into_another_queue_is_replayed_once() {
+    run_scripted(|rng| {
+        let mut world = incident::<ConsumerGroups>(rng, Facts::default());
+        world.add_second_queue();
+        world.resend_and_fail(0, false);
+        world.expect_processed(&[FAILED])
+    });
+}
+
+#[test]
+fn copy_that_fails_into_another_queue_is_replayed_automatically_once() {
+    run_scripted(|rng| {
+        let mut world = incident::<ConsumerGroups>(rng, Facts { is_automatic: true, ..Facts::default() });
+        world.add_second_queue();
+        world.resend_and_fail(0, false);
+        world.expect_processed(&[FAILED])
+    });
+}
+
+#[test]
+fn correction_that_fails_into_another_queue_replaces_the_original() {
+    run_scripted(|rng| {
+        let mut world = incident::<ConsumerGroups>(rng, Facts::default());
+        world.add_second_queue();
+        world.resend_and_fail(0, true);
+        world.expect_processed(&[NEWER])
+    });
+}
+
+#[test]
+fn copies_in_both_queues_are_one_message() {
+    run_scripted(|rng| {
+        let mut world = incident::<ConsumerGroups>(rng, Facts::default());
+        world.resend_and_fail(0, false);
+        world.add_second_queue();
+        world.resend_and_fail(0, false);
+        world.expect_processed(&[FAILED])
+    });
+}
+
+#[test]
+fn copy_of_a_returned_message_in_another_queue_is_replayed_once() {
+    run_scripted(|rng| {
+        let mut world = incident::<ConsumerGroups>(rng, Facts::default());
+        world.start_replaying();
+        world.wait_for_dead_letters(2);
+        world.add_second_queue();
+        world.resend_and_fail(1, false);
+        world.expect_processed(&[FAILED])
+    });
+}
+
+#[test]
+fn share_group_rewind_covers_a_compacted_original() {
+    run_scripted(succeed_after_rewind_and_compact::<ShareGroups>);
+}
+
+#[test]
+fn consumer_group_rewind_covers_a_compacted_original() {
+    run_scripted(succeed_after_rewind_and_compact::<ConsumerGroups>);
+}
+
+#[test]
+fn compacted_original_that_failed_again_after_a_rewind_is_replayed_once() {
+    run_scripted(|rng| {
+        let mut world = incident::<ShareGroups>(rng, Facts { is_compacted: true, ..Facts::default() });
+        world.rewind_to_start();
+        world.wait_for_dead_letters(2);
+        world.compact_original();
+        world.expect_processed(&[NEWER, FAILED])
+    });
+}
+
+fn succeed_after_rewind_and_compact<K: Kind>(rng: Rng) -> World<Actors<K>> {
+    let mut world = incident(rng, Facts { is_compacted: true, ..Facts::default() });
+    world.fix_consumer();
+    world.rewind_to_start();
+    world.compact_original();
+    world.expect_processed(&[FAILED, NEWER])
+}
+
+/// One message fails before the queue exists, so only its original shows which topic ID it had.
+fn incident<K: Kind>(mut rng: Rng, facts: Facts) -> World<Actors<K>> {
+    let mut kafka = Kafka::new(1, rng.fork());
+    kafka.create_topic(SOURCE, 1);
+    let consumer = match K::KIND {
+        QueueKind::ShareGroupDLQ => Consumer::deploy_share(&mut kafka, true, true),
+        QueueKind::ConsumerGroupDLQ => Consumer::deploy_application(Framework::Spring, &mut kafka, rng.fork()),
+    };
+    let mut world = Actors::new(consumer, facts).into_world(kafka, rng);
+
+    world.produce_message(Some(KEY), true);
+    world.consume_without_operator();
+    system::advance(600_000);
+    world.create_queue(GROUP, DEAD_LETTERS);
+    world.wait_for_dead_letters(1);
+    world
+}
+
+impl<K: Kind> World<Actors<K>> {
+    fn wait_for_dead_letters(&mut self, count: usize) {
+        self.wait_until("the failures are counted", |world| {
+            world.dead_letters().len() == count && world.is_quiet() && world.is_counted()
+        });
+    }
+
+    fn add_second_queue(&mut self) {
+        self.kafka.create_topic(ROUTED_TOPIC, 1);
+        self.workload.consumer.application().dead_letter_topic = ROUTED_TOPIC;
+        self.create_queue("timeouts", ROUTED_TOPIC);
+        self.run_for(NOTICE_TIME);
+    }
+
+    fn resend_and_fail(&mut self, index: usize, is_corrected: bool) {
+        let dead_letters = self.dead_letters();
+        self.resend(&dead_letters[index], is_corrected);
+        self.wait_for_dead_letters(dead_letters.len() + 1);
+    }
+
+    fn rewind_to_start(&mut self) {
+        self.set_stopped(true);
+        self.run_for(2 * NOTICE_TIME);
+        self.alter_offset(SOURCE, 0, 0);
+        self.run_for(NOTICE_TIME);
+        self.set_stopped(false);
+        self.wait_until("the consumer catches up", Self::is_quiet);
+    }
+
+    fn compact_original(&mut self) {
+        self.produce_message(Some(KEY), false);
+        self.kafka.logs(SOURCE).iter_mut().for_each(Log::compact);
+        self.run_for(NOTICE_TIME);
+    }
+
+    /// Replays every queue to a fixed consumer, and checks all that it has processed. No allowance of the oracle applies.
+    fn expect_processed(mut self, expected: &[&str]) -> Self {
+        self.fix_consumer();
+        self.start_replaying();
+        self.run_for(2 * NOTICE_TIME);
+        self.drain();
+
+        let failed = self.dead_letters().remove(0).value;
+        let values = self.kafka.processed.iter().map(|(position, _)| &self.kafka.record_at(*position).value);
+        let processed: Vec<_> = values.map(|value| if *value == failed { FAILED } else { NEWER }).collect();
+        assert_eq!(processed, expected);
+        self
+    }
+}
