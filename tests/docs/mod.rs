@@ -9,8 +9,10 @@ mod on_call;
 mod pem;
 mod tutorial;
 
+use parking_lot::Mutex;
 use redrive::api::{ProblemType, outcome::Reason};
 use regex::bytes::Regex;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 fn read(path: impl AsRef<Path>) -> String {
@@ -45,7 +47,10 @@ fn pages() -> Vec<PathBuf> {
 
 /// Returns the first capture group of each match.
 fn captures(pattern: &str, text: &str) -> Vec<String> {
-    let regex = Regex::new(pattern).expect("the pattern is valid");
+    // Compiling a pattern again for each file would take most of the tests' time.
+    static COMPILED: Mutex<BTreeMap<String, Regex>> = Mutex::new(BTreeMap::new());
+    let mut compiled = COMPILED.lock();
+    let regex = compiled.entry(pattern.into()).or_insert_with(|| Regex::new(pattern).expect("the pattern is valid"));
     regex.captures_iter(text.as_bytes()).map(|groups| String::from_utf8_lossy(&groups[1]).into_owned()).collect()
 }
 

@@ -26,7 +26,7 @@ struct World {
 
 impl World {
     async fn begin(name: &str) -> Self {
-        Self::begin_on(SecuredKafka::start("").await, name).await
+        Self::begin_on(SecuredKafka::shared().await, name).await
     }
 
     async fn begin_on(secured: SecuredKafka, name: &str) -> Self {
@@ -420,7 +420,7 @@ async fn connection_errors_are_reported_until_fixed() {
 #[tokio::test]
 async fn replay_survives_ca_and_password_rotation() {
     let name = "connections-turned";
-    let world = World::begin(name).await;
+    let world = World::begin_on(SecuredKafka::start("").await, name).await;
     let scenario = &world.scenario;
     scenario.apply_dlq(json!({"kafka": world.scram()})).await;
     scenario.until_dlq("Ready", "True").await;

@@ -293,6 +293,10 @@ fn default_properties(index: usize, ports: &[Ports], proxies: &[u16], data: &std
         ("group.share.min.record.lock.duration.ms", "1000".into()),
         ("group.share.min.session.timeout.ms", "5000".into()),
         ("group.share.min.heartbeat.interval.ms", "500".into()),
+        // A new member gets its assignment with its second heartbeat, which by default takes five seconds.
+        ("group.share.heartbeat.interval.ms", "500".into()),
+        ("group.consumer.min.heartbeat.interval.ms", "500".into()),
+        ("group.consumer.heartbeat.interval.ms", "500".into()),
         ("group.share.assignment.interval.ms", "0".into()),
         ("group.initial.rebalance.delay.ms", "0".into()),
         ("auto.create.topics.enable", "false".into()),

@@ -6,11 +6,19 @@ use super::ports::free_port;
 use super::process::{SupervisedProcess, log_tail};
 use super::proxy::ApiProxy;
 use super::until;
+use k8s_openapi::api::coordination::v1::Lease;
+use kube::api::{Api, Patch, PatchParams};
+use serde_json::json;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
+/// The namespace and identity of each operator that a test has killed.
+static KILLED: parking_lot::Mutex<Vec<(String, String)>> = parking_lot::Mutex::new(Vec::new());
+
 pub struct Operator {
+    namespace: String,
+    identity: String,
     process: SupervisedProcess,
     log: PathBuf,
     pub port: u16,
@@ -31,6 +39,7 @@ impl Operator {
     }
 
     async fn start_at(cluster: &Cluster, namespace: &str, arguments: &[&str]) -> Self {
+        release_leases_of_killed(cluster, namespace).await;
         let api = ApiProxy::start(cluster.port());
         let kubeconfig = cluster.kubeconfig_for_port(api.port);
         Self::start_with(namespace, arguments, api, &kubeconfig).await
@@ -88,7 +97,7 @@ impl Operator {
         let port = free_port();
         let kubeconfig_path = dir.path().join("kubeconfig");
         std::fs::write(&kubeconfig_path, kubeconfig).expect("the kubeconfig is written");
-        // `make bench` sets this variable to measure the binary that ships in the image.
+        // Benchmarks and tests of memory set this variable, to run a binary with the image's allocator.
         let program = std::env::var_os("REDRIVE_OPERATOR").unwrap_or(env!("CARGO_BIN_EXE_redrive").into());
         let mut command = Command::new(program);
         command.args(["run", "--namespaces", namespace, "--lease-namespace", namespace]);
@@ -100,8 +109,10 @@ impl Operator {
         }
         command.args(["--ledger-topic", &Self::ledger(namespace), "--ledger-partitions", "1"]);
         command.args(["--listen", &format!("127.0.0.1:{port}")]).args(arguments).env("KUBECONFIG", &kubeconfig_path);
-        command.envs(extra_env.iter().copied());
-        Self { process: SupervisedProcess::start(&command, &log), log, port, api, _dir: dir }
+        let identity = format!("operator-{port}");
+        command.env("REDRIVE_IDENTITY", &identity).envs(extra_env.iter().copied());
+        let process = SupervisedProcess::start(&command, &log);
+        Self { namespace: namespace.into(), identity, process, log, port, api, _dir: dir }
     }
 
     /// Returns everything that the operator has logged so far.
@@ -167,8 +178,10 @@ impl Operator {
         Duration::from_millis(10 * ticks)
     }
 
+    /// An operator that starts afterward leads at once. One that is already running waits for the lease to expire.
     pub fn kill(&self) {
         self.process.signal("KILL");
+        KILLED.lock().push((self.namespace.clone(), self.identity.clone()));
     }
 
     /// Requests a graceful shutdown.
@@ -188,6 +201,28 @@ impl Operator {
     /// Waits until the process has exited.
     pub async fn until_exited(&self) {
         until("the operator to exit", || async { self.process.is_running() }, |running| !running).await;
+    }
+}
+
+async fn release_leases_of_killed(cluster: &Cluster, namespace: &str) {
+    let killed: Vec<_> = KILLED.lock().extract_if(.., |(other, _)| other == namespace).collect();
+    if killed.is_empty() {
+        return;
+    }
+
+    let leases: Api<Lease> = Api::namespaced(cluster.client().await, namespace);
+    for lease in leases.list(&Default::default()).await.expect("the leases") {
+        let holder = lease.spec.and_then(|spec| spec.holder_identity);
+        if !killed.iter().any(|(_, identity)| holder.as_ref() == Some(identity)) {
+            continue;
+        }
+        let metadata = json!({"resourceVersion": lease.metadata.resource_version});
+        let patch = Patch::Merge(json!({"metadata": metadata, "spec": {"holderIdentity": null}}));
+        match leases.patch(&lease.metadata.name.expect("a name"), &PatchParams::default(), &patch).await {
+            // Another operator has taken over, or a last renewal arrived late and will expire.
+            Err(kube::Error::Api(status)) if status.is_conflict() => {}
+            result => drop(result.expect("the lease is released")),
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use super::{Kafka, KafkaOptions};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use serde_json::json;
+use tokio::sync::OnceCell;
 
 pub const USER: &str = "redrive";
 pub const PASSWORD: &str = "correct-horse-battery";
@@ -20,6 +21,7 @@ const MAX_REAUTH_MS: &str = "3000";
 /// The package with Kafka's login handler for unsigned tokens.
 const UNSECURED_PACKAGE: &str = "org.apache.kafka.common.security.oauthbearer.internals.unsecured";
 
+#[derive(Clone)]
 pub struct SecuredKafka {
     pub kafka: &'static Kafka,
     /// The PEM certificate of the CA that signed the broker, server and client certificates.
@@ -52,12 +54,22 @@ fn issue_certificate(ca: &Ca, name: &str) -> (String, String) {
 }
 
 impl SecuredKafka {
+    /// Returns the broker that tests share if they change neither its settings nor its credentials.
+    pub async fn shared() -> Self {
+        static SHARED: OnceCell<SecuredKafka> = OnceCell::const_new();
+        SHARED.get_or_init(|| Self::start_with("", Kafka::start_static)).await.clone()
+    }
+
+    /// Starts a broker for one test.
     pub async fn start(extra_properties: &str) -> Self {
+        Self::start_with(extra_properties, Kafka::dedicated).await
+    }
+
+    async fn start_with(extra_properties: &str, start: impl AsyncFnOnce(KafkaOptions) -> &'static Kafka) -> Self {
         let ca = new_ca("the brokers' CA");
         let other = new_ca("another CA");
         let properties = properties(&ca.pem(), &issue_certificate(&ca, "broker")) + extra_properties;
-        let kafka =
-            Kafka::dedicated(KafkaOptions { listeners: &LISTENERS, properties, ..KafkaOptions::default() }).await;
+        let kafka = start(KafkaOptions { listeners: &LISTENERS, properties, ..KafkaOptions::default() }).await;
         let secured = Self {
             kafka,
             ca: ca.pem(),

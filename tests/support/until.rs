@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 /// The default timeout. It is generous so that tests also pass on a heavily loaded machine.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
-const MIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Calls `poll` until its result satisfies `predicate`, and returns that result. Panics with `description` on timeout.

@@ -111,7 +111,7 @@ async fn service_account_token_is_the_client_assertion() {
 #[tokio::test]
 async fn query_uses_a_rotated_password_at_once() {
     let name = "cloud-rotated";
-    let mut world = World::begin(name).await;
+    let mut world = World::begin_on(SecuredKafka::start("").await, name).await;
     world.scenario =
         world.scenario.add_dead_letters(2, json!({"kafka": crate::support::acls::connection(&world.secured)})).await;
     restart_operator(&mut world, &["--resync-seconds", "600"]).await;

@@ -60,7 +60,10 @@ final class Consumers implements AutoCloseable {
     /** Reads every record up to the current end offsets at the given {@code isolation} level. */
     private Object readTopic(JsonNode arguments) {
         String topic = Arguments.text(arguments, "topic");
-        Map<String, String> settings = Map.of("isolation.level", Arguments.text(arguments, "isolation"), "enable.auto.commit", "false");
+        // Tests poll with this, so a consumer must be cheap. Closing one waits for its last fetch.
+        Map<String, String> settings = Map.of(
+            "isolation.level", Arguments.text(arguments, "isolation"), "enable.auto.commit", "false",
+            "fetch.max.wait.ms", "20", "metric.reporters", "", "enable.metrics.push", "false");
         List<ConsumedRecord> records = new ArrayList<>();
         try (var consumer = consumer(settings)) {
             List<TopicPartition> partitions =
