@@ -25,7 +25,7 @@ pub const COMMANDS: &[&str] = &[
 ];
 
 const SUBSTITUTIONS: [(&str, &str); 5] = [
-    ("dist/redrive-0.1.0.tgz", "charts/redrive --set image.repository=registry.example/redrive"),
+    ("dist/redrive-0.2.0.tgz", "charts/redrive --set image.repository=registry.example/redrive"),
     ("my-cluster", "our"),
     ("kafka orders {ALLOWED_NAMESPACES}={object_namespace}", "kafka our redrive.dev/allowed-namespaces=billing"),
     ("TAG", "0.1.1"),

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 /// A `--set` argument, a piece of the output, and whether the argument adds that piece (true) or removes it (false).
 const EFFECTS: &[(&str, &str, bool)] = &[
-    ("image.repository=registry.example/redrive", "image: \"registry.example/redrive:0.1.0\"", true),
+    ("image.repository=registry.example/redrive", "image: \"registry.example/redrive:0.2.0\"", true),
     ("image.tag=1.2.3", "image: \"redrive:1.2.3\"", true),
     (
         "image.digest=sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",
