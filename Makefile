@@ -16,14 +16,18 @@ cluster_tools := kubernetes openssl setpriv
 kafka_tools := java javac mvn setpriv
 programs := etcd kube-apiserver kubectl kube-controller-manager helm
 
-.PHONY: help demo test test-unit test-pods test-cargo-install test-version bench test-environment cluster helm kafka old-kafka frameworks registry test-tools gitops released build test-build \
-  release dist publish crds lint audit sbom clean rust-tools
+.PHONY: help demo test test-all test-unit test-pods test-image test-cargo-install test-version bench test-environment \
+  cluster nodes helm kafka old-kafka frameworks spring registry browser prometheus jq confluent-kafka moto gitops released \
+  jemalloc-operator build release dist publish crds lint audit sbom clean rust-tools
 
 help:
 	@echo "make demo              Run an incident on a real API server and Kafka broker"
 	@echo "make demo KEEP=1       Run the demo and leave it running"
-	@echo "make test              Run the tests, downloading what they need"
-	@echo "make test-unit         Run the tests that need only Rust"
+	@echo "make test-unit         Run the tests that need only Rust, as cargo test does"
+	@echo "make test              Also test each main feature on a real broker and API server"
+	@echo "make test SHARDS=crashes   Run other shards of tests/shards.txt"
+	@echo "make test-all          Run every shard (docs/how-to/contributing.md lists what they need)"
+	@echo "make test-image        Build and run the Dockerfile (needs root, Buildah and Podman)"
 	@echo "make test-pods         Test the chart with real pods on two nodes (needs root and containerd)"
 	@echo "make test-cargo-install   Install the plugin from a clone with cargo"
 	@echo "make test-version KUBERNETES=1.30   Run a short end-to-end test on that Kubernetes version"
@@ -45,25 +49,25 @@ demo:
 	@$(MAKE) -j3 cluster kafka build programs="etcd kube-apiserver kubectl"
 	@KEEP=$(KEEP) demo/run.sh
 
-test: rust-tools
-	@$(MAKE) --keep-going test-environment released || echo "Part of the test environment is missing. The tests that need it are skipped."
-	@tests/run.sh
+SHARDS = unit main
+test:
+	@tests/run.sh $(SHARDS)
 
-# The comparisons with jq need that program, and two of the simulation's modules need a real broker. `make test` runs more seeds.
+test-all:
+	@tests/run.sh all
+
 test-unit: rust-tools
-	cargo test --workspace --no-fail-fast --lib --bins --test usage --test memory -- --skip jq
-	cargo test --workspace --doc
-	REDRIVE_SEEDS=0..4 cargo test --workspace --test redrive -- simulation:: --skip simulation::conformance:: --skip simulation::schemas::
+	cargo test --no-fail-fast
 
-# The upgrade test starts from the released commit, which a shallow clone lacks. PODS=hung_leader runs only the tests with that prefix.
-has_release = $(shell git cat-file -t $$(cat tests/env/released/commit) 2>/dev/null)
+# PODS=hung_leader runs only the tests with that prefix. Only the upgrade test needs the released version, and so a full clone.
 test-pods:
 	@tests/env/node/run.sh --check
-	@$(if $(has_release),$(MAKE) released,echo "Skipping the upgrade test. To include it, run: git fetch --unshallow")
-	@$(MAKE) cluster kafka test-build programs="$(programs) kube-scheduler kube-proxy kubelet"
-	@$(fetch) syft
-	@tests/env/node/run.sh $(target)/debug cargo test --offline --workspace --test redrive -- install::pods::$(PODS) --ignored --test-threads=1 \
-	  $(if $(has_release),,--skip upgrade)
+	@$(MAKE) nodes kafka $(if $(filter dist,$(PODS)),,released)
+	@cargo test --test redrive -- install::pods::$(PODS) --list | grep ': test$$' || { echo "No test matches PODS=$(PODS)." >&2; exit 1; }
+	@tests/env/node/run.sh $(target)/debug cargo test --offline --test redrive -- install::pods::$(PODS) --ignored --test-threads=1
+
+test-image: rust-tools cluster kafka
+	cargo test --test redrive -- install::image:: --ignored
 
 # Cargo clones the repository, so this tests the last commit.
 test-cargo-install: rust-tools
@@ -75,7 +79,7 @@ test-version: export REDRIVE_CLUSTER = cluster-$(KUBERNETES)
 test-version: rust-tools kafka
 	@[ -n "$(KUBERNETES)" ] || { echo "Name a version: make test-version KUBERNETES=1.30" >&2; exit 1; }
 	@REDRIVE_KUBERNETES=$(KUBERNETES) tests/env/cluster/programs.sh $(REDRIVE_CACHE)/$(REDRIVE_CLUSTER) $(programs)
-	@cargo test --workspace --test redrive -- install::versions:: install::manifests:: install::sensitive_data::
+	@cargo test --test redrive -- install::versions:: install::manifests:: install::sensitive_data::
 
 # Each benchmark runs in its own process, so that its brokers stop before the next one starts. BENCH selects benchmarks
 # (docs/performance.md); the one-hour soak runs only when it is named. By default they measure the binaries that the image ships,
@@ -85,21 +89,25 @@ RUNS ?= 1
 bench: export REDRIVE_OPERATOR ?= $(target)/image/redrive
 bench: export REDRIVE_PLUGIN ?= $(target)/image/kubectl-redrive
 bench: rust-tools test-environment
-	@$(if $(filter filtering finding,$(BENCH)),$(fetch) kcat)
-	@$(if $(and $(filter-out regression,$(BENCH)),$(filter $(target)/image/%,$(REDRIVE_OPERATOR) $(REDRIVE_PLUGIN))),cargo build --locked --profile image --workspace --bins)
+	@$(if $(filter sending filtering finding,$(BENCH)),$(fetch) kcat)
+	@$(if $(and $(filter-out regression,$(BENCH)),$(filter $(target)/image/%,$(REDRIVE_OPERATOR) $(REDRIVE_PLUGIN))),cargo build --locked --profile image --features jemalloc)
 	@mkdir -p $(target) && : > $(target)/bench.log
 	@for run in $$(seq $(RUNS)); do for name in $(filter-out regression,$(BENCH)); do \
-	  cargo test --release --workspace --test redrive -- bench::$$name --ignored --nocapture --test-threads=1 | tee -a $(target)/bench.log \
+	  cargo test --release -p redrive --test redrive -- bench::$$name --ignored --nocapture --test-threads=1 | tee -a $(target)/bench.log \
 	  || echo "FAILED: $$name" >> $(target)/bench.log; done; done
-	@$(if $(filter regression,$(BENCH)),$(MAKE) released; env -u REDRIVE_OPERATOR cargo test --workspace --test redrive -- bench::regression --ignored --nocapture | tee -a $(target)/bench.log)
+	@$(if $(filter regression,$(BENCH)),$(MAKE) released jemalloc-operator; REDRIVE_OPERATOR=$(target)/debug/redrive-jemalloc cargo test --test redrive -- bench::regression --ignored --nocapture | tee -a $(target)/bench.log)
 	@python3 tests/bench/report.py $(target)/bench.log $(target)/bench.svg
 	@! grep '^FAILED: ' $(target)/bench.log
 
-test-environment: cluster kafka old-kafka frameworks registry test-tools gitops
+test-environment: cluster kafka old-kafka frameworks registry browser prometheus jq confluent-kafka moto gitops
 
 cluster:
 	@$(require) $(cluster_tools)
 	@tests/env/cluster/programs.sh $(cluster) $(programs)
+
+nodes:
+	@$(MAKE) cluster programs="$(programs) kube-scheduler kube-proxy kubelet"
+	@$(fetch) syft
 
 helm:
 	@tests/env/cluster/programs.sh $(cluster) helm
@@ -116,12 +124,22 @@ frameworks:
 	@$(require) $(kafka_tools)
 	@tests/env/frameworks/build.sh $(REDRIVE_CACHE)/frameworks
 
+spring:
+	@$(require) $(kafka_tools)
+	@tests/env/frameworks/build.sh $(REDRIVE_CACHE)/frameworks spring
+
 registry:
 	@$(require) $(kafka_tools)
 	@tests/env/registry/build.sh $(REDRIVE_CACHE)/registry
 
-test-tools:
-	@$(fetch) jq prometheus promtool jmx-exporter nginx node node_modules chromium confluent-kafka moto
+browser:
+	@$(fetch) node node_modules chromium nginx
+
+prometheus:
+	@$(fetch) prometheus promtool jmx-exporter
+
+jq confluent-kafka moto:
+	@$(fetch) $@
 
 gitops:
 	@tests/env/gitops/build.sh
@@ -129,12 +147,13 @@ gitops:
 released: rust-tools
 	@tests/env/released/build.sh $(REDRIVE_CACHE)/released
 
+# There are no examples, but asking for them selects the same features as the tests do, so both share one build.
 build: rust-tools
-	@cargo build --workspace
+	@cargo build --bins --examples
 
-# Tests enable more features of the dependencies, so whatever runs next to them uses this build and avoids a second one.
-test-build: rust-tools
-	@cargo test --workspace --no-run
+jemalloc-operator: rust-tools
+	@cargo build --bin redrive --examples --features jemalloc
+	@ln -f $(target)/debug/redrive $(target)/debug/redrive-jemalloc
 
 # cargo-auditable records the crates in each binary, where Syft and other scanners find them.
 release: export PATH := $(PATH):$(cluster)/bin:$(tools)/bin
@@ -142,7 +161,7 @@ release: rust-tools
 	@bash release/common.sh
 	@{ command -v kubectl && command -v helm; } >/dev/null || $(MAKE) cluster programs="kubectl helm"
 	@$(fetch) cargo-auditable syft
-	cargo auditable build --locked --profile image --workspace --bins
+	cargo auditable build --locked --profile image --features jemalloc
 	rm -rf dist
 	release/build.sh $(target)/image dist
 
@@ -168,7 +187,7 @@ render = $(helm) template redrive charts/redrive -n redrive-system --set policie
   --api-versions admissionregistration.k8s.io/v1/MutatingAdmissionPolicy -s templates/$(1).yaml | sed '/^ *$$/d'
 rendered := policies auto-replay-policies sensitive-data-policies asker
 defaults = { echo '\# Generated from values.yaml by `make crds`.'; sed '/^ *\#/d; /^$$/d' charts/redrive/values.yaml; }
-crds: test-build helm
+crds: build helm
 	$(defaults) > charts/redrive/files/defaults.yaml
 	$(target)/debug/redrive crds --write crds
 	cp crds/*.yaml charts/redrive/files/crds
@@ -177,11 +196,12 @@ crds: test-build helm
 
 scripts = .ci/run tests/env/cluster/testcluster $(shell find demo gitops manifests release tests -name '*.sh')
 lint: export PATH := $(PATH):$(tools)/bin
-lint: test-build helm
+lint: build helm
 	@$(require) cargo-fmt cargo-clippy
 	@$(fetch) shellcheck actionlint ruff node node_modules
 	cargo fmt --check
-	cargo clippy --workspace --all-targets -- -D warnings
+	cargo clippy --all-targets -- -D warnings
+	cargo clippy --test redrive -- -D warnings
 	shellcheck --external-sources --source-path=SCRIPTDIR $(scripts)
 	actionlint .github/workflows/*.yaml
 	ruff check --no-cache --line-length 120 --extend-select ANN,B,E,I,UP tests

@@ -1,99 +1,156 @@
 #!/usr/bin/env bash
-# Runs every test once and ends with a summary. Tests whose environment is missing are skipped and listed; in CI that is a failure.
-#
-# End-to-end tests run in shards, each with its own broker and API server. With the topics and groups of hundreds of tests, those get too
-# slow on two cores for the tests of timeouts. A shard is a list of folders in tests/; N/M selects one of M parts of a folder.
-set -uo pipefail
-cd "$(dirname "$0")/.." || exit
-cache=${REDRIVE_CACHE:-$PWD/.cache}
-shards=("plugin query dashboard compat" "replay:1/2" "replay:2/2" frameworks "queue kafka payload" "api docs install simulation support")
+# run.sh SHARD...: sets up and runs these shards of shards.txt, or `all` of them. Fails unless each of their tests ran and passed.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+logs=$target/test-logs
+# A link to the test binary, which stays the same if Cargo builds a new one during the run.
+harness=$logs/harness
 
-# These tests mostly wait for a broker or a consumer, so more of them run at a time than there are cores.
-export RUST_TEST_THREADS=${RUST_TEST_THREADS:-7}
+# End-to-end tests mostly wait for a broker or a consumer, so more run at a time than there are cores. A second shard uses the
+# time in which the first starts its servers or waits for its last test.
+threads=${RUST_TEST_THREADS:-4}
+shards_at_once=2
 
-work=$(mktemp -d)
-trap 'jobs -pr | xargs -r kill; rm -rf "$work"' EXIT
-failed=0
-run() { "$@" 2>&1 | tee -a "$work/log" || failed=1; }
-end_to_end() { cargo test --workspace --test redrive -- "$@"; }
+fail() { echo "$*" >&2; exit 1; }
+contains() { [[ " ${*:2} " = *" $1 "* ]]; } # WORD LIST...
 
-skip_without() { # NAME PATTERN FILE...; skips the tests that match PATTERN unless every FILE is in the cache
-  local file
-  for file in "${@:3}"; do
-    if [ ! -e "$cache/$file" ]; then
-      grep -P "$2" "$work/tests" | sed "s/$/ (needs $1)/" >>"$work/skipped"
-      sed -i -f <(grep -P "$2" "$work/tests" | sed 's|.*|/^&$/d|') "$work/tests"
-      return
-    fi
+select_shards() { # SHARD...
+  local shard
+  mapfile -t all < <(sed -n 's/^\[\([a-z-]*\)\].*/\1/p' tests/shards.txt)
+  for shard in "${@:-}"; do
+    contains "$shard" all "${all[@]}" || fail "There is no shard \"$shard\". Separate these with spaces: all ${all[*]}"
+  done
+
+  selected=() others=()
+  for shard in "${all[@]}"; do
+    if contains "$shard" "$@" || contains all "$@"; then selected+=("$shard"); else others+=("$shard"); fi
   done
 }
 
-tests_in() { # FOLDER[:N/M]
-  local part=1/1
-  if [[ $1 = *:* ]]; then part=${1#*:}; fi
-  grep "^${1%:*}::" "$work/tests" | split --number="r/$part"
+# Downloads run beside the builds. The builds take turns, because they all write target/debug/redrive.
+set_up() {
+  local shard need built downloads=(rust-tools) builds=()
+  for need in $(for shard in "${selected[@]}"; do sed -n "s/^\[$shard\]//p" tests/shards.txt; done | xargs -n 1 | sort -u); do
+    if contains "$need" released jemalloc-operator; then builds+=("$need"); else downloads+=("$need"); fi
+  done
+  if contains pods "${selected[@]}" && ! tests/env/node/run.sh --check; then
+    fail "No test ran. To leave the pods out: make test SHARDS=\"$(xargs <<<"${selected[*]/pods/}")\""
+  fi
+
+  start_job make -j1 "${downloads[@]}"
+  local downloading=$!
+  make -j1 rust-tools "${builds[@]}" || fail "No test ran, because a build failed."
+  built=$(cargo test --test redrive --no-run --message-format=json-render-diagnostics |
+    sed -n 's|.*/tests/main.rs".*"executable":"\([^"]*\)".*|\1|p')
+  ln "$built" "$harness"
+  wait "$downloading" || fail "No test ran, because the test environment is incomplete."
+}
+
+# Writes each shard's tests to SHARD.tests. `make bench` and `make test-image` run the ones that are left out.
+assign_tests() {
+  "$harness" --list | sed -n 's/: test$//p' | grep -vE '^(bench|install::image)::' | awk -v logs="$logs" '
+    function complain(text) { print "tests/shards.txt: " text >"/dev/stderr"; status = 1 }
+    NR == FNR {
+      if (/^\[/) shard = substr($1, 2, length($1) - 2)
+      else if (NF && !/^#/) { patterns[++count] = $1; shards[count] = shard }
+      next
+    }
+    {
+      for (i = 1; i <= count && $0 !~ "^" patterns[i]; i++) {}
+      if (i > count) complain("add " $0 " to a shard")
+      else { used[i] = 1; print >(logs "/" shards[i] ".tests") }
+    }
+    END {
+      for (i = 1; i <= count; i++) if (!used[i]) complain(patterns[i] " selects no test")
+      exit status
+    }' tests/shards.txt -
+}
+
+run_tests() { # SHARD
+  local names=()
+  if [ -e "$logs/$1.tests" ]; then mapfile -t names <"$logs/$1.tests"; fi
+  local tests=("$harness" --include-ignored --exact "${names[@]}")
+  case $1 in
+    unit) nice cargo test --no-fail-fast ;;
+    jq) nice cargo test --no-fail-fast --lib -- --ignored ;;
+    seeds) nice -n 19 "${tests[@]}" ;;
+    pods) tests/env/node/run.sh "$target/debug" "${tests[@]}" --test-threads=1 ;;
+    memory) REDRIVE_OPERATOR=$target/debug/redrive-jemalloc "${tests[@]}" ;;
+    oldest-kubernetes) make test-version KUBERNETES="$(sed -n 's/^kubeVersion: ">=\([0-9]*\.[0-9]*\).*/\1/p' charts/redrive/Chart.yaml)" ;;
+    *) "${tests[@]}" --test-threads="$threads" ;;
+  esac
+}
+
+# Writes the verdict, the tests that passed and failed, and the seconds to SHARD.result.
+run_shard() { # SHARD
+  local start=$SECONDS verdict=ok passed failed
+  run_tests "$1" 2>&1 | tee "$logs/$1.log" | sed -u "s/^/[$1] /" || verdict=FAILED
+
+  read -r passed failed < <(awk '/^test result:/ { passed += $4; failed += $6 } END { print passed + 0, failed + 0 }' "$logs/$1.log")
+  if ((passed + failed == 0)) || { [ -e "$logs/$1.tests" ] && ((passed + failed != $(wc -l <"$logs/$1.tests"))); }; then
+    verdict=INCOMPLETE
+  fi
+  echo "$verdict $passed $failed $((SECONDS - start))" >"$logs/$1.result"
+}
+
+# Shards that need no servers start at once, and use the CPU time that the others leave.
+run_shards() {
+  local shard with_servers=()
+  for shard in "${selected[@]}"; do
+    if contains "$shard" unit jq seeds; then run_shard "$shard" & else with_servers+=("$shard"); fi
+  done
+  (
+    for shard in "${with_servers[@]}"; do
+      if [ "$(jobs -pr | wc -l)" -ge "$shards_at_once" ]; then wait -n; fi
+      run_shard "$shard" &
+    done
+    wait
+  )
+  wait
 }
 
 summarize() {
-  awk '
-    /^test .* ignored, / { ignored_tests = ignored_tests $0 "\n" }
-    lines > 0 && lines-- { causes = causes substr($0, 1, 400) "\n" }
-    /^thread .* panicked at / { causes = causes $0 "\n"; lines = 1 }
-    /^test result:/ && $4 + $6 + $8 { results = results $0 "\n"; passed += $4; failed += $6; ignored += $8 }
-    END { printf "\n%s%s%sall tests: %d passed; %d failed; %d ignored\n", ignored_tests, results, causes, passed, failed, ignored }' "$work/log"
+  local shard verdict passed failed seconds all_passed=0 all_failed=0 status=0 row='%-18s %-10s %6s %6s %8s\n'
+  echo
+  for shard in "${selected[@]}"; do
+    if ! grep -qs '^ok' "$logs/$shard.result"; then sed -n '/^thread .* panicked at /{N;p}' "$logs/$shard.log" | cut -c 1-400; fi
+  done
+  # shellcheck disable=SC2059 # Both calls share the format.
+  {
+    printf "$row" SHARD RESULT PASSED FAILED SECONDS
+    for shard in "${selected[@]}"; do
+      read -r verdict passed failed seconds <"$logs/$shard.result"
+      printf "$row" "$shard" "$verdict" "$passed" "$failed" "$seconds"
+      all_passed=$((all_passed + passed)) all_failed=$((all_failed + failed))
+      [ "$verdict" = ok ] || status=1
+    done
+  }
+  if [ ${#others[@]} -gt 0 ]; then echo "Left to make test-all: ${others[*]}"; fi
+  echo "Took $SECONDS s. The logs are in ${logs#"$PWD/"}."
+  echo "$all_passed passed, $all_failed failed"
+  return "$status"
 }
 
-end_to_end --list | sed -n 's/: test$//p' >"$work/tests" || exit
-unsharded=$(sed 's/::.*//' "$work/tests" | sort -u | grep -vxFf <(tr ' :' '\n' <<<"bench ${shards[*]}"))
-if [ -n "$unsharded" ]; then
-  echo "tests/run.sh has no shard for: $unsharded" >&2
-  exit 1
-fi
+# Background jobs ignore Ctrl-C, so each gets a process group that is stopped on exit. A shard's servers exit with its tests.
+start_job() { # COMMAND...
+  set -m
+  { set +m; "$@"; } </dev/null &
+  set +m
+}
 
-skip_without Kafka '^(?!simulation::)|^simulation::(conformance|schemas)::' kafka/classpath
-skip_without Kubernetes '^(?!simulation::)' cluster/bin/{kube-apiserver,kube-controller-manager,helm}
-skip_without Prometheus '^install::alerts::' tools/{bin/prometheus,bin/promtool,jmx-exporter.jar}
-skip_without "Node.js, Playwright and Chromium" '^dashboard::' tools/{bin/node,node_modules/complete,bin/chromium}
-skip_without confluent-kafka '^replay::librdkafka::|^payload::|^frameworks::(shapes|hosted)::' tools/confluent-kafka/complete
-skip_without "Apicurio Registry" '^payload::' registry/serializer.jar
-skip_without "Kafka 3.5 and 3.6" '^frameworks::.*kafka_3_' old-kafka/3.{5,6}.2.stamp
-skip_without moto '^kafka::connections::cloud::iam' tools/moto/complete
-skip_without "Spring Boot" '^frameworks::spring::' frameworks/spring/app.jar
-skip_without "Kafka Connect" '^frameworks::connect::' frameworks/connect/app.jar
-skip_without "Kafka Streams" '^frameworks::streams::' frameworks/streams/app.jar
-skip_without SmallRye '^frameworks::smallrye::' frameworks/smallrye/app.jar
-skip_without nginx '^dashboard::.*shared' tools/bin/nginx
-skip_without "the GitOps checker" '^install::gitops::' gitops/checker
-skip_without "the released version" 'released_plugin' released/commit
+stop_jobs() {
+  local job
+  for job in $(jobs -pr); do kill -- "-$job"; done
+}
 
-# The simulation's seeds are CPU-bound and use simulated time, so they can run on whatever the other tests leave idle.
-seeds='^simulation::[a-z_]*$'
-mapfile -t names < <(grep "$seeds" "$work/tests")
-sed -i "/$seeds/d" "$work/tests"
-nice -n 19 cargo test --workspace --test redrive -- --exact "${names[@]}" >"$work/seeds" 2>&1 &
-seeds_pid=$!
-
-run cargo test --workspace --no-fail-fast --lib --bins --test usage --test memory
-run cargo test --workspace --doc
-late=()
-for shard in "${shards[@]}"; do
-  if [ -n "${REDRIVE_DEADLINE:-}" ] && [ "$EPOCHSECONDS" -ge "$REDRIVE_DEADLINE" ]; then
-    late+=("$shard")
-    continue
-  fi
-  mapfile -t names < <(for folder in $shard; do tests_in "$folder"; done)
-  if [ ${#names[@]} -gt 0 ]; then run end_to_end --exact "${names[@]}"; fi
-done
-# The image test needs base images on this machine.
-if [ -n "${REDRIVE_BUILD_IMAGE:-}" ]; then run end_to_end install::image:: --ignored; fi
-wait "$seeds_pid" || failed=1
-run cat "$work/seeds"
-
+select_shards "$@"
+mkdir -p "$logs"
+rm -f "$logs"/*
+trap stop_jobs EXIT
+trap 'exit 130' INT TERM
+set_up
+assign_tests
+start_job run_shards
+wait $!
 summarize
-for shard in "${late[@]}"; do echo "NOT RUN, because the deadline of .ci/run had passed: $shard"; done
-if [ -s "$work/skipped" ]; then
-  printf '\nSKIPPED %d tests, because make test-environment could not get what they need:\n' "$(wc -l <"$work/skipped")"
-  sed 's/^/  /' "$work/skipped"
-  if [ -n "${CI:-}" ]; then failed=1; fi
-fi
-exit "$failed"

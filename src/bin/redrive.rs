@@ -36,7 +36,7 @@ enum Command {
 
 /// Scans and replays need tens of MiB for a few seconds. glibc would keep that memory in each worker thread's arena, so the process
 /// would grow with every peak.
-#[cfg(target_os = "linux")]
+#[cfg(all(feature = "jemalloc", target_os = "linux"))]
 mod allocator {
     #[global_allocator]
     static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;

@@ -55,7 +55,6 @@ async fn replay_topic_is_recommended_shown_and_bypassed() {
     BrowserHarness::with_chart("dashboard-one").await.run("replay-topic").await;
 }
 
-// tests/run.sh skips the dashboard tests with "shared" in their name if nginx is missing.
 #[tokio::test]
 async fn shared_mode_uses_user_permissions_and_escapes_messages() {
     BrowserHarness::with_chart("dashboard-shared").await.run("shared").await;

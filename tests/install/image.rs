@@ -1,7 +1,7 @@
 //! Builds the image from the Dockerfile and runs it, read-only and unprivileged, against an API server and a broker.
 //!
-//! The test needs buildah, podman, and the names of the base images in REDRIVE_BUILD_IMAGE and REDRIVE_RUN_IMAGE. `make test` runs it
-//! if those are set.
+//! The test needs buildah, podman, and the names of the base images in REDRIVE_BUILD_IMAGE and REDRIVE_RUN_IMAGE.
+//! `make test-image` runs it.
 
 use crate::queue::World;
 use crate::support::{Cluster, Kafka, free_port};

@@ -44,7 +44,7 @@ impl User {
     /// Builds a command that runs `script` in a new session, so that it does not inherit the test runner's terminal.
     fn command(&self, setsid_flags: &str, script: &str) -> Command {
         let target_dir = Path::new(env!("CARGO_BIN_EXE_redrive")).parent().expect("the binary is in a directory");
-        assert!(target_dir.join("kubectl-redrive").exists(), "the plugin is not built; run cargo test --workspace");
+        assert!(target_dir.join("kubectl-redrive").exists(), "the plugin is not built; run cargo test without -p");
         let tools = support::cache("cluster").join("bin");
         let path = std::env::var("PATH").expect("PATH is set");
         let mut command = Command::new("setsid");

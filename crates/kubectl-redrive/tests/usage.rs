@@ -1,4 +1,4 @@
-//! Tests that need no cluster. This file also makes `cargo test --workspace` build the binary that the end-to-end tests run.
+//! Tests that need no cluster.
 
 use std::process::Command;
 

@@ -8,7 +8,7 @@ commit=$(cat tests/env/released/commit)
 rm -f "$out"/{commit,redrive,kubectl-redrive}
 
 if ! git cat-file -e "$commit" 2>/dev/null; then
-  echo "The released commit is not in this clone. Run: git fetch --unshallow" >&2
+  echo "The released version is built from Git history, which is missing here. Use a full clone, or run: git fetch --unshallow" >&2
   exit 1
 fi
 echo "Building the released version. This takes a few minutes, once."
@@ -16,15 +16,17 @@ target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 source=$(mktemp -d)
 trap 'rm -rf "$source"' EXIT
 git archive "$commit" | tar -x -C "$source"
+sed -i '/^\[profile/,$d' "$source/Cargo.toml"
+sed -n '/^\[profile/,$p' Cargo.toml >>"$source/Cargo.toml"
 
-# Sharing the target directory reuses the dependencies of the test build, and naming a test selects the same features as that build.
+# With the profiles, target directory and flags of `make build`, this reuses the dependencies of that build.
 # The `strip` setting also gives the released crates other file names than the current ones, so neither replaces the other.
 settings=()
-for crate in redrive redrive-api redrive-kafka redrive-ledger redrive-payload kubectl-redrive; do
+for crate in redrive redrive-api redrive-core redrive-kafka redrive-ledger redrive-payload kubectl-redrive; do
   settings+=(--config "profile.dev.package.$crate.strip=true")
 done
 CARGO_INCREMENTAL=0 cargo build --quiet --locked --manifest-path "$source/Cargo.toml" --target-dir "$target" "${settings[@]}" \
-  --workspace --bins --test usage
+  --workspace --bins --examples
 
 # The next cargo command links the current binaries back into place.
 for binary in redrive kubectl-redrive; do

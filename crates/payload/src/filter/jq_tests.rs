@@ -84,7 +84,7 @@ fn expression() -> impl Strategy<Value = String> {
     })
 }
 
-/// `make test` puts jq in the cache. Otherwise it must be on the PATH.
+/// `make jq` puts jq in the cache. Otherwise it must be on the PATH.
 fn jq_program() -> PathBuf {
     let default_cache = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../.cache");
     let cached = std::env::var_os("REDRIVE_CACHE").map_or(default_cache, PathBuf::from).join("tools/bin/jq");
@@ -102,12 +102,13 @@ pub(crate) fn jq<T: serde::de::DeserializeOwned>(programs: impl Iterator<Item = 
     let program = programs.collect::<Vec<_>>().join(",");
     let values = format!("[{}]", values.join(","));
     let output = Command::new(jq_program()).args(["-nc", "--argjson", "values", &values, &program]).output();
-    let output = output.expect("jq is missing: run `make test-tools`");
+    let output = output.expect("jq is missing: run `make jq`");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     serde_json::Deserializer::from_slice(&output.stdout).into_iter().map(|row| row.expect("JSON from jq")).collect()
 }
 
 #[test]
+#[ignore = "needs jq: make test SHARDS=jq"]
 fn filters_agree_with_jq() {
     let mut runner = TestRunner::deterministic();
     let (expression, value) = (expression(), container(json(2)));
@@ -153,6 +154,7 @@ const STAGES: &str = r#".a; .b?; .[]?; .[0]; .[1:]; .[:-1]; .[.a]?; ..; $key; [.
     strings | "<\(.)|\(length)>"; strings | @base64 | @base64d; [.[] | strings] | join("-"); capture("(?<x>a)(?<y>b)?"); numbers | fabs | todate | fromdate"#;
 
 #[test]
+#[ignore = "needs jq: make test SHARDS=jq"]
 fn computed_values_agree_with_jq() {
     let mut depth = 0;
     let ends_stage = |character| {

@@ -57,6 +57,7 @@ fn run_jq(rules: &[String], values: &[String]) -> Vec<Vec<Vec<Json>>> {
 }
 
 #[test]
+#[ignore = "needs jq: make test SHARDS=jq"]
 fn edits_agree_with_jq() {
     let mut runner = TestRunner::deterministic();
     let (rule, value) = (rule(), container(json(2)));
