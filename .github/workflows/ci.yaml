@@ -10,28 +10,70 @@ permissions:
   contents: read
 
 jobs:
-  test:
+  lint:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 45
+    steps:
+    - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+      with: {persist-credentials: false}
+    - uses: ./.github/actions/set-up
+      with: {builds: lint}
+    - run: make lint audit CHECKS="bans licenses sources"
+
+  shards:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+    - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+      with: {persist-credentials: false}
+    - id: list
+      run: echo "names=$(jq -Rnc '[inputs | scan("^\\[([a-z-]+)\\]")[0]]' tests/shards.txt)" >>"$GITHUB_OUTPUT"
+
+  test:
+    needs: shards
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: ${{ fromJSON(needs.shards.outputs.names) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
     env:
-      # This job has the time to run everything.
-      REDRIVE_CI_MINUTES: 180
+      SHARD: ${{ matrix.shard }}
+      # Ubuntu's own Chromium is a snap.
+      CHROMIUM: google-chrome
     steps:
     - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
       with:
         # The compatibility tests build the released commit.
         fetch-depth: 0
         persist-credentials: false
-    - uses: actions/setup-java@dded0888837ed1f317902acf8a20df0ad188d165 # v5.0.0
-      with: {distribution: temurin, java-version: 17}
-    - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
-    - name: Use the compiler of the Dockerfile
-      run: rustup default "$(release/rust-version.sh)" && rustup component add clippy rustfmt
-    - name: Run every check
-      # The tests with real pods need root.
+    - uses: ./.github/actions/set-up
+      with: {builds: test}
+    - if: matrix.shard == 'compatibility' || matrix.shard == 'pods'
+      uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+      with:
+        path: .cache/released
+        key: released-${{ hashFiles('tests/env/released/commit') }}
+    - if: matrix.shard != 'pods'
+      run: make test SHARDS="$SHARD"
+    # The runner has containerd and runc from Docker's packages, with which Ubuntu's conflict.
+    - if: matrix.shard == 'pods'
       run: |
-        git config --global --add safe.directory "$PWD"
-        sudo --preserve-env env "PATH=$PATH" .ci/run
+        sudo apt-get update && sudo apt-get install --yes containernetworking-plugins
+        make released
+        sudo --preserve-env env "PATH=$PATH" make test SHARDS=pods
+
+  oldest-rust:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+    - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+      with: {persist-credentials: false}
+    - run: rustup default "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)"
+    - uses: Swatinem/rust-cache@779680da715d629ac1d338a641029a2f4372abb5 # v2.8.2
+    - run: cargo check --locked --features jemalloc
 
   plugin:
     strategy:
@@ -45,4 +87,7 @@ jobs:
     - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
       with: {persist-credentials: false}
     - run: rustup default "$(release/rust-version.sh)"
+    - uses: Swatinem/rust-cache@779680da715d629ac1d338a641029a2f4372abb5 # v2.8.2
     - run: cargo test --locked -p kubectl-redrive
+    - if: runner.os == 'macOS'
+      run: cargo check --locked

@@ -1,0 +1,23 @@
+name: Simulation
+
+on:
+  schedule:
+  - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  seeds:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+    - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+      with: {persist-credentials: false}
+    - uses: ./.github/actions/set-up
+      with: {builds: optimized}
+    - name: Run 2,000 new seeds of each workload
+      run: |
+        first=$((2000 * GITHUB_RUN_NUMBER))
+        REDRIVE_SEEDS=$first..$((first + 2000)) cargo test --release -p redrive --test redrive invariants_hold
