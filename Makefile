@@ -225,7 +225,7 @@ audit: export PATH := $(PATH):$(tools)/bin
 audit:
 	@$(require) cargo
 	@$(fetch) cargo-deny
-	cargo deny --locked --workspace check $(CHECKS)
+	cargo deny --locked --workspace --all-features check $(CHECKS)
 
 sbom: export PATH := $(PATH):$(tools)/bin
 sbom:

@@ -135,7 +135,7 @@ summarize() {
 # Background jobs ignore Ctrl-C, so each gets a process group that is stopped on exit. A shard's servers exit with its tests.
 start_job() { # COMMAND...
   set -m
-  { set +m; "$@"; } </dev/null &
+  { set +m; "$@"; } </dev/null 9<&- &
   set +m
 }
 
@@ -146,6 +146,8 @@ stop_jobs() {
 
 select_shards "$@"
 mkdir -p "$logs"
+exec 9<"$logs"
+flock --nonblock 9 || fail "Another test run is using $logs. Wait for it to finish."
 rm -f "$logs"/*
 trap stop_jobs EXIT
 trap 'exit 130' INT TERM

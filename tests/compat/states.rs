@@ -1,4 +1,4 @@
-//! Every message keeps the state and history that 675e2ee2 gave it, and the work that was under way continues.
+//! Every message keeps the state and history that 675e2ee2 gave it, and unfinished replays continue.
 //! fixtures/README.md says what happened to each offset.
 
 use super::plugin::{Session, current_plugin};
