@@ -4,6 +4,7 @@
 mod cast;
 mod consumer;
 mod dismissal;
+mod histories;
 mod invariants;
 mod oracle;
 mod regressions;

@@ -86,7 +86,7 @@ fn a_few_seeds_of_each_workload_hold() {
 
 fn run_seeds<W: Workload>() {
     run_if_child(W::run);
-    check_seeds::<W>(env::var("REDRIVE_SEEDS").map_or(W::DEFAULT_SEEDS, |seeds| parse_seeds(&seeds)));
+    check_seeds::<W>(seeds_or(W::DEFAULT_SEEDS));
 }
 
 fn check_seeds<W: Workload>(seeds: Range<u64>) {
@@ -171,9 +171,25 @@ fn run_in_parallel(test: &'static str, seeds: &Range<u64>) -> Receiver<(u64, Run
 
 /// Simulates a fixed sequence of events as the current test.
 fn run_scripted<W: Workload>(script: fn(Rng) -> World<W>) {
+    run_as_current_test(0..1, script);
+}
+
+/// Like [`run_scripted`], for events that depend on the seed.
+fn run_generated<W: Workload>(default_seeds: Range<u64>, script: fn(Rng) -> World<W>) {
+    run_as_current_test(seeds_or(default_seeds), script);
+}
+
+fn run_as_current_test<W: Workload>(seeds: Range<u64>, script: fn(Rng) -> World<W>) {
     run_if_child(script);
-    let Run { trace, passed } = Run::in_child(thread::current().name().expect("a test's thread has its name"), 0);
-    assert!(passed, "{trace}");
+    for seed in seeds {
+        let Run { trace, passed } =
+            Run::in_child(thread::current().name().expect("a test's thread has its name"), seed);
+        assert!(passed, "{trace}seed {seed} failed");
+    }
+}
+
+fn seeds_or(default: Range<u64>) -> Range<u64> {
+    env::var("REDRIVE_SEEDS").map_or(default, |seeds| parse_seeds(&seeds))
 }
 
 /// In a child process, runs the workload and exits. In the parent, does nothing.

@@ -46,7 +46,7 @@ pub struct Operators {
     pub config: Config,
     /// How often the controller refreshes the cached state of a connection.
     refresh_interval: Duration,
-    controller: Controller,
+    pub controller: Controller,
 }
 
 impl Operators {

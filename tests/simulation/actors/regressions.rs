@@ -124,7 +124,7 @@ impl<K: Kind> World<Actors<K>> {
         });
     }
 
-    fn add_second_queue(&mut self) {
+    pub(super) fn add_second_queue(&mut self) {
         self.kafka.create_topic(ROUTED_TOPIC, 1);
         self.workload.consumer.application().dead_letter_topic = ROUTED_TOPIC;
         self.create_queue("timeouts", ROUTED_TOPIC);

@@ -151,12 +151,12 @@ impl<K: Kind> World<Actors<K>> {
             let Some(ShareGroupDLQStatus { backlog: Some(backlog), topic: Some(topic), .. }) = status else {
                 return false;
             };
-            let offsets: i64 = self.kafka.topics[&topic.name].partitions.iter().map(|log| log.end).sum();
+            let offsets: i64 = self.kafka.topics[&topic.name].partitions.iter().map(|log| log.end - log.start).sum();
             !backlog.provisional && backlog.not_replayed.is_some() && backlog.messages == offsets
         })
     }
 
-    fn is_policy_idle(&self) -> bool {
+    pub(super) fn is_policy_idle(&self) -> bool {
         let mut states = self.statuses().map(|status| Some(status?.auto_replay.as_ref()?.state));
         states.all(|state| matches!(state, Some(AutoReplayState::Idle | AutoReplayState::Blocked))) && self.is_counted()
     }

@@ -1,0 +1,259 @@
+//! Fixed histories that pass a limit, or whose timing the generator does not produce.
+
+use super::{Attempt, History, State};
+use crate::simulation::actors::cast::ROUTED_TOPIC;
+use crate::simulation::actors::oracle::Facts;
+use crate::simulation::actors::{Actors, ConsumerGroups, Kind, NOTICE_TIME, ShareGroups};
+use crate::simulation::kafka::consumer_group::CONSUMER;
+use crate::simulation::kafka::log::{Log, record};
+use crate::simulation::kafka::{GROUP, LEDGER, SOURCE};
+use crate::simulation::rng::Rng;
+use crate::simulation::run_scripted;
+use crate::simulation::system::now;
+use crate::simulation::world::World;
+use crate::support::reason;
+use kafka_protocol::records::Record;
+use kube::ResourceExt;
+use redrive::api::{ACCEPT_LEDGER, DLQReplayStatus};
+use redrive::kafka::topic_id_text;
+use serde_json::json;
+
+type Spring = History<ConsumerGroups>;
+
+#[test]
+fn many_rewinds_cover_exactly_their_own_failures() {
+    run_scripted(|rng| {
+        let mut history = Spring::start(rng, Facts::default());
+        for round in 0..17 {
+            let fresh = history.fail(0);
+            history.world.run_for(2 * NOTICE_TIME);
+            history.rewind_over(fresh, Attempt::Succeeds);
+            if round == 0 {
+                (0..20).for_each(|_| _ = history.fail(0));
+            }
+        }
+        history.check();
+        history.restart_operator();
+        history.finish()
+    });
+}
+
+#[test]
+fn rewind_right_after_the_first_count_is_seen() {
+    run_scripted(|rng| {
+        let mut history = Spring::start(rng, Facts::default());
+        let first = history.fail(0);
+        history.rewind_over(first, Attempt::Succeeds);
+        history.finish()
+    });
+}
+
+#[test]
+fn member_that_rejoins_with_its_id_may_have_processed_the_message() {
+    run_scripted(|rng| {
+        let mut history = Spring::start(rng, Facts::default());
+        let world = &mut history.world;
+        world.kafka.consumer_groups.get_mut(GROUP).expect("the group").protocol = CONSUMER;
+        world.workload.consumer.application().withholds_commits = true;
+        world.produce_message(None, true);
+        world.run_for(NOTICE_TIME);
+
+        world.set_stopped(true);
+        world.run_for(20_000);
+        world.fix_consumer();
+        world.workload.consumer.application().withholds_commits = false;
+        world.workload.consumer.application().rewind(&world.kafka);
+        world.kafka.consumer_groups.get_mut(GROUP).expect("the group").is_empty = false;
+        history.wait_for_consumer();
+
+        assert_eq!(reason(&history.run(json!({"action": "Replay"}))), "NothingSelected");
+        history.world
+    });
+}
+
+#[test]
+fn resumed_replay_respects_a_recorded_rewind() {
+    run_scripted(|rng| {
+        let mut history = Spring::start(rng, Facts::default());
+        let [.., last] = [history.fail(0), history.fail(0), history.fail(0)];
+        history.world.fix_consumer();
+        history.world.hang_consumer(i64::MAX);
+        let canary = json!({"initialStepSize": 1});
+        let name = history.create(json!({"action": "Replay", "canary": canary, "onInterruption": "Resume"}));
+        history.world.wait_until("the first send", |world| !world.kafka.messages().is_empty());
+        history.world.api.replays.edit(&name, |spec| spec.suspend = true);
+        history.world.run_for(NOTICE_TIME);
+        history.world.hang_consumer(0);
+        history.world.run_for(NOTICE_TIME);
+        history.rewind_over(last, Attempt::Succeeds);
+
+        // Without the queue controller, no count loads the rewind first.
+        history.world.operators.controller =
+            |context, shutdown| Box::pin(redrive::controllers::replay::controller::run(context, shutdown));
+        history.restart_operator();
+        history.world.api.replays.edit(&name, |spec| spec.suspend = false);
+        assert_eq!(reason(&history.wait_for_end(&name)), "SelectionChanged");
+        assert_eq!(history.processed().iter().filter(|value| **value == history.messages[last].value).count(), 1);
+        history.world
+    });
+}
+
+/// Acts on a message whose copy failed into partition 1, and deletes that dead letter just as the operator crashes.
+fn outlive_copy(rng: Rng, act: fn(&mut Spring, usize)) -> World<Actors<ConsumerGroups>> {
+    let mut history = Spring::start(rng, Facts::default());
+    let id = history.fail(0);
+    history.copy(id, 1);
+    act(&mut history, id);
+    history.delete_dead_letters(1);
+    history.restart_operator();
+    history.check();
+    history.finish()
+}
+
+#[test]
+fn sent_message_stays_closed_without_its_copy() {
+    run_scripted(|rng| outlive_copy(rng, |history, id| history.send(id, Attempt::Succeeds)));
+}
+
+#[test]
+fn dismissed_message_stays_closed_without_its_copy() {
+    run_scripted(|rng| outlive_copy(rng, Spring::dismiss));
+}
+
+#[test]
+fn open_message_stays_open_without_its_copy() {
+    run_scripted(|rng| outlive_copy(rng, |history, _| history.check()));
+}
+
+#[test]
+fn corrected_message_stays_unconfirmed_without_its_correction() {
+    run_scripted(|rng| {
+        let mut history = Spring::start(rng, Facts::default());
+        let id = history.fail(0);
+        history.correct(id, 1);
+        history.check();
+        history.delete_dead_letters(1);
+        history.restart_operator();
+        history.finish()
+    });
+}
+
+#[test]
+fn message_stays_closed_without_the_queue_that_sent_its_copy() {
+    run_scripted(|rng| {
+        let mut history = Spring::start(rng, Facts::default());
+        let id = history.fail(0);
+        history.world.add_second_queue();
+        history.copy(id, 0);
+        history.world.fix_consumer();
+        let status = history.run(json!({"action": "Replay", "dlqRef": {"name": "timeouts"}}));
+        assert_eq!(reason(&status), "AllSettled");
+        history.messages[id].state = State::Sent;
+
+        history.world.api.consumer_queues.delete("timeouts");
+        history.world.kafka.logs(ROUTED_TOPIC).iter_mut().for_each(|log| log.start = log.end);
+        history.restart_operator();
+        history.finish()
+    });
+}
+
+#[test]
+fn more_copies_than_a_dead_letter_names_are_one_message() {
+    run_scripted(|rng| {
+        let mut history = Spring::start(rng, Facts::default());
+        let id = history.fail(1);
+        (0..11).for_each(|_| history.copy(id, 1));
+        history.copy(id, 0);
+        history.restart_operator();
+        history.check();
+        history.send(id, Attempt::Succeeds);
+        history.delete_dead_letters(0);
+        history.finish()
+    });
+}
+
+#[test]
+fn more_returns_than_are_traced_are_one_message() {
+    run_scripted(|rng| {
+        let mut history = History::<ShareGroups>::start(rng, Facts::default());
+        let id = history.fail(0);
+        (0..34).for_each(|_| history.send(id, Attempt::Fails));
+        history.check();
+        history.finish()
+    });
+}
+
+fn lose_entries(rng: Rng, lose: fn(&mut Log)) -> World<Actors<ConsumerGroups>> {
+    let mut history = Spring::start(rng, Facts::default());
+    let first = history.fail(0);
+    history.send(first, Attempt::Succeeds);
+    let accepted = [(ACCEPT_LEDGER.to_owned(), topic_id_text(history.world.kafka.topics[LEDGER].id))];
+    history.world.api.consumer_queues.change(GROUP, |queue| queue.annotations_mut().extend(accepted));
+    history.world.run_for(NOTICE_TIME);
+    let second = history.fail(0);
+    history.send(second, Attempt::Succeeds);
+    history.check();
+
+    lose(&mut history.world.kafka.logs(LEDGER)[0]);
+    assert_eq!(reason(&history.run(json!({"action": "Replay"}))), "LedgerLost");
+
+    // The user runs the command in that status. Automatic replay then holds the messages from before the loss.
+    history.restart_operator();
+    let later = history.fail(0);
+    history.world.fix_consumer();
+    history.world.workload.facts.is_automatic = true;
+    history.world.start_replaying();
+    history.world.run_for(4 * NOTICE_TIME);
+    assert_eq!(history.processed().len(), 1 + [first, second, later].len());
+    assert!(history.processed().contains(&history.messages[later].value));
+    history.world
+}
+
+#[test]
+fn deleted_ledger_records_are_a_new_loss_despite_an_old_annotation() {
+    run_scripted(|rng| lose_entries(rng, |log| log.start = log.end));
+}
+
+#[test]
+fn lost_ledger_tail_is_a_new_loss_despite_an_old_annotation() {
+    run_scripted(|rng| {
+        lose_entries(rng, |log| {
+            let accepted_loss =
+                log.batches.iter().rposition(|batch| !batch.records[0].transactional).expect("an entry");
+            log.batches.truncate(accepted_loss + 1);
+            log.end = log.batches[accepted_loss].offsets.end;
+        })
+    });
+}
+
+/// Compacts the source before the consumer reads the replayed record.
+fn replay_and_compact<K: Kind>(history: &mut History<K>, is_updated: bool) -> DLQReplayStatus {
+    let id = history.fail(0);
+    history.world.fix_consumer();
+    history.world.hang_consumer(i64::MAX);
+    let name = history.create(json!({"action": "Replay"}));
+    history.world.run_for(NOTICE_TIME);
+
+    if is_updated {
+        let key = Some(history.messages[id].value.clone());
+        let position = history.world.append(SOURCE, 0, Record { key, ..record(Some("newer".into()), now()) });
+        history.world.workload.facts.update = Some((position, now()));
+    }
+    history.world.kafka.logs(SOURCE).iter_mut().for_each(Log::compact);
+    history.world.hang_consumer(0);
+    let status = history.wait_for_end(&name);
+    assert_eq!(history.processed().contains(&history.messages[id].value), !is_updated);
+    status
+}
+
+#[test]
+fn only_a_record_that_survives_compaction_is_confirmed() {
+    run_scripted(|rng| {
+        let mut history = Spring::start(rng, Facts { is_compacted: true, ..Facts::default() });
+        for is_updated in [false, true] {
+            let report = replay_and_compact(&mut history, is_updated).settlement.expect("a report");
+            assert_eq!(report.sees_all_failures(), !is_updated, "{report:?}");
+        }
+        history.world
+    });
+}
