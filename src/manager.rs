@@ -19,10 +19,10 @@ use kube::{Api, Client, Resource};
 use redrive_core::backlog::Backlogs;
 use redrive_core::engine::ownership::registry::Ownerships;
 use redrive_core::memory::MemoryBudget;
+use redrive_core::payload::schemas::SchemaStore;
 use redrive_core::queue::corrections::Corrections;
 use redrive_core::queue::observations::Observations;
 use redrive_core::queue::pool::AdminPool;
-use redrive_core::schemas::SchemaStore;
 use redrive_core::task;
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -260,6 +260,7 @@ impl Manager {
             observations: Observations::new(self.config.resync()),
             backlogs: Backlogs::new(&self.config.ledger_topic),
             ownerships: self.ownerships.clone(),
+            mask_checks: Default::default(),
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::runtime::object;
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{Api, Client};
-use redrive_core::queue::resolver::{Files, RegistrySettings, ResolveError, Resolver};
+use redrive_core::resolver::{Files, RegistrySettings, ResolveError, Resolver};
 
 pub struct KubeResolver {
     pub client: Client,

@@ -17,12 +17,14 @@ use redrive_core::backlog::Backlogs;
 use redrive_core::engine::ownership::registry::Ownerships;
 use redrive_core::leadership::Leadership;
 use redrive_core::memory::MemoryBudget;
+use redrive_core::payload::edit::EditKey;
+use redrive_core::payload::schemas::SchemaStore;
 use redrive_core::queue::corrections::Corrections;
 use redrive_core::queue::handle::Services;
+use redrive_core::queue::mask_checks::MaskChecks;
 use redrive_core::queue::observations::Observations;
 use redrive_core::queue::pool::{AdminPool, LedgerPool};
-use redrive_core::scan::edit::EditKey;
-use redrive_core::schemas::SchemaStore;
+use redrive_core::start::Environment;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 
@@ -45,6 +47,7 @@ pub struct Context {
     pub memory: MemoryBudget,
     pub observations: Observations,
     pub schemas: SchemaStore,
+    pub mask_checks: MaskChecks,
     pub backlogs: Backlogs,
     pub queues: QueueCache,
     pub replays: ReplayCache,
@@ -64,6 +67,16 @@ impl Context {
             directory: Arc::new(self.queues.clone()),
             observations: self.observations.clone(),
             schemas: self.schemas.clone(),
+        }
+    }
+
+    pub fn environment(&self) -> Environment {
+        Environment {
+            leadership: self.leadership.clone(),
+            ownerships: self.ownerships.clone(),
+            corrections: self.corrections.clone(),
+            backlogs: self.backlogs.clone(),
+            edit_key: self.edit_key.clone(),
         }
     }
 

@@ -4,8 +4,8 @@ use crate::api::{ConsumerGroupDLQ, QueueResource, ShareGroupDLQ};
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::Store;
 use parking_lot::Mutex;
+use redrive_core::format::Format;
 use redrive_core::queue::directory::{DeclaredQueue, Directory};
-use redrive_core::queue::format::Format;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -1,13 +1,11 @@
 //! The DLQReplay controller. Each module depends only on those listed after it:
 //!
 //! - `controller` reconciles an object, from its first preview to its deletion.
-//! - `start` verifies a preview and turns it into a job for the engine.
 //! - `reference` finds the preview that a token names, and `status` builds the object's status.
 
 mod approval;
 pub mod controller;
 mod reference;
-mod start;
 mod status;
 
 use crate::api::DLQReplay;

@@ -9,7 +9,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::{Metric, Registry};
-use redrive_core::schemas::RegistryMetrics;
+use redrive_core::payload::schemas::RegistryMetrics;
 use std::fmt;
 use std::sync::Arc;
 

@@ -10,7 +10,7 @@ use redrive::controllers::supervisor::{INTERNAL_ERROR, supervise};
 use redrive::runtime::{Config, Events, Metrics};
 use redrive_core::backlog::Backlogs;
 use redrive_core::leadership::Leadership;
-use redrive_core::schemas::SchemaStore;
+use redrive_core::payload::schemas::SchemaStore;
 use redrive_core::task;
 use serde_json::json;
 use std::sync::Arc;
@@ -37,6 +37,7 @@ fn context(client: &kube::Client) -> Context {
         queues: Default::default(),
         replays: Default::default(),
         ownerships: Default::default(),
+        mask_checks: Default::default(),
         edit_key: Default::default(),
         metrics,
         config,

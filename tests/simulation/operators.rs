@@ -209,7 +209,10 @@ fn context(identity: &str, operators: &Operators, api: &ApiServer) -> Context {
     let connections = ConnectionResolver::new(operators.refresh_interval);
     let resolver = KubeResolver { client: client.clone(), connections: connections.clone() };
     Context {
-        schemas: redrive_core::schemas::SchemaStore::new(Arc::new(resolver), metrics.schema_registries.clone()),
+        schemas: redrive_core::payload::schemas::SchemaStore::new(
+            Arc::new(resolver),
+            metrics.schema_registries.clone(),
+        ),
         backlogs: redrive_core::backlog::Backlogs::new(&operators.config.ledger_topic),
         observations: Default::default(),
         leadership: Leadership::new(identity, "simulation", 0, Duration::ZERO),
@@ -227,5 +230,6 @@ fn context(identity: &str, operators: &Operators, api: &ApiServer) -> Context {
         replays: Default::default(),
         edit_key: Default::default(),
         ownerships: Default::default(),
+        mask_checks: Default::default(),
     }
 }

@@ -1,16 +1,17 @@
 //! Redrive's rules and its replay engine. This crate talks to Kafka and to schema registries, but has no Kubernetes client.
 //!
-//! A [`queue::Queue`] is a group with its dead-letter topic. [`scan`] reads the dead letters and decides which message each belongs
-//! to and whether it is open. Everything else builds on that one classification:
+//! A [`queue::Queue`] is a group with its dead-letter topic. [`scan`] reads the dead letters, [`past`] loads what is known about
+//! them, and [`message`] decides whether each is open. Everything else builds on that one decision:
 //!
 //! - [`backlog`] counts the open messages, and [`query`] lists and explains them.
 //! - [`preview`] finds what a replay would send and what stands in its way. Its token identifies exactly that set.
+//! - [`start`] checks that a replay would still send that set.
 //! - [`engine`] sends the set in steps, and records each in the ledger so that no message is sent twice.
 //!
-//! The operator provides what a spec refers to by name, such as Secrets, through [`queue::resolver::Resolver`].
+//! The operator provides what a spec refers to by name, such as Secrets, through [`resolver::Resolver`].
 //!
 //! ```no_run
-//! # use redrive_core::{backlog::Backlogs, queue::Queue, scan::scope::ScanError};
+//! # use redrive_core::{backlog::Backlogs, error::ScanError, queue::Queue};
 //! # async fn example(queue: &Queue) -> Result<(), ScanError> {
 //! let open = Backlogs::new("redrive-ledger").count(queue).await?;
 //! println!("{} has {} open messages", queue.group, open.count);
@@ -21,16 +22,21 @@
 pub mod backlog;
 pub mod cache;
 pub mod engine;
-pub mod evidence;
+pub mod error;
+#[cfg(test)]
+mod fixtures;
+pub mod format;
 pub mod leadership;
-pub mod masks;
 pub mod memory;
+pub mod message;
+pub mod past;
+pub mod payload;
 pub mod preview;
 pub mod query;
 pub mod queue;
-pub mod replayable;
+pub mod resolver;
 pub mod scan;
-pub mod schemas;
+pub mod start;
 pub mod task;
 pub mod time;
 pub mod typos;

@@ -35,9 +35,9 @@ use self::snapshot::Snapshot;
 use crate::api::Time;
 use crate::api::dlq_query::{DLQQuerySpec, Recipient};
 use crate::backlog::{Backlogs, LastCount};
+use crate::payload::edit::EditKey;
 use crate::queue::Queue;
-use crate::scan::edit::EditKey;
-use crate::scan::scope::Scope;
+use crate::queue::scope::Scope;
 use jiff::Timestamp;
 
 /// Returns one page of any query but `discover`. Payloads are encrypted for the `recipient`, and never returned without one.

@@ -1,30 +1,36 @@
 //! The dead-letter queue that replays and queries work on, whichever resource declared it.
 
+pub mod adoption;
 pub mod corrections;
 pub mod directory;
-pub mod format;
 pub mod handle;
 pub mod internal_topics;
 pub mod loss;
+pub mod mask_checks;
 pub mod observations;
 pub mod pool;
-pub mod resolver;
+pub mod readers;
+pub mod replayable;
+pub mod returns;
 pub mod routing;
 pub mod samples;
+pub mod scope;
 pub mod settlement;
+pub mod stream;
+pub mod topics;
 
-use self::format::Format;
 use self::handle::{Connector, QueueHandle, Services, SharedKafkaSpec};
 use self::settlement::SettlementRule;
 use crate::api::{
     ACCEPT_LEDGER, Approval, AutoReplaySelection, ConsumerGroupDLQSpec, QueueResource, ReplayTopic, SourceStatus,
 };
+use crate::format::Format;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
 use crate::kafka::{TopicId, parse_topic_id};
 use crate::ledger::{Completeness, Ledger, LedgerError, LedgerSnapshot};
 use crate::memory::ClusterMemory;
-use crate::schemas::Payloads;
+use crate::payload::schemas::Payloads;
 use crate::time::Millis;
 use redrive_payload::Masks;
 use std::sync::Arc;
@@ -85,7 +91,7 @@ impl Queue {
             admin: services.clusters.admin(&settings),
             settings,
             payloads: Payloads::new(&services.schemas, dlq),
-            masks: crate::masks::compile(dlq),
+            masks: crate::payload::masks::compile(dlq),
             approval: dlq.approval(),
             connector: Connector {
                 services: Arc::new(services),

@@ -1,5 +1,6 @@
 //! The wall clock, for timestamps, and the boot clock, for deadlines.
 
+use jiff::Timestamp;
 use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;
 
@@ -14,11 +15,16 @@ pub type Millis = i64;
 
 /// Returns the wall-clock time, for record timestamps.
 pub fn now() -> Millis {
-    jiff::Timestamp::now().as_millisecond()
+    Timestamp::now().as_millisecond()
 }
 
 /// Time since boot, including time the machine was suspended.
 pub fn boot_time() -> Duration {
     let now = clock_gettime(BOOT_CLOCK);
     Duration::new(now.tv_sec.unsigned_abs(), u32::try_from(now.tv_nsec).unwrap_or(0))
+}
+
+/// Truncates to whole seconds, the precision of a status.
+pub fn to_second(millis: Millis) -> Timestamp {
+    Timestamp::from_second(millis.div_euclid(1000)).unwrap_or_default()
 }

@@ -129,6 +129,17 @@ pub struct Span {
     pub until: i64,
 }
 
+/// The offsets that a partition currently holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LogRange {
+    /// The log start offset.
+    pub start: i64,
+    /// The log end offset (exclusive).
+    pub end: i64,
+    /// The last stable offset, where the first open transaction begins.
+    pub stable: i64,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -9,7 +9,7 @@ use crate::kafka::settings::{Redacted, Tls};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use kube::{Api, Client};
-use redrive_core::queue::resolver::RegistrySettings;
+use redrive_core::resolver::RegistrySettings;
 
 impl ConnectionResolver {
     pub async fn resolve_registry(

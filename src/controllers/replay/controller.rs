@@ -20,7 +20,6 @@ use self::limits::ClusterLimits;
 use self::post_run::PostRunWatches;
 use self::runs::Runs;
 use super::reference::preview_of;
-use super::start;
 use super::status::state::{
     describe_readiness, has_started, has_unobserved_spec, is_from_newer_operator, is_in_doubt, is_previewed, reason_of,
 };
@@ -48,10 +47,11 @@ use kube::runtime::reflector::{ObjectRef, Store};
 use kube::{Api, Resource, ResourceExt};
 use parking_lot::Mutex;
 use redrive_core::engine::requests;
+use redrive_core::payload::edit::Editor;
 use redrive_core::preview::plan;
 use redrive_core::queue::Queue;
-use redrive_core::scan::edit::Editor;
 use redrive_core::scan::select::Matcher;
+use redrive_core::start;
 use serde::de::DeserializeOwned;
 use std::collections::{HashMap, HashSet};
 use std::fmt::Debug;

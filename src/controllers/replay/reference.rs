@@ -1,18 +1,10 @@
 //! Finds the preview that a DLQReplay runs: its own, or that of another object whose token it quotes.
 
-use crate::api::{DLQReplay, DLQReplaySpec, Preview, Selection, Target};
+use crate::api::{DLQReplay, DLQReplaySpec, Preview};
 use crate::controllers::replay::Guarded;
 use kube::ResourceExt;
 use kube::runtime::reflector::Store;
-
-/// A preview together with the selection and target that it was taken for.
-pub struct ReferencedPreview {
-    /// The name of the other DLQReplay, or `None` if the preview is the object's own.
-    pub name: Option<String>,
-    pub preview: Preview,
-    pub selection: Option<Selection>,
-    pub target: Option<Target>,
-}
+pub use redrive_core::start::{ReferencedPreview, effective_spec};
 
 pub fn preview_of(object: &DLQReplay) -> Option<&Preview> {
     object.status.as_ref().and_then(|status| status.preview.as_ref())
@@ -101,14 +93,4 @@ fn find_origin(stores: &[Store<Guarded>], object: &DLQReplay, token: &str) -> Op
         }
     }
     None
-}
-
-/// The spec with the selection and target of the quoted preview.
-pub fn effective_spec(spec: &DLQReplaySpec, referenced: Option<&ReferencedPreview>) -> DLQReplaySpec {
-    match referenced {
-        Some(referenced) => {
-            DLQReplaySpec { selection: referenced.selection.clone(), target: referenced.target.clone(), ..spec.clone() }
-        }
-        None => spec.clone(),
-    }
 }

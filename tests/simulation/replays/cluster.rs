@@ -10,7 +10,7 @@ use kafka_protocol::records::Record;
 use redrive::kafka::TopicPartition;
 use redrive::kafka::config::CLEANUP;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
-use redrive_core::scan::resolve::MAX_CLOCK_SKEW;
+use redrive_core::message::resolve::MAX_CLOCK_SKEW;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -9,7 +9,7 @@ use crate::simulation::system::trace;
 use crate::simulation::world::World;
 use redrive::api::dlq_query::NewValue;
 use redrive::ledger::Start;
-use redrive_core::scan::edit::queue_name;
+use redrive_core::payload::edit::queue_name;
 use serde_json::{Value, json};
 
 impl World<Replays> {

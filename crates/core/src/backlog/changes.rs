@@ -1,9 +1,10 @@
 //! Decides which chunks are out of date. Pure.
 
 use super::chunk::Chunk;
+use crate::kafka::LogRange;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::ledger::{Checkpoint, History, Lineage, PositionSet, ReplayHistory, StartedReplay};
-use crate::scan::topics::{LogRange, TopicInfo};
+use crate::queue::topics::TopicInfo;
 use crate::time::Millis;
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -6,9 +6,9 @@ use super::closed::Closed;
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::{Coordinates, Span, TopicId};
 use crate::ledger::{Position, PositionSet};
-use crate::scan::identity::MessageSet;
-use crate::scan::message::{Message, State, state_after};
-use crate::scan::resolve::PayloadSource;
+use crate::message::identity::MessageSet;
+use crate::message::resolve::PayloadSource;
+use crate::message::{Message, State, state_after};
 use crate::time::Millis;
 
 /// Fewer open dead letters are simply read again.

@@ -4,7 +4,7 @@ use super::changes::LedgerChanges;
 use crate::kafka::Span;
 use crate::kafka::offset_set::OffsetSet;
 use crate::ledger::{Action, ActionKind};
-use crate::scan::closed::ClosedDeadLetters;
+use crate::past::closed::ClosedDeadLetters;
 use crate::time::Millis;
 
 /// An offset in none of the sets holds no record.

@@ -3,8 +3,8 @@
 use super::changes::{LedgerChanges, Revisions};
 use crate::kafka::TopicId;
 use crate::ledger::Generation;
-use crate::scan::closed::ClosedDeadLetters;
-use crate::scan::past::Past;
+use crate::past::Past;
+use crate::past::closed::ClosedDeadLetters;
 use std::sync::Arc;
 
 #[derive(Default)]

@@ -1,11 +1,11 @@
 //! Finds the earliest time at which an open message can no longer be replayed.
 
+use crate::error::ScanError;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, config};
 use crate::ledger::PositionSet;
-use crate::scan::scope::ScanError;
-use crate::scan::topics::TopicInfo;
+use crate::queue::topics::TopicInfo;
 use crate::time::Millis;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,7 +63,7 @@ pub fn is_size_limited(topic: &TopicInfo) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scan::samples::topic_info;
+    use crate::fixtures::topic_info;
 
     #[test]
     fn deadline_is_set_by_the_topic_that_deletes_first() {

@@ -5,11 +5,12 @@
 
 use super::OpenMessages;
 use crate::api::{Backlog, OpenRange, QueueResource};
+use crate::error::ScanError;
 use crate::kafka::{TopicId, parse_topic_id};
 use crate::ledger::Ledger;
+use crate::past::Past;
 use crate::queue::Queue;
-use crate::scan::past::Past;
-use crate::scan::scope::{ScanError, Scope};
+use crate::queue::scope::Scope;
 use crate::time::{Millis, now};
 
 /// The CRD's limit on `status.backlog.openRanges`.

@@ -3,17 +3,17 @@
 use super::attempts::Candidate;
 use super::chunk::Chunk;
 use super::uncounted::OtherOwners;
+use crate::error::ScanError;
 use crate::kafka::Span;
 use crate::kafka::reader::Order;
 use crate::kafka::record::Record;
 use crate::ledger::dead_letter::DeadLetter;
+use crate::message::resolve::fingerprint;
+use crate::message::timeline::Age;
+use crate::queue::stream::{DeadLetterStream, Parsed};
 use crate::scan::classifier::Classifier;
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
-use crate::scan::resolve::fingerprint;
-use crate::scan::scope::ScanError;
 use crate::scan::select::Matcher;
-use crate::scan::stream::{DeadLetterStream, Parsed};
-use crate::scan::timeline::Age;
 use std::collections::BTreeMap;
 
 pub struct ReadChunk {

@@ -1,7 +1,7 @@
 //! The records of a dead-letter topic that the open count leaves out, although they may stand for failed messages. Pure.
 
 use crate::kafka::Isolation;
-use crate::scan::topics::LogRange;
+use crate::kafka::LogRange;
 use crate::time::Millis;
 use std::collections::BTreeMap;
 

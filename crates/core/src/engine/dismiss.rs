@@ -135,7 +135,7 @@ mod tests {
     use crate::engine::send::unsendable::UnsendableReason;
     use crate::kafka::{Coordinates, TopicId, TopicPartition};
     use crate::ledger::dead_letter::Source;
-    use crate::scan::selected::SelectedDeadLetter;
+    use crate::message::selected::SelectedDeadLetter;
     use std::sync::Arc;
 
     fn pending(offset: i64, source: Option<(i32, i64)>) -> PendingDeadLetter {

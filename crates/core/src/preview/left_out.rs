@@ -2,9 +2,9 @@
 
 use crate::api::{LeftOut, PartitionRanges};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
-use crate::scan::edit::EditResult;
+use crate::queue::scope::PreviewSkips;
+use crate::scan::edit_trial::EditResult;
 use crate::scan::result::ScanResult;
-use crate::scan::scope::PreviewSkips;
 
 /// These limits apply to each of the two lists and keep the status small.
 const MAX_PARTITIONS: usize = 256;

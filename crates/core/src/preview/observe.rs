@@ -15,26 +15,28 @@ pub use self::groups::{GroupInfo, dead_letter_topic_of};
 pub use self::required_headers::RequiredHeaders;
 use crate::api;
 use crate::backlog::{Attempts, Backlogs, OpenMessages, held_back};
-use crate::evidence::need::Redeliveries;
+use crate::error::ScanError;
+use crate::format::Format;
+use crate::kafka::LogRange;
 use crate::kafka::admin::share_groups::ShareOffsets;
 use crate::kafka::admin::{GroupVisibility, Topic};
 use crate::kafka::share_groups::Reader as GroupReader;
 use crate::kafka::{Span, TopicPartition};
 use crate::ledger::{History, Ledger, Lineage};
+use crate::message::redeliveries::Redeliveries;
+use crate::past::Past;
+use crate::payload::edit::{EditKey, Editor, queue_name};
 use crate::queue::Queue;
-use crate::queue::format::Format;
 use crate::queue::internal_topics::{RequiredTopic, UncreatableTopic, uncreatable_topics};
-use crate::replayable::{Verification, verification};
-use crate::scan::edit::{EditKey, Editor, queue_name};
+use crate::queue::replayable::{Verification, verification};
+use crate::queue::scope::Scope;
+use crate::queue::topics::{
+    TopicInfo, find_dead_letter_topic, full_spans, has_original_timestamps, log_ranges, look_up, readable,
+};
 use crate::scan::newer_records::{Search, Superseded};
-use crate::scan::past::Past;
 use crate::scan::result::ScanResult;
 use crate::scan::scanner::Scanner;
-use crate::scan::scope::{ScanError, Scope};
 use crate::scan::select::Matcher;
-use crate::scan::topics::{
-    LogRange, TopicInfo, find_dead_letter_topic, full_spans, has_original_timestamps, log_ranges, look_up, readable,
-};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -147,7 +149,7 @@ pub async fn observe(
     let log = readable(log, scope.format.isolation());
     select_open_for_own_group(&mut scope, settling_group).await?;
     let mut past = Past::read(&scope, dead_letter_topic.id, queue.read_ledger(ledger.as_ref()).await?).await?;
-    past.load_named(&matcher).await?;
+    past.load_named(matcher.named_replays()).await?;
     past.closed = backlogs.closed(queue, &past);
     keep_unsent_skips(&mut scope, &past.history);
     let bounds = bounds.unwrap_or_else(|| full_spans(&log));

@@ -23,7 +23,7 @@ use crate::engine::canary::Policy;
 use crate::kafka::admin::Configs;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Span, TopicId};
-use crate::scan::message::Message;
+use crate::message::Message;
 use crate::scan::result::{EarlierReplay, Received, ScanResult};
 use crate::scan::select;
 use crate::signed;
@@ -178,11 +178,11 @@ fn last_failure_time(observed: &PreviewObservation) -> Option<Time> {
     if observed.has_original_timestamps {
         return None;
     }
-    observed.scan.newest_failure.map(time)
+    observed.scan.newest_failure.map(to_second)
 }
 
-fn time(millis: i64) -> Time {
-    Time(crate::scan::select::misses::time(millis))
+fn to_second(millis: i64) -> Time {
+    Time(crate::time::to_second(millis))
 }
 
 fn without_unchecked_paths(mut report: api::FilterReport) -> api::FilterReport {
@@ -198,7 +198,7 @@ fn breakdown(scan: &ScanResult) -> Vec<api::BreakdownRow> {
     let row = |(group, count): (crate::scan::result::BreakdownGroup, u64)| api::BreakdownRow {
         source_topic: group.source_topic,
         cause: select::cause(group.cause),
-        hour: time(group.hour),
+        hour: to_second(group.hour),
         count: signed(count),
     };
     scan.breakdown.most_frequent(api::KEPT_PREVIEW_ROWS).into_iter().map(row).collect()
@@ -208,7 +208,7 @@ fn already_replayed(scan: &ScanResult) -> Option<api::AlreadyReplayed> {
     let last = scan.earlier.last.as_ref()?;
     Some(api::AlreadyReplayed {
         messages: signed(scan.earlier.selected_again()),
-        last_time: Some(time(last.at)),
+        last_time: Some(to_second(last.at)),
         last_replay: Some(last.replay.name.clone()),
     })
 }
@@ -243,7 +243,7 @@ fn sample_message(request: &PreviewRequest<'_>, sample: &Message) -> api::Sample
         message: api::clip(&dead_letter.message, api::MAX_QUOTED_CHARS),
         deliveries: dead_letter.deliveries,
         attempt: i32::try_from(sample.returns() + 1).unwrap_or(i32::MAX),
-        dead_lettered_at: time(dead_letter.timestamp),
-        replayed_at: EarlierReplay::of(sample).map(|earlier| time(earlier.at)),
+        dead_lettered_at: to_second(dead_letter.timestamp),
+        replayed_at: EarlierReplay::of(sample).map(|earlier| to_second(earlier.at)),
     }
 }

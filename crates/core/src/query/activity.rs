@@ -8,8 +8,8 @@ use crate::api::Action;
 use crate::api::dlq_query::{
     Activity, ActivityAnswer, ActivityEdit, ActivityEnd, ActivityQuestion, DEFAULT_LIMIT, Recipient,
 };
+use crate::error::ScanError;
 use crate::ledger::{Edit, End, StartedReplay};
-use crate::scan::scope::ScanError;
 use std::collections::BTreeSet;
 
 /// The cursor is the UID of the next replay.

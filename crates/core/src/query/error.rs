@@ -2,13 +2,13 @@
 
 use crate::api::QueueKind;
 use crate::api::dlq_query::{QueryReason, SealError};
+use crate::error::ParseSelectionError;
+use crate::error::ScanError;
 use crate::kafka::Coordinates;
 use crate::kafka::admin::AdminError;
-use crate::scan::edit::InvalidEdit;
+use crate::payload::edit::InvalidEdit;
+use crate::payload::schemas::PayloadError;
 use crate::scan::newer_records::MAX_MESSAGES;
-use crate::scan::scope::ScanError;
-use crate::scan::select::ParseSelectionError;
-use crate::schemas::PayloadError;
 use redrive_payload::FilterError;
 
 #[derive(Debug, thiserror::Error)]

@@ -7,7 +7,7 @@ use super::snapshot::Snapshot;
 use super::time;
 use crate::api::dlq_query::{Bucket, Group, GroupsAnswer, GroupsQuestion, Order, Recipient};
 use crate::api::{MAX_QUOTED_CHARS, clip};
-use crate::scan::message::Message;
+use crate::message::Message;
 use crate::scan::scanner::Audience;
 use crate::scan::select::cause;
 

@@ -11,8 +11,8 @@ use crate::api::dlq_query::{Failed, HistoryEntry, Order, RecordLocation, Request
 use crate::api::{MAX_QUOTED_CHARS, Selection, SourceRanges, clip};
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{Dismissed, Position, Start, StartedReplay, Verdict};
-use crate::scan::message::{Message, State};
-use crate::scan::past::Past;
+use crate::message::{Message, State};
+use crate::past::Past;
 use crate::scan::scanner::incremental::IncrementalScanner;
 use std::collections::BTreeMap;
 

@@ -12,7 +12,7 @@ use crate::kafka::Coordinates;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::record::Record;
 use crate::ledger::{Move, StartedReplay};
-use crate::scan::message::Message;
+use crate::message::Message;
 use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
 use crate::scan::select::Matcher;
 

@@ -8,18 +8,19 @@ use super::view::Decoding;
 use crate::api::dlq_query::{OpenCount, Uncertain};
 use crate::api::{Edit, Time};
 use crate::backlog::{Backlogs, LastCount, OpenMessages};
+use crate::error::ScanError;
 use crate::kafka::record::Record;
 use crate::kafka::share_groups::ShareOffsets;
 use crate::kafka::{Coordinates, ErrorKind, Span, TopicId};
 use crate::ledger::{Ledger, LedgerError, LedgerSnapshot, StartedReplay};
+use crate::past::Past;
+use crate::payload::edit::{self, EditKey, Editor, InvalidEdit};
+use crate::payload::schemas::RecordRef;
 use crate::queue::Queue;
-use crate::scan::edit::{self, EditKey, Editor, InvalidEdit};
-use crate::scan::past::Past;
+use crate::queue::scope::Scope;
+use crate::queue::topics::{dead_letter_log, find_dead_letter_topic, full_spans, has_original_timestamps};
 use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
-use crate::scan::scope::{ScanError, Scope};
 use crate::scan::select::Matcher;
-use crate::scan::topics::{dead_letter_log, find_dead_letter_topic, full_spans, has_original_timestamps};
-use crate::schemas::RecordRef;
 use jiff::Timestamp;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -139,7 +140,7 @@ impl<'a> Snapshot<'a> {
     }
 
     pub async fn scanner(&self, matcher: Matcher) -> Result<IncrementalScanner<'_>, QueryError> {
-        self.past.load_named(&matcher).await?;
+        self.past.load_named(matcher.named_replays()).await?;
         Ok(IncrementalScanner::new(&self.scope, matcher, &self.past, &self.sources)?)
     }
 

@@ -6,7 +6,7 @@ use super::error::QueryError;
 use super::snapshot::Snapshot;
 use crate::api::Selection;
 use crate::kafka::offset_set::PartitionSets;
-use crate::scan::identity::MessageSet;
+use crate::message::identity::MessageSet;
 use crate::scan::scanner::Scanner;
 use crate::scan::select::Matcher;
 use parking_lot::Mutex;

@@ -8,11 +8,11 @@ use crate::api::dlq_query::{
 use crate::api::{MAX_QUOTED_CHARS, clip};
 use crate::kafka::Coordinates;
 use crate::kafka::record::Record;
-use crate::scan::message::State;
-use crate::scan::resolve::PayloadSource;
+use crate::message::State;
+use crate::message::resolve::PayloadSource;
+use crate::payload::schemas::PayloadError;
 use crate::scan::scanner::incremental::ResolvedMessage;
 use crate::scan::select::cause;
-use crate::schemas::PayloadError;
 use redrive_payload::{Column, DecodeError, DecodedMessage, Decoder, Header, Masks, Search, Value};
 
 /// Limits the columns of one message, each of which can repeat its whole value.

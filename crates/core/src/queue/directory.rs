@@ -1,7 +1,7 @@
 //! The interface through which a replay learns of other queues.
 
-use super::format::Format;
 use crate::api::DlqRef;
+use crate::format::Format;
 use std::collections::BTreeSet;
 
 /// The operator implements this with its cache of queues, which may be stale.

@@ -1,9 +1,9 @@
 //! Detects topics that share groups and replays need but the cluster cannot create. To clients, that looks like a hang.
 
-use super::resolver::Resolver;
 use crate::api::Kafka;
 use crate::kafka::admin::{Admin, AdminError, ConfigsResult, TopicLookup};
 use crate::ledger::{CONFIG_REMEDY, Ledger, LedgerSpec};
+use crate::resolver::Resolver;
 use std::collections::BTreeMap;
 
 /// A topic that share groups or replays depend on.

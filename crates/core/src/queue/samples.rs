@@ -2,11 +2,11 @@
 
 use crate::api::{ConsumerGroupDLQ, ConsumerGroupDLQSpec, DeadLetterFormat};
 use crate::cache::IdleCache;
+use crate::format::Format;
 use crate::kafka::reader::{Fetcher, ReadError};
 use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, Span, TopicId};
-use crate::queue::format::Format;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 

@@ -2,6 +2,7 @@
 
 use crate::api::{CommitOrder, ConsumerGroupDLQSpec, RetryTopic};
 use crate::api::{DeadLetterFormat, SourceStatus};
+use crate::format::is_internal_topic;
 use crate::kafka::admin::{Admin, AdminError, TopicLookup};
 use crate::kafka::share_groups::{ShareOffset, ShareOffsets};
 use crate::time::Millis;
@@ -10,9 +11,6 @@ use std::sync::Arc;
 
 /// The ending that `@RetryableTopic` gives both its topics and its groups, before the delay or the index.
 const RETRY_SUFFIX: &str = "-retry";
-/// The endings of the topics that Kafka Streams creates for an application.
-const INTERNAL_SUFFIXES: [&str; 4] =
-    ["-repartition", "-changelog", "-subscription-registration-topic", "-subscription-response-topic"];
 
 #[derive(Clone, Debug, Default)]
 pub enum SettlementRule {
@@ -121,12 +119,6 @@ fn retry_candidates<'g>(
         }
     }
     candidates
-}
-
-/// Whether the topic is named like one that Kafka Streams creates for this application, or for any: `APPLICATION-NAME-SUFFIX`.
-pub fn is_internal_topic(topic: &str, application: Option<&str>) -> bool {
-    let stem = INTERNAL_SUFFIXES.iter().find_map(|suffix| topic.strip_suffix(suffix));
-    stem.is_some_and(|stem| application.is_none_or(|id| stem.starts_with(&format!("{id}-"))))
 }
 
 #[cfg(test)]

@@ -5,18 +5,19 @@ pub mod trace;
 
 pub use self::rules::Rules;
 use self::trace::Tracer;
-use super::message::Message;
-use super::past::Past;
 use super::record_summary::RecordSummary;
-use super::resolve::Fingerprint;
-use super::scope::{ScanError, Scope};
-use super::topics::{TopicInfo, look_up};
+use crate::error::ScanError;
 use crate::kafka::Coordinates;
 use crate::kafka::TopicId;
 use crate::kafka::reader::{Fetched, Fetcher};
 use crate::kafka::record::Record;
 use crate::ledger::Position;
 use crate::ledger::dead_letter::DeadLetter;
+use crate::message::Message;
+use crate::message::resolve::Fingerprint;
+use crate::past::Past;
+use crate::queue::scope::Scope;
+use crate::queue::topics::{TopicInfo, look_up};
 use crate::time::{Millis, now};
 use bytes::BytesMut;
 use std::collections::{BTreeMap, BTreeSet};
@@ -226,14 +227,14 @@ fn advance_log_starts(topic: &mut TopicInfo, latest: &TopicInfo) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixtures;
     use crate::kafka::TopicId;
     use crate::kafka::admin::{Topic, TopicLookup};
-    use crate::scan::samples;
 
     #[test]
     fn records_deleted_during_a_scan_leave_the_log() {
-        let log = |offsets| samples::topic_info("orders", offsets, &[]);
-        let recreated = TopicLookup::Found(Topic { id: TopicId::from_u128(2), ..samples::topic("orders") });
+        let log = |offsets| fixtures::topic_info("orders", offsets, &[]);
+        let recreated = TopicLookup::Found(Topic { id: TopicId::from_u128(2), ..fixtures::topic("orders") });
         let rows = [
             (log(0..20), 0..10),
             (log(4..20), 4..10),

@@ -4,11 +4,9 @@
 //! Unless the user asks, only topics that hold state are checked. Elsewhere a key usually names a customer or a device and
 //! always has newer records.
 
-use super::prepare::{ORIGINAL_TIMESTAMP, REPLAY};
-use super::resolve::KeyDigest;
-use super::scope::{ScanError, Scope};
-use super::topics::TopicInfo;
 use crate::api::DeadLetterFormat;
+use crate::error::ScanError;
+use crate::format::Format;
 use crate::kafka::admin::{Admin, OffsetSpec};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Order, Reader};
@@ -16,7 +14,10 @@ use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
 use crate::ledger::{Lineage, Link, Position};
-use crate::queue::format::Format;
+use crate::message::resolve::KeyDigest;
+use crate::payload::prepare::{ORIGINAL_TIMESTAMP, REPLAY};
+use crate::queue::scope::Scope;
+use crate::queue::topics::TopicInfo;
 use crate::time::Millis;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -339,8 +340,8 @@ fn first_timestamp(replayed: &Record) -> Option<Millis> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixtures;
     use crate::kafka::TopicId;
-    use crate::scan::samples;
 
     /// The offset is the timestamp too.
     fn record(key: &'static str, partition: i32, offset: i64) -> Record {
@@ -400,12 +401,12 @@ mod tests {
             ("delete", Search::Automatic(&orders), false),
             ("delete", Search::Full, true),
         ] {
-            let topic = samples::topic_info("orders", 0..100, &[("cleanup.policy", policy)]);
+            let topic = fixtures::topic_info("orders", 0..100, &[("cleanup.policy", policy)]);
             assert_eq!(search.rule("orders", &topic, &Format::default()).is_some(), is_read, "{policy}");
         }
         let messages = keyed(&[record("a", 0, 7)]);
         for (end, fits) in [(100, true), (1_000_000, false)] {
-            let topic = samples::topic_info("orders", 0..end, &[]);
+            let topic = fixtures::topic_info("orders", 0..end, &[]);
             let mut newer = NewerRecords::new(&messages, "orders", SupersededBy::AnyRecord);
             let mut budget = MAX_RECORDS;
             assert_eq!(newer.limit_to(&mut budget, &messages, &topic), fits);

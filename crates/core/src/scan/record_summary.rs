@@ -1,11 +1,11 @@
 //! The fixed-size summary that a scan keeps of a record, however large the record is. Pure.
 
-use super::edit::KeptOriginal;
-use super::prepare::TargetLimits;
-use super::resolve::RecordInfo;
 use super::select::Filter;
 use crate::kafka::partitioner::KeyHash;
 use crate::kafka::record::{Compressed, Record};
+use crate::message::resolve::RecordInfo;
+use crate::payload::prepare::TargetLimits;
+use crate::scan::edit_trial::KeptOriginal;
 
 #[derive(Clone, Copy)]
 pub struct RecordSummary {

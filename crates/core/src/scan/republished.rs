@@ -4,15 +4,15 @@
 //! the dead letter's headers, as after a correction.
 
 use super::classifier::Classifier;
-use super::message::Message;
 use super::newer_records::MAX_MESSAGES;
-use super::resolve::{Fingerprint, KeyDigest, RecordInfo, fingerprint};
-use super::scope::ScanError;
+use crate::error::ScanError;
 use crate::kafka::admin::OffsetSpec;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::{Isolation, Span, TopicPartition};
+use crate::message::Message;
+use crate::message::resolve::{Fingerprint, KeyDigest, RecordInfo, fingerprint};
 use crate::time::Millis;
 use std::collections::{BTreeMap, HashMap};
 

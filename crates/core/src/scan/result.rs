@@ -12,12 +12,8 @@ pub use self::breakdown::{Breakdown, BreakdownGroup};
 pub use self::earlier::{EarlierReplay, EarlierReplays, Received};
 pub use self::skipped::Skipped;
 use super::added_partitions::{AddedPartitions, HashedKey};
-use super::edit::EditResult;
-use super::identity::MessageSet;
-use super::message::{Message, State};
 use super::newer_records::{Keyed, KeyedMessages, first_offset};
 use super::republished::Republished;
-use super::resolve::{KeyDigest, PayloadSource};
 use super::select::Filter;
 use super::select::misses::Misses;
 use crate::api::{FilterReport, Reopening};
@@ -26,6 +22,10 @@ use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::dead_letter::Source;
 use crate::ledger::dead_letter::{Cause, DeadLetter};
 use crate::ledger::{Action, Position, PositionSet};
+use crate::message::identity::MessageSet;
+use crate::message::resolve::{KeyDigest, PayloadSource};
+use crate::message::{Message, State};
+use crate::scan::edit_trial::EditResult;
 use std::collections::BTreeMap;
 
 /// The number of sample messages in a preview.

@@ -6,30 +6,15 @@ pub mod misses;
 
 use self::addresses::Addresses;
 pub use self::content::{ContentMatcher, Verdict};
-use super::message::{Message, State};
-use crate::api::{self, Cause, ClosedState, KeyEncoding, Remedy, Setting, SpecField};
-use crate::kafka::offset_set::{ParseOffsetsError, PartitionSets};
+use crate::api::{self, Cause, ClosedState, Remedy, Setting, SpecField};
+use crate::error::ParseSelectionError;
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, Span};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::dead_letter::Source;
 use crate::ledger::{Lineage, PositionSet, dead_letter};
-use redrive_payload::{FilterError, RawSearch, Search, SearchError};
-
-#[derive(Debug, thiserror::Error)]
-pub enum ParseSelectionError {
-    #[error("spec.selection.{field}: invalid ranges for partition {partition}: {source}")]
-    InvalidRanges { field: &'static str, partition: i32, source: ParseOffsetsError },
-    #[error(
-        "spec.selection.keys[{index}] is not valid {encoding:?}; correct it, or choose another spec.selection.keyEncoding"
-    )]
-    InvalidKey { index: usize, encoding: KeyEncoding },
-    #[error("spec.selection.{field} cannot be searched for: {source}; try a shorter text")]
-    InvalidSearch { field: &'static str, source: regex::Error },
-    #[error("spec.selection.where[{index}]: {source}")]
-    InvalidWhere { index: usize, source: FilterError },
-    #[error("spec.selection.contains[{index}]: {source}")]
-    InvalidContains { index: usize, source: SearchError },
-}
+use crate::message::{Message, State};
+use redrive_payload::{RawSearch, Search};
 
 /// A part of a selection that can reject a dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -140,6 +125,10 @@ impl Matcher {
     /// Whether the selection takes every message that a default one does.
     pub fn selects_all(&self) -> bool {
         self.selection == api::Selection { include_replayed: self.includes_replayed(), ..api::Selection::default() }
+    }
+
+    pub fn named_replays(&self) -> [Option<&str>; 2] {
+        [self.remainder_of(), self.dismissed_by()]
     }
 
     /// The maximum number of messages to select.

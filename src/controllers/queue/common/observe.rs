@@ -26,8 +26,8 @@ use crate::api::{QueueResource, Time};
 use crate::controllers::context::Context;
 use crate::kafka::settings::Settings;
 use redrive_core::backlog::LastCount;
+use redrive_core::payload::schemas::SchemaHealth;
 use redrive_core::queue::Queue;
-use redrive_core::schemas::SchemaHealth;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -173,5 +173,5 @@ async fn unused_masks(context: &Context, object: &dyn QueueResource) -> Option<V
     let topic = object.queue_status()?.topic.as_ref()?.name.clone();
     let settings = context.connections.resolve(&context.client, object.queue_namespace(), object.kafka()).await.ok()?;
     let queue = Queue::resolve(object, topic, settings, context.services())?;
-    Some(context.schemas.mask_checks().unused(object, &queue).await)
+    Some(context.mask_checks.unused(object, &queue).await)
 }

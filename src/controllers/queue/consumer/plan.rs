@@ -19,9 +19,9 @@ use crate::controllers::queue::common::status::set_conditions;
 use crate::kafka::admin::{TopicLookup, required_acl};
 use crate::kafka::share_groups::GroupKind;
 use crate::kafka::{ErrorKind, topic_id_text};
-use redrive_core::queue::format::Format;
+use redrive_core::format::Format;
 use redrive_core::queue::samples::Writer;
-use redrive_core::scan::topics::TIMESTAMP_TYPE;
+use redrive_core::queue::topics::TIMESTAMP_TYPE;
 
 /// The status to report.
 #[derive(Debug)]

@@ -4,13 +4,13 @@
 use super::{Controller, Guarded, ReconcileError, SHORT_REQUEUE};
 use crate::api::DLQReplay;
 use crate::api::outcome::Reason;
-use crate::controllers::replay::start;
 use crate::controllers::replay::status::watch;
 use futures::future::BoxFuture;
 use kube::runtime::controller::Action;
 use kube::runtime::reflector::ObjectRef;
 use kube::{Resource, ResourceExt};
 use parking_lot::Mutex;
+use redrive_core::start;
 use std::collections::HashMap;
 use std::convert::Infallible;
 use std::sync::Arc;

@@ -4,12 +4,12 @@ use super::{Controller, RUNNING_REQUEUE, ReconcileError};
 use crate::api::outcome::Reason;
 use crate::api::{self, DLQReplay, QueueResource};
 use crate::controllers::replay::reference;
-use crate::controllers::replay::start;
 use jiff::Timestamp;
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Preconditions};
 use kube::runtime::controller::Action;
 use redrive_core::engine::requests;
+use redrive_core::start;
 use std::time::Duration;
 
 const LEDGER_ENTRY_LOST: &str = "cancelled, but the ledger no longer has an entry for this DLQReplay, so it is unknown what was sent last. status.sent and status.inDoubt show the last known state. Check what happened to the ledger topic";
@@ -38,13 +38,13 @@ impl Controller {
         let (Ok(slot), Ok(referenced)) = (slot, reference::preview_to_run(&self.objects.stores, object, true)) else {
             return retry();
         };
-        let error = match start::unfinished_job(&self.context, &queue, object, &referenced).await {
+        let error = match start::unfinished_job(&self.context.environment(), &queue, object, &referenced).await {
             Ok(Some(job)) => {
                 let requests = requests::from_spec(&object.spec, requests::dlq_state(Some(dlq)));
                 self.runs.start(self.context.clone(), object.clone(), queue, slot, job, requests);
                 return Ok(Action::requeue(RUNNING_REQUEUE));
             }
-            Ok(None) => match start::may_have_sent(&self.context, &queue, object).await {
+            Ok(None) => match start::may_have_sent(&queue, object).await {
                 Ok(may_have_sent) => return self.finish_without_ledger_entry(object, may_have_sent).await,
                 Err(error) => error,
             },

@@ -7,7 +7,6 @@ use super::post_run::poll_interval;
 use crate::api::outcome::Reason;
 use crate::api::text::counted;
 use crate::api::{DLQReplay, QueueResource, replay_status};
-use crate::controllers::replay::start::{self, StartError};
 use crate::controllers::replay::status::{state, watch};
 use crate::controllers::supervisor::INTERNAL_ERROR;
 use crate::ledger::{Ledger, Start};
@@ -16,6 +15,7 @@ use futures::{FutureExt, StreamExt};
 use kube::ResourceExt;
 use redrive_core::engine::requests;
 use redrive_core::engine::settle::post_run::{Checkpoint, Gap, PostRunWatch};
+use redrive_core::start::{self, StartError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::panic::AssertUnwindSafe;
@@ -127,8 +127,15 @@ impl Controller {
             let history = handle.history().await?;
             let Some(replay) = history.started(&uid).filter(|replay| !replay.unsettled().is_empty()) else { continue };
             let start = replay.start();
-            let job =
-                start::watch_job(&self.context, &queue, handle.clone(), dlq.dlq_ref(), start.clone(), &history).await?;
+            let job = start::watch_job(
+                &self.context.environment(),
+                &queue,
+                handle.clone(),
+                dlq.dlq_ref(),
+                start.clone(),
+                &history,
+            )
+            .await?;
             let gap = if was_recreated(dlq, start) { Gap::QueueRecreated } else { Gap::ReplayDeleted };
             let checkpoint = Checkpoint::from_ledger(&replay, gap);
             let messages = counted(checkpoint.outstanding.unsettled.count(), "unsettled message");

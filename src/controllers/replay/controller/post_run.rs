@@ -7,7 +7,6 @@ use crate::api::outcome::Reason;
 use crate::api::replay_status;
 use crate::api::{DLQReplay, DLQReplayStatus, QueueResource};
 use crate::controllers::replay::reference;
-use crate::controllers::replay::start::{self, StartError};
 use crate::controllers::replay::status::state::reason_of;
 use crate::controllers::replay::status::{watch, writer};
 use crate::ledger::LedgerError;
@@ -18,6 +17,7 @@ use parking_lot::Mutex;
 use redrive_core::engine::requests;
 use redrive_core::engine::settle::post_run::{Checkpoint, Gap};
 use redrive_core::engine::settle::post_run::{PostRunError, PostRunWatch};
+use redrive_core::start::{self, StartError};
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -139,7 +139,7 @@ impl Controller {
         let queue = self.queue_without_topic(dlq).ok_or(PollError::NoConnection)?;
         let referenced =
             reference::preview_to_run(&self.objects.stores, object, true).map_err(PollError::PreviewNotFound)?;
-        let job = start::unfinished_job(&self.context, &queue, object, &referenced)
+        let job = start::unfinished_job(&self.context.environment(), &queue, object, &referenced)
             .await?
             .ok_or(PollError::LedgerEntryMissing)?;
         if job.settling_group.is_none() {

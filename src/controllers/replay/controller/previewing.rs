@@ -5,7 +5,6 @@ use crate::api::outcome::Reason;
 use crate::api::{Action as ReplayAction, DLQReplay, DLQReplaySpec, DlqReason, Preview, Progress};
 use crate::controllers::replay::CONTROLLER;
 use crate::controllers::replay::reference;
-use crate::controllers::replay::start::{self, PreviewScan, Purpose, StartError};
 use crate::controllers::replay::status::report;
 use crate::controllers::replay::status::state::{after_preview, start_instructions};
 use kube::Resource;
@@ -13,6 +12,7 @@ use kube::runtime::controller::Action;
 use redrive_core::preview::observe::PreviewObservation;
 use redrive_core::preview::plan::PreviewPlan;
 use redrive_core::queue::Queue;
+use redrive_core::start::{self, PreviewScan, Purpose, StartError};
 use std::time::Duration;
 
 impl Controller {
@@ -98,7 +98,7 @@ impl Controller {
         let replay = &start::qualified_name(object);
         let running = self.runs.running_on(&queue.cluster_id, &queue.dead_letter_topic);
         let scan = PreviewScan {
-            context: &self.context,
+            env: &self.context.environment(),
             queue,
             replay,
             spec,

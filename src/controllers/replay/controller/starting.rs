@@ -9,7 +9,6 @@ use crate::controllers::policies;
 use crate::controllers::replay::CONTROLLER;
 use crate::controllers::replay::approval::{self, Verdict};
 use crate::controllers::replay::reference::{self, ReferencedPreview};
-use crate::controllers::replay::start::{self, Decision, StartError};
 use crate::controllers::replay::status::report;
 use crate::controllers::replay::status::state::{has_started, wait_reason};
 use crate::ledger;
@@ -19,6 +18,7 @@ use kube::runtime::controller::Action;
 use kube::{Resource, ResourceExt};
 use redrive_core::engine::{self, requests};
 use redrive_core::queue::Queue;
+use redrive_core::start::{self, Decision, StartError};
 use std::ops::ControlFlow;
 
 impl Controller {
@@ -64,7 +64,7 @@ impl Controller {
                 return self.wait(object, Reason::WaitingForReplay, &message).await;
             }
         };
-        match start::decide(&self.context, queue, object, &referenced).boxed().await {
+        match start::decide(&self.context.environment(), queue, object, &referenced).boxed().await {
             Ok(Decision::Run(job)) => self.launch(object, dlq, queue, slot, *job, referenced).await,
             Ok(Decision::Finish(reason, message)) => self.finish(object, reason, &message).await,
             Ok(Decision::Block(cause, problems)) => {

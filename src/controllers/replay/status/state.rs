@@ -6,10 +6,7 @@ use crate::api::{
     conditions,
 };
 use kube::ResourceExt;
-
-pub fn reason_of(object: &DLQReplay) -> Option<Reason> {
-    object.status.as_ref().and_then(|status| outcome::reason_of(&status.conditions))
-}
+pub use redrive_core::start::{has_started, reason_of};
 
 /// Whether a newer operator wrote the status. This operator leaves such an object alone.
 pub fn is_from_newer_operator(object: &DLQReplay) -> bool {
@@ -21,11 +18,6 @@ pub fn is_in_doubt(object: &DLQReplay) -> bool {
     let has_doubt = |status: &DLQReplayStatus| !status.in_doubt.is_empty() || status.sent_truncated.is_none();
     let is_cancelled = has_started(object) && reason_of(object) == Some(Reason::Cancelled);
     is_cancelled && object.status.as_ref().is_some_and(has_doubt)
-}
-
-/// Whether an operator process has claimed the replay. Only the ledger shows whether it sent anything.
-pub fn has_started(object: &DLQReplay) -> bool {
-    object.status.as_ref().is_some_and(|status| status.owner.is_some())
 }
 
 pub fn describe_readiness(dlq: &dyn QueueResource) -> String {

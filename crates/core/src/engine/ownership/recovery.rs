@@ -13,9 +13,9 @@ use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Isolation, Span, TopicId, TopicPartition};
 use crate::ledger::dead_letter::Source;
 use crate::ledger::{History, Intent, IntentTarget, LedgerEntry, Origin, Uncertain};
+use crate::message::selected::SelectedDeadLetter;
+use crate::payload::prepare::{ATTEMPT, DEAD_LETTER, ORIGIN, REPLAY, REPLAYED_FROM};
 use crate::queue::handle::QueueHandle;
-use crate::scan::prepare::{ATTEMPT, DEAD_LETTER, ORIGIN, REPLAY, REPLAYED_FROM};
-use crate::scan::selected::SelectedDeadLetter;
 use crate::time::now;
 use std::collections::{BTreeMap, BTreeSet};
 

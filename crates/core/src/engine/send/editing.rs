@@ -4,9 +4,9 @@ use super::unsendable::UnsendableReason;
 use crate::engine::Job;
 use crate::kafka::record::Record;
 use crate::ledger::{Lineage, Position};
-use crate::scan::edit::{Applied, EditFailure, Editable, Editor};
-use crate::scan::selected::SelectedDeadLetter;
-use crate::schemas::{PayloadError, Payloads};
+use crate::message::selected::SelectedDeadLetter;
+use crate::payload::edit::{Applied, EditFailure, Editable, Editor};
+use crate::payload::schemas::{PayloadError, Payloads};
 use futures::stream::BoxStream;
 use std::sync::Arc;
 

@@ -14,10 +14,10 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::sender::OutgoingRecord;
 use crate::ledger::Position;
+use crate::message::resolve::KeyDigest;
+use crate::message::selected::SelectedDeadLetter;
+use crate::queue::topics::look_up;
 use crate::scan::newer_records::{Keyed, KeyedMessages, NewerRecords, Superseded, SupersededBy, first_offset};
-use crate::scan::resolve::KeyDigest;
-use crate::scan::selected::SelectedDeadLetter;
-use crate::scan::topics::look_up;
 use std::collections::{BTreeMap, HashSet};
 
 const KEYS_PER_FETCH: usize = 10_000;

@@ -3,7 +3,7 @@
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::{TopicId, TopicPartition};
 use crate::ledger::{Move, Origins};
-use crate::scan::selected::SelectedDeadLetter;
+use crate::message::selected::SelectedDeadLetter;
 use std::collections::BTreeMap;
 
 pub struct MovesBuilder<'a> {

@@ -4,15 +4,15 @@ use super::dead_letters::{ParsedDeadLetter, PendingDeadLetter};
 use super::route::Route;
 use super::unsendable::UnsendableReason;
 use crate::engine::Job;
-use crate::evidence::original::PositionClaim;
+use crate::error::ScanError;
+use crate::format::broker::MAX_CONTEXT_BYTES;
 use crate::kafka::record::{Header, HeadersWriter, Record};
 use crate::ledger::{Lineage, Position, ReplayIndex};
-use crate::queue::format::broker::MAX_CONTEXT_BYTES;
+use crate::message::original::PositionClaim;
+use crate::message::resolve::fingerprint;
+use crate::message::selected::SelectedDeadLetter;
+use crate::payload::prepare::context_headers;
 use crate::scan::classifier::trace::Tracer;
-use crate::scan::prepare::context_headers;
-use crate::scan::resolve::fingerprint;
-use crate::scan::scope::ScanError;
-use crate::scan::selected::SelectedDeadLetter;
 use std::sync::Arc;
 
 pub struct Parser {

@@ -6,8 +6,8 @@ use super::unsendable::UnsendableReason;
 use crate::kafka::Coordinates;
 use crate::kafka::reader::Fetched;
 use crate::kafka::record::Record;
-use crate::scan::resolve::{PayloadSource, fingerprint};
-use crate::scan::selected::SelectedDeadLetter;
+use crate::message::resolve::{PayloadSource, fingerprint};
+use crate::message::selected::SelectedDeadLetter;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The record that a message is rebuilt from.
@@ -97,8 +97,8 @@ impl<'r> FetchedPayloads<'r> {
 mod tests {
     use super::*;
     use crate::engine::send::route::samples;
-    use crate::evidence::original::PositionClaim;
     use crate::ledger::dead_letter::Source;
+    use crate::message::original::PositionClaim;
     use std::sync::Arc;
 
     fn source() -> Coordinates {

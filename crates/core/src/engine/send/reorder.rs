@@ -145,7 +145,7 @@ mod tests {
     use crate::engine::send::dead_letters::ParsedDeadLetter;
     use crate::kafka::{Coordinates, TopicId};
     use crate::ledger::dead_letter::Source;
-    use crate::scan::selected::SelectedDeadLetter;
+    use crate::message::selected::SelectedDeadLetter;
     use proptest::prelude::*;
     use std::sync::Arc;
 

@@ -8,8 +8,8 @@ use crate::kafka::partitioner::KeyHash;
 use crate::kafka::record::Codec;
 use crate::kafka::sender::OutgoingRecord;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
-use crate::scan::prepare::{LimitViolation, Provenance, TargetLimits};
-use crate::scan::selected::SelectedDeadLetter;
+use crate::message::selected::SelectedDeadLetter;
+use crate::payload::prepare::{LimitViolation, Provenance, TargetLimits};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -16,7 +16,7 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::sender::{Acknowledgment, Rejection, SendError};
 use crate::ledger::{Intent, LedgerEntry, Move, Outcome};
 use crate::memory::Share;
-use crate::scan::selected::SelectedDeadLetter;
+use crate::message::selected::SelectedDeadLetter;
 use crate::time::{Millis, now};
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};

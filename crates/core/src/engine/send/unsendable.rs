@@ -1,11 +1,11 @@
 //! Describes messages that cannot be sent, and how a user can exclude them. Pure.
 
 use super::route::UnknownTargetError;
+use crate::format::ParseDeadLetterError;
+use crate::format::broker::MAX_CONTEXT_BYTES;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, TopicPartition};
-use crate::queue::format::ParseDeadLetterError;
-use crate::queue::format::broker::MAX_CONTEXT_BYTES;
-use crate::scan::prepare::LimitViolation;
+use crate::payload::prepare::LimitViolation;
 
 /// Limits the bytes of an offset list in a message.
 const MAX_OFFSET_LIST_BYTES: usize = 300;

@@ -22,12 +22,12 @@ use super::sampler::WatchError;
 use crate::api::{CommitOrder, DlqRef, SettlementReport};
 use crate::engine::Job;
 use crate::engine::accounting::Account;
-use crate::evidence::returns::{self, BlindSpot, Visibility};
 use crate::kafka::admin::{Admin, OffsetSpec};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, Isolation, TopicPartition};
 use crate::ledger::WatchStart;
 use crate::ledger::dead_letter::Cause;
+use crate::queue::returns::{self, BlindSpot, Visibility};
 use futures::FutureExt;
 use std::collections::BTreeSet;
 

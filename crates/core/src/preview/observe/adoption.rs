@@ -1,14 +1,14 @@
 //! Reads the signs that a user or a script handled a queue's dead letters before it was declared.
 
 use crate::api::dlq_query::TopicHistory;
-use crate::evidence::need::{may_have_been_handled, topic_history};
+use crate::error::ScanError;
 use crate::kafka::Span;
+use crate::past::Past;
 use crate::queue::Queue;
-use crate::scan::past::Past;
+use crate::queue::adoption::{may_have_been_handled, topic_history};
+use crate::queue::scope::Scope;
 use crate::scan::result::ScanResult;
 use crate::scan::scanner::Scanner;
-use crate::scan::scope::ScanError;
-use crate::scan::scope::Scope;
 use crate::scan::select::Matcher;
 use crate::time::Millis;
 

@@ -1,10 +1,10 @@
 //! Reads what a preview needs to know about an application that writes its own dead letters.
 
+use crate::error::ScanError;
 use crate::kafka::share_groups::{Reader, ShareOffsets};
 use crate::queue::Queue;
 use crate::queue::settlement::CommitRule;
-use crate::scan::scope::ScanError;
-use crate::scan::topics::{TopicInfo, look_up};
+use crate::queue::topics::{TopicInfo, look_up};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -1,12 +1,13 @@
 //! Observes the groups that would receive a replay.
 
 use super::{Application, GroupInfo, application, dead_letter_topic_of, dormant, groups};
+use crate::error::ScanError;
 use crate::kafka::TopicPartition;
 use crate::kafka::admin::GroupVisibility;
 use crate::kafka::share_groups::Reader;
 use crate::queue::Queue;
-use crate::scan::scope::{ScanError, Scope};
-use crate::scan::topics::{TopicInfo, look_up};
+use crate::queue::scope::Scope;
+use crate::queue::topics::{TopicInfo, look_up};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// See the fields of [`super::PreviewObservation`].

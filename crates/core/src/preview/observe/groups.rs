@@ -1,11 +1,12 @@
 //! Reads the groups that may settle a replay's messages.
 
+use crate::error::ScanError;
 use crate::kafka::admin::{Admin, AdminError, BrokerError, Configs};
 use crate::kafka::share_groups::{GroupKind, GroupListing, Reader as GroupReader, ShareGroup};
 use crate::kafka::{TopicPartition, config};
 use crate::queue::loss::{BrokerState, Loss, losses_with_broker_state, read_broker_state};
 use crate::queue::routing::Routing;
-use crate::scan::scope::{ScanError, Scope};
+use crate::queue::scope::Scope;
 use jiff::{SignedDuration, SpanRelativeTo};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -5,7 +5,7 @@ use crate::kafka::Coordinates;
 use crate::kafka::reader::{Fetcher, ReadError};
 use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
-use crate::scan::topics::TopicInfo;
+use crate::queue::topics::TopicInfo;
 use std::collections::BTreeMap;
 
 const MAX_TOPICS: usize = 10;

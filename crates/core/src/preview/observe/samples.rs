@@ -1,12 +1,12 @@
 //! Sample observations for tests.
 
 use super::{GroupInfo, PreviewObservation};
+pub use crate::fixtures::*;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::share_groups::GroupKind;
 use crate::kafka::{TopicPartition, config};
 use crate::ledger::History;
 use crate::scan::result::ScanResult;
-pub use crate::scan::samples::*;
 use std::collections::BTreeMap;
 use std::ops::Range;
 

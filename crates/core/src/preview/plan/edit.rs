@@ -3,7 +3,7 @@
 use crate::api::{self, EditPreview, MAX_EDIT_FAILURES, MAX_FILTER_REPORT_CHARS, PartitionRanges, Unmatched, clip};
 use crate::kafka::offset_set::PartitionSets;
 use crate::preview::left_out;
-use crate::scan::edit::EditResult;
+use crate::scan::edit_trial::EditResult;
 use crate::signed;
 
 pub fn preview(edit: &EditResult) -> EditPreview {

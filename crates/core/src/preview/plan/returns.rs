@@ -2,8 +2,8 @@
 
 use super::problems::RuleInput;
 use crate::api::{Problem, ProblemSubtype, ProblemType, SettlementStrength};
-use crate::evidence::returns::{self, BlindSpot, Visibility};
 use crate::preview::observe::{Application, PreviewObservation};
+use crate::queue::returns::{self, BlindSpot, Visibility};
 use crate::queue::routing::Routing;
 
 /// Whether the selected dead letters show that the group's failures on the target go to the queue's topic.

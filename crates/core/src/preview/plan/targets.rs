@@ -5,7 +5,7 @@ use crate::api::{GroupType, PreviewTarget, TargetGroup};
 use crate::kafka::TopicPartition;
 use crate::kafka::share_groups::{GroupKind, Reader};
 use crate::preview::observe::{GroupInfo, PreviewObservation};
-use crate::scan::topics::TopicInfo;
+use crate::queue::topics::TopicInfo;
 use crate::signed;
 
 /// Chooses the group whose progress shows that a message has settled. `spec.target.groupId` takes precedence. Otherwise a

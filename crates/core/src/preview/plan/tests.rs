@@ -4,9 +4,9 @@ use crate::kafka::admin::TopicLookup;
 use crate::kafka::config;
 use crate::kafka::share_groups::{GroupKind, Reader};
 use crate::preview::observe::{GroupInfo, samples};
+use crate::queue::replayable::Verification;
 use crate::queue::routing::Routing;
-use crate::replayable::Verification;
-use crate::scan::topics::TopicInfo;
+use crate::queue::topics::TopicInfo;
 use jiff::Timestamp;
 use serde_json::Value;
 

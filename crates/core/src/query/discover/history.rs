@@ -1,9 +1,9 @@
 //! Finds the dead-letter topics whose records may have been handled already. It reads offsets, and no records.
 
 use crate::api::dlq_query::{DiscoveredGroup, TopicContent};
-use crate::evidence::need::{may_have_been_handled, topic_history};
 use crate::kafka::TopicPartition;
 use crate::kafka::admin::{Admin, AdminError, OffsetSpec};
+use crate::queue::adoption::{may_have_been_handled, topic_history};
 use crate::time::{Millis, now};
 use std::collections::{BTreeMap, BTreeSet};
 

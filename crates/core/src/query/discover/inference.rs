@@ -1,15 +1,16 @@
 //! Samples a topic of home-made dead letters, and looks for their originals. The rules are in [`infer`].
 
 use crate::api::dlq_query::Inference;
+use crate::error::ScanError;
+use crate::format::infer::{self, Group, Located, Original, Sample};
+use crate::kafka::LogRange;
 use crate::kafka::admin::Admin;
 use crate::kafka::reader::{Fetcher, Order, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
-use crate::queue::format::infer::{self, Group, Located, Original, Sample};
+use crate::queue::topics::look_up;
 use crate::scan::originals::OriginalSearch;
-use crate::scan::scope::ScanError;
-use crate::scan::topics::{LogRange, look_up};
 use bytes::BytesMut;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};

@@ -4,13 +4,13 @@ use super::inference::{Inspector, search};
 use super::names::{DeadLetterNames, framework_defaults, names_group};
 use crate::api::dlq_query::{DiscoveredGroup, DiscoveredTopic, Inference, TopicContent};
 use crate::api::{ConsumerGroupDLQSpec, DeadLetterFormat, Kafka, QueueKind};
+use crate::error::ScanError;
+use crate::format::Format;
 use crate::kafka::admin::{Admin, AdminError, Topic, TopicLookup, required_acl};
 use crate::kafka::settings::Settings;
 use crate::kafka::{Isolation, TopicPartition};
-use crate::queue::format::Format;
 use crate::queue::samples::{self, Sample, Writer};
-use crate::scan::scope::ScanError;
-use crate::scan::topics::{full_spans, log_ranges, readable};
+use crate::queue::topics::{full_spans, log_ranges, readable};
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::{Duration, Instant};
 

@@ -4,13 +4,13 @@
 
 use crate::api::Selection;
 use crate::backlog::OpenMessages;
+use crate::error::ScanError;
 use crate::kafka::Span;
 use crate::kafka::offset_set::OffsetSet;
+use crate::message::Message;
 use crate::query::ordered_scan::selected_spans;
 use crate::query::snapshot::Snapshot;
-use crate::scan::message::Message;
 use crate::scan::scanner::incremental::IncrementalScanner;
-use crate::scan::scope::ScanError;
 use tokio::time::{Duration, Instant, timeout_at};
 
 const MAX_MESSAGES: usize = 1000;

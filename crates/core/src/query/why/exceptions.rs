@@ -2,11 +2,11 @@
 
 use super::wording::{self, Error, Group};
 use crate::api::dlq_query::{Content, ExceptionGroup};
+use crate::error::ScanError;
 use crate::kafka::reader::Fetcher;
+use crate::message::Message;
 use crate::query::snapshot::Snapshot;
-use crate::scan::message::Message;
 use crate::scan::scanner::incremental::MAX_ERROR_MESSAGE_BYTES;
-use crate::scan::scope::ScanError;
 
 /// Limits the stack trace of each group's example.
 const MAX_SEARCHED_BYTES: usize = 256 << 10;

@@ -1,15 +1,15 @@
 //! Reads and decodes the chosen messages and their neighbors, within limits on memory and time.
 
 use super::neighbors::{Side, SourceLogs};
+use crate::error::ScanError;
 use crate::kafka::Coordinates;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
+use crate::message::Message;
+use crate::payload::schemas::RecordRef;
 use crate::query::snapshot::Snapshot;
-use crate::scan::message::Message;
 use crate::scan::scanner::incremental::IncrementalScanner;
-use crate::scan::scope::ScanError;
 use crate::scan::select::{Matcher, Verdict};
-use crate::schemas::RecordRef;
 use bytes::BytesMut;
 use redrive_payload::explain::{Position, neighbors_per_side};
 use redrive_payload::{Decoded, DecodedMessage, Decoder, MaskedRecord, Masks, Part, Value};

@@ -1,17 +1,19 @@
 //! Gives the messages without a position that of their original, so that they have neighbors to be compared with.
 
+use crate::error::ScanError;
+use crate::format::content::content_hash;
 use crate::kafka::admin::share_groups::ShareOffsets;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::{Position, PositionSet};
+use crate::message::Message;
+use crate::payload::prepare::REPLAY;
 use crate::query::snapshot::Snapshot;
+use crate::queue::scope::Scope;
 use crate::scan::classifier::Rules;
-use crate::scan::message::Message;
-use crate::scan::originals::{OriginalSearch, content_hash};
-use crate::scan::prepare::REPLAY;
-use crate::scan::scope::{ScanError, Scope};
+use crate::scan::originals::OriginalSearch;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::ControlFlow;
 use tokio::time::{Duration, Instant};

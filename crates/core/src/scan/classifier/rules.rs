@@ -2,17 +2,17 @@
 
 use super::{Fetch, Originals};
 use crate::api::dlq_query::UnconfirmedCause;
-use crate::evidence::Answer;
-use crate::evidence::need::Need;
-use crate::evidence::original::PositionClaim;
 use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::{Cause, DeadLetter};
 use crate::ledger::{Action, Link, MessageStatus, Position};
-use crate::scan::message::{Facts, Message, Replayed, State, classify, state_after};
-use crate::scan::past::Past;
-use crate::scan::resolve::{self, Evidence, Fingerprint, MAX_CLOCK_SKEW, PayloadSource, Resolution};
-use crate::scan::timeline::{Age, Timeline};
-use crate::scan::topics::TopicInfo;
+use crate::message::Answer;
+use crate::message::original::PositionClaim;
+use crate::message::redeliveries::Need;
+use crate::message::resolve::{self, Evidence, Fingerprint, MAX_CLOCK_SKEW, PayloadSource, Resolution};
+use crate::message::timeline::{Age, Timeline};
+use crate::message::{Facts, Message, Replayed, State, classify, state_after};
+use crate::past::Past;
+use crate::queue::topics::TopicInfo;
 use crate::time::Millis;
 use std::collections::BTreeMap;
 

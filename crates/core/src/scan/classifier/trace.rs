@@ -1,15 +1,15 @@
 //! Follows a replayed record back through earlier dead letters. The ledger names the dead letter that the record was sent for, and
 //! that names the previous record. This finds the origin of a record from an older version, and the time of the first failure.
 
+use crate::error::ScanError;
+use crate::format::{Format, broker};
 use crate::kafka::Coordinates;
 use crate::kafka::admin::Admin;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
 use crate::ledger::{Lineage, Link, Origin, Position};
-use crate::queue::format::{Format, broker};
-use crate::scan::scope::ScanError;
-use crate::scan::topics::{TopicInfo, look_up};
+use crate::queue::topics::{TopicInfo, look_up};
 use crate::time::Millis;
 use std::collections::{BTreeMap, BTreeSet};
 

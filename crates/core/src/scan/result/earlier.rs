@@ -3,7 +3,7 @@
 use super::insert;
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{Action, ReplayRef};
-use crate::scan::message::{Message, State};
+use crate::message::{Message, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

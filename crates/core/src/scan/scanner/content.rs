@@ -5,17 +5,17 @@
 
 use super::{Content, Scanner};
 use crate::api::{FilterReport, MAX_FILTER_REPORT_CHARS, MissingPath, Unmatched, clip};
+use crate::error::ScanError;
 use crate::kafka::record::Record;
 use crate::ledger::dead_letter::DeadLetter;
+use crate::message::Message;
+use crate::message::resolve::PayloadSource;
+use crate::payload::schemas::NeededSchemas;
+use crate::payload::schemas::{PayloadError, Payloads};
 use crate::scan::classifier::{Fetch, Originals};
-use crate::scan::message::Message;
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
-use crate::scan::resolve::PayloadSource;
-use crate::scan::scope::ScanError;
 use crate::scan::select::misses::Misses;
 use crate::scan::select::{ContentMatcher, Filter, Matcher, Verdict};
-use crate::schemas::NeededSchemas;
-use crate::schemas::{PayloadError, Payloads};
 use crate::signed;
 use parking_lot::Mutex;
 use redrive_payload::filter::{Comparisons, Coverage, Root};

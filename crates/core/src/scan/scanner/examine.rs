@@ -2,18 +2,18 @@
 
 use super::{Content, Scanner};
 use crate::api::text::MAX_TOPIC_NAME_BYTES;
-use crate::evidence::Answer;
+use crate::format::broker::MAX_CONTEXT_BYTES;
 use crate::kafka::record::{Header, Record};
-use crate::queue::format::broker::MAX_CONTEXT_BYTES;
+use crate::message::Answer;
+use crate::message::Message;
+use crate::message::resolve::{PayloadSource, is_implausible, is_too_early};
+use crate::message::timeline::Age;
+use crate::payload::prepare::{self, TargetLimits};
+use crate::queue::topics::TopicInfo;
 use crate::scan::added_partitions::HashedKey;
 use crate::scan::classifier::Originals;
-use crate::scan::message::Message;
-use crate::scan::prepare::{self, TargetLimits};
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
-use crate::scan::resolve::{PayloadSource, is_implausible, is_too_early};
 use crate::scan::result::Findings;
-use crate::scan::timeline::Age;
-use crate::scan::topics::TopicInfo;
 use crate::time::Millis;
 
 /// What the messages of one source topic are checked against. Parsing topic configs for each message would be slow.

@@ -3,17 +3,17 @@
 
 use super::Scanner;
 use super::limit::Survey;
+use crate::error::ScanError;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Order;
 use crate::kafka::{Coordinates, Span};
 use crate::ledger::dead_letter::DeadLetter;
+use crate::message::identity::MessageSet;
+use crate::queue::stream::DeadLetterStream;
+use crate::queue::topics::look_up;
 use crate::scan::classifier::Fetch;
-use crate::scan::identity::MessageSet;
 use crate::scan::newer_records::{Search, Superseded};
 use crate::scan::republished::Republished;
-use crate::scan::scope::ScanError;
-use crate::scan::stream::DeadLetterStream;
-use crate::scan::topics::look_up;
 
 impl Scanner<'_> {
     /// Excludes the messages of these dead letters from the scan that follows.

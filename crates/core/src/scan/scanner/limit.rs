@@ -4,8 +4,8 @@
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::{Origin, Partition, PartitionMap, Position};
-use crate::scan::identity::MessageSet;
-use crate::scan::message::Message;
+use crate::message::Message;
+use crate::message::identity::MessageSet;
 use crate::scan::newer_records::MAX_MESSAGES;
 use std::collections::BTreeSet;
 

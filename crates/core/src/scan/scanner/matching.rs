@@ -1,18 +1,18 @@
 //! Decides whether a dead letter matches the selection, and counts why the others don't. Pure.
 
 use super::{Candidate, Content, Scanner};
+use crate::error::ScanError;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::{History, Position};
+use crate::message::resolve::PayloadSource;
+use crate::message::{Message, State, state_after};
+use crate::queue::stream::Parsed;
 use crate::scan::classifier::Rules;
-use crate::scan::message::{Message, State, state_after};
 use crate::scan::record_summary::RecordSummary;
-use crate::scan::resolve::PayloadSource;
-use crate::scan::scope::ScanError;
 use crate::scan::select::{Filter, Verdict};
-use crate::scan::stream::Parsed;
 
 impl Scanner<'_> {
     pub(super) fn prefilter(&mut self, record: &Record) -> Option<Candidate> {

@@ -3,8 +3,8 @@
 use super::Scanner;
 use crate::kafka::Span;
 use crate::kafka::offset_set::PartitionSets;
-use crate::scan::closed::{ClosedDeadLetters, offsets_of};
-use crate::scan::message::state_after;
+use crate::message::state_after;
+use crate::past::closed::{ClosedDeadLetters, offsets_of};
 
 /// Only reading shows how many closed dead letters match a filter. Up to this many, that number is worth the read.
 const MAX_READ_TO_COUNT: u64 = 2000;

@@ -1,15 +1,15 @@
 use super::*;
 use crate::api::dlq_query::UnconfirmedCause;
+use crate::fixtures::{self, TOPIC_ID};
 use crate::kafka::admin::Admin;
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::record::Header;
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
 use crate::ledger::{History, LedgerEntry, Lineage, Move, Origins, Outcome, Start, Unconfirmed};
-use crate::scan::samples::{self, TOPIC_ID};
-use crate::scan::scope::{PreviewSkips, SendOptions};
+use crate::queue::scope::{PreviewSkips, SendOptions};
+use crate::queue::topics::TopicInfo;
 use crate::scan::select::Filter;
-use crate::scan::topics::TopicInfo;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -65,7 +65,7 @@ fn dead_letter(offset: i64, source: i64, message: &str, embedded: Option<&'stati
 fn fixture(dead_letters: Vec<Record>) -> Fixture {
     Fixture {
         dead_letters,
-        topic: samples::topic_info("orders", 0..100, &[]),
+        topic: fixtures::topic_info("orders", 0..100, &[]),
         source_records: Vec::new(),
         history: History::default(),
         lineage: Lineage::default(),
@@ -247,7 +247,7 @@ fn another_groups_replay_is_the_same_message() {
 #[test]
 fn sendable_dead_letter_is_preferred_to_a_lost_one() {
     let mut fixture = failures(&[7, 50, 8]).replay("theirs", "mail", "9", [9, 7, 50]);
-    fixture.topic = samples::topic_info("orders", 20..100, &[]);
+    fixture.topic = fixtures::topic_info("orders", 20..100, &[]);
     fixture.source_records.drain(..20);
     fixture.history.add(LedgerEntry::Start(Start { topics: [("orders".into(), TOPIC_ID)].into(), ..Start::default() }));
     let result = fixture.scan(&json!({}));
@@ -304,7 +304,7 @@ fn unconfirmed_message_is_selected_only_on_request() {
 fn collision_in_a_deleted_topic_is_left_to_the_user() {
     let dead_letters = vec![dead_letter(0, 7, REJECTED, Some("a")), dead_letter(1, 7, REJECTED, Some("b"))];
     let recreated = |selected| {
-        let topic = samples::topic_info("orders", 0..0, &[]);
+        let topic = fixtures::topic_info("orders", 0..0, &[]);
         Fixture { topic, ..fixture(dead_letters.clone()) }.replay_in(
             TopicId::from_u128(77),
             "first",
@@ -325,7 +325,7 @@ fn collision_in_a_deleted_topic_is_left_to_the_user() {
 #[test]
 fn untraceable_record_of_another_group_is_left_to_the_user() {
     let dead_letters = vec![dead_letter(0, 7, REJECTED, Some("a")), dead_letter(1, 50, REJECTED, Some("a"))];
-    let topic = samples::topic_info("orders", 0..0, &[]);
+    let topic = fixtures::topic_info("orders", 0..0, &[]);
     let fixture =
         Fixture { topic, ..fixture(dead_letters) }.replay_in(TopicId::from_u128(77), "first", "mail", "9", [9, 7, 50]);
     assert_eq!(fixture.selects(json!({})), "0");
@@ -343,7 +343,7 @@ fn replayed_record_is_never_taken_for_a_marker() {
 
 #[test]
 fn duplicate_of_an_unconfirmed_message_outlives_its_other_dead_letter() {
-    let topic = samples::topic_info("orders", 0..0, &[]);
+    let topic = fixtures::topic_info("orders", 0..0, &[]);
     let only = |offset: i64| PartitionSets::from([(0, OffsetSet::from_iter([offset]))]);
     let mut fixture = Fixture { topic, ..fixture(vec![dead_letter(1, 7, REJECTED, Some("a"))]) };
     fixture = fixture.replay_in(TopicId::from_u128(77), "first", "orders", "0", [0, 7, 50]);
@@ -388,7 +388,7 @@ fn unsearchable_messages_are_counted_by_reason() {
     for (selection, is_denied, expected) in rows {
         let mut fixture = fixture(vec![dead_letter(0, 7, REJECTED, None), dead_letter(1, 8, REJECTED, Some("k"))]);
         if is_denied {
-            fixture.topic = samples::deny_read(fixture.topic);
+            fixture.topic = fixtures::deny_read(fixture.topic);
         }
         let result = fixture.scan(selection);
         let denied = result.skipped.read_denied.get("orders").copied().unwrap_or(0);
@@ -436,7 +436,7 @@ fn replaced_message_does_not_inherit_attempts() {
 fn phantoms_are_recognized_until_retention_passes_them() {
     let possible_phantoms = PartitionSets::from_pairs([(0, 0)]);
     for (log, expected) in [(0..100, ("1", 1, PartitionSets::new())), (50..100, ("0-1", 0, possible_phantoms))] {
-        let topic = samples::topic_info("orders", log, &[]);
+        let topic = fixtures::topic_info("orders", log, &[]);
         let dead_letters = vec![dead_letter(0, 7, DELIVERY_LIMIT, None), dead_letter(1, 8, REJECTED, None)];
         let result = Fixture { topic, ..fixture(dead_letters) }.scan(&json!({}));
         assert_eq!((selected(&result).as_str(), result.skipped.phantoms, result.payloads.possible_phantoms), expected);
@@ -448,7 +448,7 @@ fn recorded_phantom_stays_skipped_after_retention() {
     let dead_letters = || vec![dead_letter(0, 7, DELIVERY_LIMIT, None), dead_letter(1, 8, REJECTED, None)];
     let preview = fixture(dead_letters()).scan(&json!({}));
     let skipped = PreviewSkips { phantoms: preview.skipped.phantom_offsets, ..PreviewSkips::default() };
-    let topic = samples::topic_info("orders", 50..100, &[]);
+    let topic = fixtures::topic_info("orders", 50..100, &[]);
     let start = Fixture { topic, skipped, ..fixture(dead_letters()) }.scan(&json!({}));
     assert_eq!((selected(&start).as_str(), &start.selected), ("1", &preview.selected));
 }

@@ -1,7 +1,7 @@
 //! The messages that a selection names by offset, in the dead-letter topic or in a source topic. Pure.
 
-use super::ParseSelectionError;
 use crate::api::{PartitionRanges, SourceRanges};
+use crate::error::ParseSelectionError;
 use crate::kafka::offset_set::parse_ranges;
 use crate::kafka::{Coordinates, Span, TopicId};
 use crate::ledger::dead_letter::DeadLetter;

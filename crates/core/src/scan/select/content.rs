@@ -1,10 +1,11 @@
 //! Matches a record against the filters on its key, headers and value. Pure.
 
-use super::{Filter, ParseSelectionError, search};
 use crate::api::{self, KeyEncoding};
+use crate::error::ParseSelectionError;
+use crate::format::REDRIVE_PREFIX;
+use crate::format::broker::CONTEXT_PREFIX;
 use crate::kafka::record::Record;
-use crate::queue::format::broker::CONTEXT_PREFIX;
-use crate::scan::prepare::REDRIVE_PREFIX;
+use crate::scan::select::{Filter, search};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
 use redrive_payload::filter::Root;

@@ -5,7 +5,7 @@
 use super::Filter;
 use crate::api::clip;
 use crate::ledger::dead_letter::DeadLetter;
-use jiff::Timestamp;
+use crate::time::to_second;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Limits the example values kept per filter.
@@ -79,7 +79,9 @@ impl Misses {
             Filter::SourcePartitions => {
                 ("the source partition filter", format!(": they came from partition {examples}"))
             }
-            Filter::DeadLettered => ("the time filter", format!(": they are from {} to {}", time(first), time(last))),
+            Filter::DeadLettered => {
+                ("the time filter", format!(": they are from {} to {}", to_second(first), to_second(last)))
+            }
             Filter::MaxAttempts => ("the maximum of attempts", ": they have reached that many attempts".into()),
             Filter::MinAttempts => ("the minimum of attempts", ": they have had fewer attempts".into()),
             Filter::Keys => (
@@ -110,9 +112,4 @@ fn example(filter: Filter, dead_letter: &DeadLetter) -> Option<String> {
         Filter::SourcePartitions => dead_letter.source.record().partition.to_string(),
         _ => return None,
     })
-}
-
-/// Truncates to whole seconds, the precision of a status.
-pub fn time(millis: i64) -> Timestamp {
-    Timestamp::from_second(millis.div_euclid(1000)).unwrap_or_default()
 }

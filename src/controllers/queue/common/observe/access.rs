@@ -8,7 +8,7 @@ use crate::kafka::admin::{Admin, AdminError, TopicLookup, TransactionAccess};
 use crate::kafka::settings::Settings;
 use redrive_core::cache::IdleCache;
 use redrive_core::queue::internal_topics::name_ledger_manager;
-use redrive_core::replayable::Prerequisites;
+use redrive_core::queue::replayable::Prerequisites;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::Mutex;

@@ -4,7 +4,7 @@ use crate::api::{AutoReplaySelection, SourceStatus, Time};
 use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, OffsetSpec};
 use crate::kafka::{Span, TopicId, TopicPartition, config};
 use futures::future::try_join_all;
-use redrive_core::queue::format::Format;
+use redrive_core::format::Format;
 use std::collections::{BTreeMap, BTreeSet};
 
 const RETENTION_CONFIGS: [&str; 3] = [config::CLEANUP, config::RETENTION, config::RETENTION_BYTES];

@@ -5,7 +5,7 @@ use crate::api::{ConsumerGroupDLQ, QueueResource, ShareGroupDLQ};
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::Store;
 use redrive_core::backlog::OtherOwners;
-use redrive_core::queue::format::reader_of;
+use redrive_core::format::reader_of;
 
 /// The watched queues of both kinds.
 #[derive(Clone)]

@@ -4,7 +4,7 @@ use crate::api::OpenRange;
 use crate::kafka::admin::{Configs, TopicLookup};
 use crate::kafka::{Span, TopicId};
 use redrive_core::backlog::{Attempts, Deadline, Expired, OpenMessages, OtherOwners, open_ranges};
-use redrive_core::replayable::Prerequisites;
+use redrive_core::queue::replayable::Prerequisites;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The operations that a replay needs and that ACLs deny, by topic.

@@ -4,7 +4,7 @@ use super::snapshot::Denials;
 use crate::kafka::admin::{Admin, AdminError, BrokerError, ConfigNames, Configs};
 use crate::kafka::{TopicId, config};
 use futures::future::try_join_all;
-use redrive_core::replayable::denied_operations;
+use redrive_core::queue::replayable::denied_operations;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]

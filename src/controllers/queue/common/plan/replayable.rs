@@ -8,9 +8,10 @@ use crate::api::{QueueResource, StrimziCluster};
 use crate::controllers::queue::common::observe::snapshot::QueueState;
 use crate::controllers::queue::common::replay_topic::Inputs;
 use crate::kafka::admin::TransactionAccess;
-use redrive_core::evidence::{Answer, readers};
+use redrive_core::message::Answer;
 use redrive_core::queue::internal_topics::RequiredTopic;
-use redrive_core::replayable::{Prerequisites, TOO_OLD, VERIFICATION};
+use redrive_core::queue::readers;
+use redrive_core::queue::replayable::{Prerequisites, TOO_OLD, VERIFICATION};
 
 /// Keeps the message within the length of a condition's.
 const MAX_TOPICS: usize = 4;

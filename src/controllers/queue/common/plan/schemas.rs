@@ -3,7 +3,7 @@
 use super::{Check, Reason, Warning};
 use crate::api::conditions::ConditionStatus;
 use crate::api::{PayloadSpec, QueueResource};
-use redrive_core::schemas::SchemaHealth;
+use redrive_core::payload::schemas::SchemaHealth;
 
 const IMPACT: &str = "Until then, affected messages are shown as bytes and filters on them fail. Replays without such filters \
     still work";

@@ -5,7 +5,7 @@
 use super::{Reason, Warning};
 use crate::api::{Backlog, DeadLetterFormat, QueueResource};
 use crate::controllers::queue::common::observe::snapshot::QueueState;
-use redrive_core::queue::format::is_reader_of_topic;
+use redrive_core::format::is_reader_of_topic;
 
 pub fn expired(kafka: &QueueState<'_>, backlog: &Backlog) -> Option<Warning> {
     let message = format!(

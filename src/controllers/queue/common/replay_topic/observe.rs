@@ -7,8 +7,8 @@ use crate::kafka::admin::{Admin, AdminError, BrokerError, ConfigNames, TopicLook
 use crate::kafka::settings::Settings;
 use crate::kafka::{TopicPartition, config};
 use futures::future::try_join_all;
+use redrive_core::queue::replayable::denied_operations;
 use redrive_core::queue::routing::TopicTraits;
-use redrive_core::replayable::denied_operations;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Debug)]

@@ -5,8 +5,8 @@ use crate::controllers::queue::common::observe::snapshot::{BacklogStats, OpenSum
 use crate::kafka::admin::{ConfigChange, Configs, Operations, Topic, TransactionAccess};
 use crate::kafka::{TopicId, config};
 use redrive_core::backlog::Expired;
+use redrive_core::queue::replayable::Prerequisites;
 use redrive_core::queue::samples::{Sample, Samples};
-use redrive_core::replayable::Prerequisites;
 use serde_json::json;
 use std::sync::Arc;
 

@@ -9,8 +9,8 @@ use crate::controllers::queue::common::strimzi::kafka_topic::KafkaTopic;
 use crate::controllers::queue::share::plan::Restores;
 use crate::kafka::TopicId;
 use crate::kafka::admin::{AdminError, BrokerError, Configs, TopicLookup};
-use redrive_core::replayable::Prerequisites;
-use redrive_core::schemas::SchemaHealth;
+use redrive_core::payload::schemas::SchemaHealth;
+use redrive_core::queue::replayable::Prerequisites;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -1,14 +1,14 @@
 //! The dead letters of one origin partition that wait for their turn. Its numbers are those of `Position::sequence`. Pure.
 
 use crate::engine::send::dead_letters::{ParsedDeadLetter, PendingDeadLetter};
-use crate::evidence::original::PositionClaim;
+use crate::format::broker;
 use crate::kafka::Coordinates;
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::record::{Header, Headers};
 use crate::ledger::Position;
 use crate::ledger::dead_letter::Source;
-use crate::queue::format::broker;
-use crate::scan::selected::SelectedDeadLetter;
+use crate::message::original::PositionClaim;
+use crate::message::selected::SelectedDeadLetter;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -3,11 +3,11 @@
 
 use crate::api::CopyFidelity;
 use crate::engine::settle::offsets::Offsets;
-use crate::evidence::Answer;
 use crate::kafka::Coordinates;
 use crate::kafka::reader::{Fetcher, ReadError};
 use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
+use crate::message::Answer;
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 

@@ -7,11 +7,11 @@ use super::cursor::{self, TopicCursor};
 use super::search::Search;
 use crate::engine::Job;
 use crate::engine::settle::sampler::{self, WatchError};
-use crate::evidence::returns::is_named_for_failures_of;
 use crate::kafka::TopicPartition;
 use crate::kafka::admin::{Admin, OffsetSpec, Topic, TopicLookup};
 use crate::ledger::WatchStart;
 use crate::queue::handle::QueueHandle;
+use crate::queue::returns::is_named_for_failures_of;
 use crate::time::Millis;
 use std::collections::{BTreeMap, BTreeSet};
 

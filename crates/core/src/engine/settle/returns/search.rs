@@ -7,15 +7,15 @@ use crate::api::{ConsumerGroupDLQSpec, DeadLetterFormat, Kafka};
 use crate::engine::Job;
 use crate::engine::settle::offsets::{Offsets, SettlingKind};
 use crate::engine::settle::sampler::WatchError;
-use crate::evidence::Answer;
-use crate::evidence::returns::{self, Clues, Place};
+use crate::format::Format;
 use crate::kafka::Coordinates;
 use crate::kafka::record::Record;
 use crate::ledger::WatchStart;
 use crate::ledger::dead_letter::{Cause, DeadLetter, Source};
+use crate::message::Answer;
+use crate::payload::prepare::{DEAD_LETTER, REPLAY};
 use crate::queue::directory::DeclaredQueue;
-use crate::queue::format::Format;
-use crate::scan::prepare::{DEAD_LETTER, REPLAY};
+use crate::queue::returns::{self, Clues, Place};
 use std::collections::BTreeSet;
 
 #[derive(Default)]

@@ -4,7 +4,7 @@ use super::messages::{for_target, grant};
 use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::text::pluralize;
 use crate::api::{CommitOrder, Problem, ProblemSubtype, ProblemType, Remedy, SpecField};
-use crate::queue::settlement::is_internal_topic;
+use crate::format::is_internal_topic;
 
 pub(super) fn no_coordinates(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     // Such a message returns as a new one, so automatic replay could not count its attempts.

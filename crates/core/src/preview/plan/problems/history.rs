@@ -4,7 +4,7 @@ use super::rule::{MessageProblem, RuleInput, if_any, problem};
 use crate::api::{Problem, ProblemSubtype, ProblemType, QueueKind, Remedy, SpecField, addresses, text::pluralize};
 use crate::preview::left_out::first_ranges;
 use crate::scan::newer_records::MAX_MESSAGES;
-use crate::scan::select::misses::time;
+use crate::time::to_second;
 
 /// Keeps a command within the length of a remedy's.
 const MAX_ADDRESS_BYTES: usize = 500;
@@ -29,7 +29,7 @@ pub(super) fn predates_queue(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         return Vec::new();
     };
     let skip = Remedy::set("leave out what was copied back to the source", [SpecField::SkipRepublished.to(true)]);
-    let until = format!("--until {}", time(adoption.declared_at));
+    let until = format!("--until {}", to_second(adoption.declared_at));
     let dismiss =
         Remedy::run("close <it|them all>, if nothing that old is still needed", dismiss_command(input, &until));
     vec![found.with_subtype(ProblemSubtype::PredatesQueue).with_remedy(skip).with_remedy(dismiss)]

@@ -4,14 +4,14 @@ use super::replay_topic;
 use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::text::{counted, pluralize};
 use crate::api::{PreviewTarget, ProblemType, Remedy, SpecField};
+use crate::format::broker::MAX_CONTEXT_BYTES;
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
 use crate::preview::plan::input::target_topic;
-use crate::queue::format::broker::MAX_CONTEXT_BYTES;
 use crate::queue::routing::Routing;
+use crate::queue::topics::TopicInfo;
 use crate::scan::result::SuspectedReplacements;
-use crate::scan::select::misses::time;
-use crate::scan::topics::TopicInfo;
+use crate::time::to_second;
 use std::collections::BTreeSet;
 
 pub(super) fn target_missing(input: &RuleInput<'_>) -> Vec<MessageProblem> {
@@ -158,8 +158,8 @@ fn maybe_recreated(topic: &str, suspects: &SuspectedReplacements) -> Option<Mess
     let found = MessageProblem::new(ProblemType::SourceRecreated, &suspects.dead_letters, |count| {
         format!(
             "topic {topic} may have been recreated: {count} <record is|records are> newer than <its|their> dead letter<|s> (for example, a record from {} with a dead letter from {}). If it was, <this is an unrelated record|these are unrelated records>. But this also happens when a producer's clock or event time is ahead",
-            time(suspects.record_time),
-            time(suspects.dead_letter_time)
+            to_second(suspects.record_time),
+            to_second(suspects.dead_letter_time)
         )
     })?;
     let trust = Remedy::set(format!("confirm that {topic} was not recreated"), [SpecField::TrustSources.to(topic)]);

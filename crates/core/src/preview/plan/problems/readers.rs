@@ -4,8 +4,9 @@ use super::replay_topic;
 use super::rule::{RuleInput, problem};
 use crate::api::text::counted;
 use crate::api::{Problem, ProblemSubtype, ProblemType, Remedy, SpecField, TargetGroup};
-use crate::evidence::{Answer, readers};
+use crate::message::Answer;
 use crate::preview::plan::input::target_topic;
+use crate::queue::readers;
 use std::collections::BTreeMap;
 
 /// Listing more `allowOtherReaders` entries would leave no room for the remedy in the message.

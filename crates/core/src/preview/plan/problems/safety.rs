@@ -6,7 +6,7 @@ use crate::api::{Problem, ProblemType};
 use crate::ledger::Ledger;
 use crate::preview::plan::input::target_topic;
 use crate::queue::internal_topics::UncreatableTopic;
-use crate::replayable::{TOO_OLD, Verification};
+use crate::queue::replayable::{TOO_OLD, Verification};
 use crate::scan::newer_records::MAX_MESSAGES;
 
 /// Consumers of a dead-letter topic would mistake replayed records for dead letters written by the broker.

@@ -8,8 +8,8 @@ use crate::api::{Canary, Problem, ProblemSubtype, ProblemType, Remedy, SpecField
 use crate::engine::canary::Policy;
 use crate::kafka::offset_set::{PartitionSets, parse_ranges};
 use crate::preview::observe::RequiredHeaders;
+use crate::queue::topics::{TIMESTAMP_TYPE, TopicInfo};
 use crate::scan::select::Filter;
-use crate::scan::topics::{TIMESTAMP_TYPE, TopicInfo};
 
 pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
     let scan = &input.observed.scan;

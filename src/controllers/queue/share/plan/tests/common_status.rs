@@ -7,7 +7,7 @@ use crate::controllers::queue::common::plan::{StatusUpdate, backlog};
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
 use crate::controllers::queue::share::plan::{fixtures, plan};
 use crate::kafka::{TopicId, topic_id_text};
-use redrive_core::schemas::{PayloadError, RegistryError, SchemaHealth};
+use redrive_core::payload::schemas::{PayloadError, RegistryError, SchemaHealth};
 
 fn summary(source: &SourceStatus) -> (&str, i64, Option<i64>) {
     let other = source.other_until.as_ref().map(|time| time.0.as_second());

@@ -1,0 +1,96 @@
+//! Reads what is known about a queue before its dead letters are scanned: the ledger, and the IDs of its source topics.
+
+pub mod closed;
+pub mod rewind_detector;
+pub mod tracker;
+
+use super::message::state_after;
+use crate::error::ScanError;
+use crate::kafka::{TopicId, parse_topic_id};
+use crate::ledger::{Action, Generation, History, LedgerSnapshot, Lineage, ReplayIndex};
+use crate::message::redeliveries::Redeliveries;
+use crate::message::timeline::{self, Timeline};
+use crate::past::closed::ClosedDeadLetters;
+use crate::queue::scope::Scope;
+use crate::time::now;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+#[derive(Default)]
+pub struct Past {
+    pub dlq_id: TopicId,
+    pub history: Arc<History>,
+    pub lineage: Arc<Lineage>,
+    /// `None` without a ledger.
+    pub ledger: Option<Generation>,
+    /// Whether an open transaction may hide ledger entries.
+    pub is_provisional: bool,
+    /// The caller sets this from the queue's last count. Without it, a scan reads every dead letter.
+    pub closed: ClosedDeadLetters,
+    /// The caller sets this from the queue's tracker.
+    pub redeliveries: Arc<Redeliveries>,
+    /// The actions of the scope's group on the scope's target.
+    pub index: ReplayIndex,
+    /// By topic name.
+    pub timelines: BTreeMap<String, Timeline>,
+}
+
+impl Past {
+    pub async fn read(scope: &Scope<'_>, dlq_id: TopicId, ledger: LedgerSnapshot) -> Result<Self, ScanError> {
+        let history = ledger.history(dlq_id).await?;
+        let names = scope.sources.iter().map(|source| source.topic.clone()).chain(history.topics()).collect();
+        let mut past = Self::new(scope, dlq_id, history, ledger.lineage(), &scope.admin.topic_ids(&names).await?);
+        past.ledger = ledger.generation();
+        past.is_provisional = ledger.is_provisional();
+        past.add_unrecorded_recreations(scope).await?;
+        Ok(past)
+    }
+
+    /// `current_ids` holds the ID of each existing topic that the history or the queue names.
+    pub fn new(
+        scope: &Scope<'_>,
+        dlq_id: TopicId,
+        history: Arc<History>,
+        lineage: Arc<Lineage>,
+        current_ids: &BTreeMap<String, TopicId>,
+    ) -> Self {
+        let mut timelines = timeline::build(scope.sources, &history, current_ids);
+        for topic in scope.trusted_sources {
+            timelines.entry(topic.clone()).or_default().trust();
+        }
+        let index = ReplayIndex::new(&history, dlq_id, scope.group, scope.copies_to());
+        Self { dlq_id, history, lineage, index, timelines, ..Self::default() }
+    }
+
+    /// Loads the replays that a selection names, however old they are.
+    pub async fn load_named(&self, names: [Option<&str>; 2]) -> Result<(), ScanError> {
+        for name in names.into_iter().flatten() {
+            self.history.load_named(name).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the action that sent or dismissed this exact dead letter. Nothing else needs to be looked up about it.
+    pub fn closed_by(&self, partition: i32, offset: i64) -> Option<Action> {
+        let action = self.index.of_dead_letter(partition, offset)?;
+        (!state_after(action.kind).is_open() && !self.index.is_in_doubt(partition, offset)).then_some(action)
+    }
+
+    /// Handles topics that were recreated after the queue's last reconcile. Dead letters up to that reconcile come from the old
+    /// topic, and so do all others if the group has not read the new one yet.
+    async fn add_unrecorded_recreations(&mut self, scope: &Scope<'_>) -> Result<(), ScanError> {
+        for source in scope.sources {
+            let Some(timeline) = self.timelines.get_mut(&source.topic) else { continue };
+            if timeline.current().is_none_or(|current| Some(current) == parse_topic_id(&source.id)) {
+                continue;
+            }
+            let offsets = scope.group_offsets().await?;
+            let is_read = offsets.keys().any(|partition| partition.topic == source.topic);
+            let until = if is_read { scope.sources_checked_at } else { Some(now()) };
+            if let Some(until) = until {
+                timeline.extend_earlier(until);
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,220 @@
+//! Decides whether a DLQReplay may start. The queue is scanned again, and only what the preview showed is run.
+
+mod edit;
+mod error;
+mod job;
+mod ledger_loss;
+mod object;
+mod rules;
+mod scan;
+
+pub use self::error::StartError;
+pub use self::job::watch_job;
+use self::job::{destination, new_job, resumed_job};
+use self::ledger_loss::find_ledger_loss;
+pub use self::ledger_loss::may_have_sent;
+pub use self::object::{
+    ReferencedPreview, could_run_again, effective_spec, has_sent_or_dismissed, has_started, qualified_name, reason_of,
+};
+use self::object::{annotation, approved_by, name};
+pub use self::rules::explain_change;
+use self::rules::reason_not_to_start;
+pub use self::scan::{PreviewScan, Purpose};
+use crate::api::outcome::Reason;
+use crate::api::{self, Action, DLQReplay, DLQReplaySpec, Preview, Problem};
+use crate::backlog::Backlogs;
+use crate::engine::Job;
+use crate::engine::ownership::registry::Ownerships;
+use crate::leadership::Leadership;
+use crate::ledger::{End, Ledger, LedgerEntry, LedgerError, Start};
+use crate::payload::edit::EditKey;
+use crate::preview::observe::PreviewObservation;
+use crate::preview::plan::{self};
+use crate::preview::token;
+use crate::queue::Queue;
+use crate::queue::corrections::Corrections;
+use crate::time::now;
+use serde_json::json;
+
+/// What the replays of one operator process share.
+pub struct Environment {
+    pub leadership: Leadership,
+    pub ownerships: Ownerships,
+    pub corrections: Corrections,
+    pub backlogs: Backlogs,
+    pub edit_key: EditKey,
+}
+
+/// Whether a DLQReplay runs or finishes without running.
+pub enum Decision {
+    Run(Box<Job>),
+    Finish(Reason, String),
+    /// The cause, and the problems that block the replay.
+    Block(String, Vec<Problem>),
+}
+
+/// Decides from the current state of Kafka whether the replay may start.
+pub async fn decide(
+    env: &Environment,
+    queue: &Queue,
+    object: &DLQReplay,
+    referenced: &ReferencedPreview,
+) -> Result<Decision, StartError> {
+    let run = |job| Decision::Run(Box::new(job));
+    if let Some(job) = unfinished_job(env, queue, object, referenced).await? {
+        return Ok(run(job));
+    }
+    match decide_first_start(env, queue, object, referenced).await? {
+        // A previous owner that has not yet noticed losing its lease may have started the replay during the scan.
+        finish @ Decision::Finish(..) if has_started(object) => {
+            Ok(unfinished_job(env, queue, object, referenced).await?.map_or(finish, run))
+        }
+        decision => Ok(decision),
+    }
+}
+
+/// Decides for a replay that has no entry in the ledger.
+async fn decide_first_start(
+    env: &Environment,
+    queue: &Queue,
+    object: &DLQReplay,
+    referenced: &ReferencedPreview,
+) -> Result<Decision, StartError> {
+    let mut spec = effective_spec(&object.spec, Some(referenced));
+    // An approver has reviewed the preview, even if the user who started the replay has not.
+    if approved_by(object).is_some() {
+        spec.preview_token = Some(referenced.preview.token.clone());
+    }
+    if has_sent_or_dismissed(object) {
+        let message = "this DLQReplay has sent or dismissed messages, but the ledger has no entry for it. The replay history is lost, so nothing more is sent. Check what happened to the ledger topic. A new replay would send those messages again, unless it excludes the offsets in status.sent and status.uncertain";
+        return Ok(Decision::Finish(Reason::LedgerLost, message.into()));
+    }
+    let purpose = Purpose::Verify(&referenced.preview);
+    let scan = PreviewScan {
+        env,
+        queue,
+        replay: &qualified_name(object),
+        spec: &spec,
+        purpose,
+        running_replay: None,
+        is_automatic: object.auto_replay_run().is_some(),
+    };
+    let (observed, planned) = match scan.with_recovery().await {
+        Err(error) if error.is_terminal() => {
+            // The preview succeeded, so the ledger may have lost the replay that `remainderOf` names.
+            let ledger = Ledger::find(&queue.admin, &queue.services().ledger.topic).await?;
+            return Ok(match find_ledger_loss(queue, object, ledger.as_ref()).await? {
+                Some(message) => Decision::Finish(Reason::LedgerLost, message),
+                None => Decision::Finish(Reason::Blocked, error.to_string()),
+            });
+        }
+        result => result?,
+    };
+    if let Some(message) = find_ledger_loss(queue, object, observed.ledger.as_ref()).await? {
+        return Ok(Decision::Finish(Reason::LedgerLost, message));
+    }
+    // This can be fixed without changing the spec, so the replay waits instead of failing.
+    if let Some(topic) = observed.uncreatable_topics.iter().find(|topic| topic.is_certain) {
+        return Err(StartError::ClusterNotReady(topic.message.clone()));
+    }
+    if let Some((reason, message)) = reason_not_to_start(&spec, referenced, &observed, &planned) {
+        if reason == Reason::Blocked {
+            let blocking = planned.preview.problems.into_iter().filter(|problem| problem.blocking);
+            return Ok(Decision::Block(message, blocking.collect()));
+        }
+        if reason == Reason::NothingSelected && could_run_again(object) {
+            record_empty_run(queue, object, &observed, &planned.preview).await?;
+        }
+        return Ok(Decision::Finish(reason, message));
+    }
+    let ledger = ledger_to_write(queue, observed.ledger.as_ref()).await?;
+    if !ledger.is_writable() {
+        return Ok(Decision::Finish(
+            Reason::Blocked,
+            format!("the replay did not start: {}", plan::ledger_unwritable_message(&ledger)),
+        ));
+    }
+    let start =
+        Start { edit: edit::ledger_entry(object, &observed), ..start_entry(queue, object, &spec, &referenced.preview) };
+    Ok(Decision::Run(Box::new(new_job(env, queue, &spec, start, ledger, &observed, planned).await?)))
+}
+
+/// The job that recovers what an earlier owner sent, or `None` if the ledger has no entry for the replay.
+pub async fn unfinished_job(
+    env: &Environment,
+    queue: &Queue,
+    object: &DLQReplay,
+    referenced: &ReferencedPreview,
+) -> Result<Option<Job>, StartError> {
+    let spec = effective_spec(&object.spec, Some(referenced));
+    resumed_job(env, queue, object, &spec, &object.metadata.uid.clone().unwrap_or_default()).await
+}
+
+/// Records a replay that found nothing to do, so that the ledger recognizes its manifest.
+pub async fn record_empty_run(
+    queue: &Queue,
+    object: &DLQReplay,
+    observed: &PreviewObservation,
+    preview: &Preview,
+) -> Result<(), StartError> {
+    let start = start_entry(queue, object, &object.spec, preview);
+    observed.history.load_named(&start.name).await?;
+    if observed
+        .history
+        .named(&start.name)
+        .any(|earlier| earlier.start().has_manifest_of(&start) && earlier.end.is_some())
+    {
+        return Ok(());
+    }
+    let Some(ledger) = queue.intact_ledger().await?.filter(Ledger::is_writable) else { return Ok(()) };
+    let end = End {
+        uid: start.uid.clone(),
+        reason: Reason::NothingSelected.to_string(),
+        message: preview.summary.clone(),
+        at: start.at,
+        ..End::default()
+    };
+    let handle = queue.bind(ledger, observed.dead_letter_topic.id);
+    handle.append(LedgerEntry::Start(start)).await?;
+    Ok(handle.append(LedgerEntry::End(end)).await?)
+}
+
+/// Validates the existing ledger, or creates one if there is none.
+async fn ledger_to_write(queue: &Queue, existing: Option<&Ledger>) -> Result<Ledger, LedgerError> {
+    let spec = &queue.services().ledger;
+    let Some(ledger) = existing else { return Ledger::ensure(&queue.admin, spec).await };
+    ledger.check_settings(&queue.admin, spec).await?;
+    Ok(ledger.clone())
+}
+
+/// The fields of the ledger's start entry that come from the object alone.
+fn start_entry(queue: &Queue, object: &DLQReplay, spec: &DLQReplaySpec, preview: &Preview) -> Start {
+    Start {
+        uid: object.metadata.uid.clone().unwrap_or_default(),
+        namespace: object.metadata.namespace.clone().unwrap_or_default(),
+        name: name(object),
+        group: queue.group.clone(),
+        token: preview.token.clone(),
+        spec_digest: digest(&object.spec),
+        reason: object.spec.reason.clone(),
+        requested_by: annotation(object, api::REPLAY_REQUESTED_BY),
+        approved_by: approved_by(object).map(Into::into),
+        automatic: object.auto_replay_run().is_some(),
+        strategy: format!("{:?}", object.spec.strategy),
+        dismisses: spec.action == Action::Dismiss,
+        reopens: spec.reopen,
+        dead_letter_topic: queue.dead_letter_topic.clone(),
+        destination: destination(spec),
+        at: now(),
+        ..Start::default()
+    }
+}
+
+/// Hashes the immutable fields of a spec, to recognize an object recreated from the same manifest.
+fn digest(spec: &DLQReplaySpec) -> String {
+    let fields = json!([spec.dlq_ref, spec.selection, spec.target, spec.strategy, spec.canary, spec.reason]);
+    match &spec.edit {
+        Some(edit) => token::digest(&json!([fields, edit])),
+        None => token::digest(&fields),
+    }
+}

@@ -1,0 +1,71 @@
+//! Why a preview cannot be taken or a replay cannot start.
+
+use crate::api::outcome::Reason;
+use crate::engine::ownership::claim::OwnershipError;
+use crate::error::ScanError;
+use crate::kafka::admin::AdminError;
+use crate::ledger::LedgerError;
+use crate::preview::plan::TokenError;
+
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    #[error(transparent)]
+    Scan(#[from] ScanError),
+    #[error(transparent)]
+    Admin(#[from] AdminError),
+    #[error(transparent)]
+    ReadLedger(#[from] LedgerError),
+    #[error(transparent)]
+    Token(#[from] TokenError),
+    #[error(transparent)]
+    Recovery(#[from] OwnershipError),
+    #[error("{0}")]
+    ClusterNotReady(String),
+    #[error(
+        "spec.kafka of the queue now points at Kafka cluster {current}, but this replay started on {original}, whose ledger records what was sent. Point spec.kafka back at that cluster"
+    )]
+    ClusterChanged { original: String, current: String },
+}
+
+impl StartError {
+    pub fn reason(&self) -> Reason {
+        if self.is_unreachable() { Reason::KafkaUnreachable } else { Reason::DLQNotReady }
+    }
+
+    /// Whether a retry would only read the same records and fail again.
+    pub fn is_terminal(&self) -> bool {
+        matches!(
+            self,
+            Self::Scan(
+                ScanError::InvalidEdit(_)
+                    | ScanError::MaskedFilter(_)
+                    | ScanError::TooManySources { .. }
+                    | ScanError::ReplayNotFound(_)
+                    | ScanError::DismissalNotFound(_)
+            )
+        )
+    }
+
+    /// Whether retries fail until a user corrects the queue's schemas or its registry settings.
+    pub fn is_payload_config_invalid(&self) -> bool {
+        matches!(
+            self,
+            Self::Scan(ScanError::LoadSchemas(error) | ScanError::LoadEditSchemas(error)) if !error.is_transient()
+        )
+    }
+
+    /// The cause, for a status. It mentions the retries only if they alone can help.
+    pub fn message(&self) -> String {
+        if self.is_payload_config_invalid() { self.to_string() } else { format!("{self}. Retrying automatically") }
+    }
+
+    /// Whether Kafka did not respond, as opposed to responding with an error.
+    fn is_unreachable(&self) -> bool {
+        match self {
+            Self::Scan(error) => error.is_unreachable(),
+            Self::Admin(error) => error.is_unreachable(),
+            Self::ReadLedger(error) => error.is_unreachable(),
+            Self::Token(_) | Self::Recovery(_) | Self::ClusterNotReady(_) | Self::ClusterChanged { .. } => false,
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! Scans a queue for a DLQReplay and plans the result, either as a new preview or to verify an earlier one.
+
+use super::Environment;
+use super::error::StartError;
+use crate::api::{self, DLQReplaySpec, Preview};
+use crate::engine::DEFAULT_MAX_MESSAGE_BYTES;
+use crate::engine::ownership::claim::Owner;
+use crate::error::ScanError;
+use crate::kafka::Span;
+use crate::kafka::offset_set::PartitionSets;
+use crate::preview::left_out;
+use crate::preview::observe::{self, PreviewObservation};
+use crate::preview::plan::{self, PreviewPlan, PreviewRequest};
+use crate::queue::Queue;
+use crate::queue::directory::Directory;
+use crate::queue::routing::{ReservedTopics, Routing};
+use crate::queue::scope::{PreviewSkips, Scope, SendOptions};
+use crate::scan::select::Matcher;
+use crate::time::{now, to_second};
+use futures::FutureExt;
+
+/// Why a scan is made. A scan that follows an earlier preview stays within its bounds.
+#[derive(Clone, Copy)]
+pub enum Purpose<'a> {
+    FirstPreview,
+    /// The result replaces this preview.
+    Refresh(&'a Preview),
+    /// This preview is about to be run, and the result must match it.
+    Verify(&'a Preview),
+}
+
+pub struct PreviewScan<'a> {
+    pub env: &'a Environment,
+    pub queue: &'a Queue,
+    /// `<namespace>/<name>` of the DLQReplay.
+    pub replay: &'a str,
+    pub spec: &'a DLQReplaySpec,
+    pub purpose: Purpose<'a>,
+    /// The replay that is running on the same dead-letter topic.
+    pub running_replay: Option<&'a str>,
+    pub is_automatic: bool,
+}
+
+impl PreviewScan<'_> {
+    /// Scans without changing anything in Kafka.
+    pub async fn read_only(&self) -> Result<(PreviewObservation, PreviewPlan), StartError> {
+        self.scan(PreviewSkips::default()).await
+    }
+
+    /// Scans, first resolving any batches that earlier owners left in doubt. That fences those owners, so it must not be
+    /// called while another replay may be running.
+    pub async fn with_recovery(&self) -> Result<(PreviewObservation, PreviewPlan), StartError> {
+        let expected = match self.purpose {
+            Purpose::Verify(preview) => Some(preview),
+            Purpose::FirstPreview | Purpose::Refresh(_) => None,
+        };
+        let recorded = expected.and_then(|preview| preview.left_out.as_ref()).and_then(left_out::restore);
+        let skips = || recorded.clone().unwrap_or_default();
+        let (mut observed, mut planned) = self.scan(skips()).await?;
+        if observed.scan.skipped.needs_recovery
+            && let Some(ledger) = &observed.ledger
+        {
+            let queue = self.queue.bind(ledger.clone(), observed.dead_letter_topic.id);
+            Owner::acquire(&queue, &self.env.leadership, &self.env.ownerships, DEFAULT_MAX_MESSAGE_BYTES).await?;
+            (observed, planned) = self.scan(skips()).await?;
+        }
+        if let Some(expected) = expected
+            && expected.token != planned.preview.token
+            && recorded.is_none()
+            && let Some(matching) = self.search_unrecorded_skips(&observed, &expected.token).await?
+        {
+            return Ok(matching);
+        }
+        Ok((observed, planned))
+    }
+
+    /// The fallback for a preview without `leftOut`, because an older operator stored it or the list was too long. Rescans
+    /// with each guess at what the preview skipped until the token matches.
+    async fn search_unrecorded_skips(
+        &self,
+        observed: &PreviewObservation,
+        token: &str,
+    ) -> Result<Option<(PreviewObservation, PreviewPlan)>, StartError> {
+        let unsent = observed.history.unsent(&self.queue.group);
+        for skips in guess_skips(unsent, observed.scan.payloads.possible_phantoms.clone()) {
+            let (observed, planned) = self.scan(skips).await?;
+            if planned.preview.token == token {
+                return Ok(Some((observed, planned)));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn scan(&self, skipped: PreviewSkips) -> Result<(PreviewObservation, PreviewPlan), StartError> {
+        let Self { env, queue, spec, .. } = *self;
+        let earlier = match self.purpose {
+            Purpose::FirstPreview => None,
+            Purpose::Refresh(preview) | Purpose::Verify(preview) => Some(preview),
+        };
+        let target = plan::target_topic(spec).map(String::as_str);
+        let routing = Routing::new(spec, queue.replay_topic.as_ref());
+        let send = SendOptions {
+            replay: self.replay,
+            routing,
+            // A dismissal closes open messages, whatever was sent to other topics.
+            copies_to: if spec.action == api::Action::Dismiss { None } else { target },
+            forwards_error_headers: spec.target.as_ref().is_some_and(|target| target.keeps_error_headers()),
+        };
+        let span = |bounds: &api::Bounds| Span { partition: bounds.partition, from: bounds.from, until: bounds.until };
+        let request = observe::Request {
+            scope: Scope { trusted_sources: &spec.trust_sources, send: Some(send), skipped, ..Scope::new(queue) },
+            matcher: Matcher::new(spec.selection.as_ref()).map_err(ScanError::from)?,
+            bounds: earlier.map(|preview| preview.bounds.iter().map(span).collect()),
+            settling_group: spec.target.as_ref().and_then(|target| target.settling_group()),
+            is_automatic: self.is_automatic,
+            // A dismissal sends nothing, so it ignores the edit.
+            edit: spec.edit.as_ref().filter(|_| spec.action != api::Action::Dismiss).map(|edit| (edit, &env.edit_key)),
+        };
+        let observed = observe::observe(request, &env.backlogs, queue).boxed().await?;
+        let topics = observed.topics.keys().cloned().collect();
+        let dead_letter_topics =
+            queue.services().directory.dead_letter_topics(&observed.cluster_id, &queue.dead_letter_topic, &topics);
+        let input = PreviewRequest {
+            spec,
+            group: &queue.group,
+            namespace: &queue.connector.namespace,
+            routing,
+            reserved: ReservedTopics {
+                dead_letter_topics: &dead_letter_topics,
+                ledger: &queue.services().ledger.topic,
+            },
+            now: to_second(now()),
+            earlier,
+            replaces_earlier: matches!(self.purpose, Purpose::Refresh(_)),
+            running_replay: self.running_replay,
+            is_automatic: self.is_automatic,
+        };
+        let mut planned = plan::plan(&input, &observed)?;
+        planned.preview.left_out = left_out::record(&observed.scan);
+        if let (Some(_), Some(edit), Some(result)) = (queue.approval, &mut planned.preview.edit, &observed.scan.edit) {
+            edit.changed_offsets = left_out::all_changed(result);
+        }
+        Ok((observed, planned))
+    }
+}
+
+/// A preview may have skipped what an unfinished replay turned out not to send, possible phantoms (dead letters for an offset
+/// that holds no record), or both.
+fn guess_skips(in_doubt: PartitionSets, phantoms: PartitionSets) -> Vec<PreviewSkips> {
+    let mut guesses = Vec::new();
+    if !in_doubt.is_empty() {
+        guesses.push(PreviewSkips { in_doubt: in_doubt.clone(), ..PreviewSkips::default() });
+    }
+    if !phantoms.is_empty() {
+        guesses.push(PreviewSkips { phantoms: phantoms.clone(), ..PreviewSkips::default() });
+    }
+    if guesses.len() == 2 {
+        guesses.push(PreviewSkips { in_doubt, phantoms });
+    }
+    guesses
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn guesses_each_nonempty_combination() {
+        let some = || PartitionSets::from_pairs([(0, 1)]);
+        let none = PartitionSets::new;
+        let guesses = |in_doubt, phantoms| -> Vec<_> {
+            guess_skips(in_doubt, phantoms).iter().map(|skips| (skips.in_doubt.len(), skips.phantoms.len())).collect()
+        };
+        assert_eq!(guesses(none(), none()), []);
+        assert_eq!(guesses(some(), none()), [(1, 0)]);
+        assert_eq!(guesses(none(), some()), [(0, 1)]);
+        assert_eq!(guesses(some(), some()), [(1, 0), (0, 1), (1, 1)]);
+    }
+}
