@@ -244,7 +244,11 @@ async fn entries_in_format_3_are_read_without_loss() {
             let kind = string_at(&record, "/kind");
             let read = match (kind, replay) {
                 ("loss", _) => json!(history.loss),
-                ("rewinds", _) => json!(history.rewinds[string_at(&record, "/entry/group")]),
+                ("rewinds", _) => {
+                    let group = string_at(&record, "/entry/group");
+                    let rewinds = history.rewinds[group].missing_from(&Default::default());
+                    json!({"group": group, "rewinds": rewinds, "at": record["entry"]["at"]})
+                }
                 ("start", Some(replay)) => json!(replay.start()),
                 ("reopened", Some(replay)) => json!(replay.reopened[0]),
                 ("unconfirmed", Some(replay)) => json!(replay.unconfirmed),

@@ -88,3 +88,23 @@ fn demo_stop_removes_only_demo_directories() {
         assert_eq!(!directory.path().exists(), should_remove, "{output:?}");
     }
 }
+
+/// docs/design/architecture.md shows the main modules in this order.
+#[test]
+fn core_modules_depend_in_one_direction() {
+    let layers = "time typos task cache memory leadership resolver message format payload error queue past scan backlog engine preview query start";
+    let layer = |name: &str| layers.split(' ').position(|other| other == name);
+    let root = Path::new("crates/core/src");
+    for path in files_under(root) {
+        let first =
+            path.strip_prefix(root).expect("a file of the crate").iter().next().expect("a name").to_string_lossy();
+        let module = first.trim_end_matches(".rs");
+        if ["lib", "fixtures"].contains(&module) {
+            continue;
+        }
+        assert!(layer(module).is_some(), "give {module} a place in the order");
+        for used in captures(r"crate::(\w+)", &read(&path)) {
+            assert!(layer(&used) <= layer(module), "{} must not use {used}", path.display());
+        }
+    }
+}

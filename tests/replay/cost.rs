@@ -96,6 +96,26 @@ async fn small_jobs_do_not_read_the_past() {
 }
 
 #[tokio::test]
+async fn replay_of_another_queue_recounts_only_its_chunk() {
+    let name = "cost-neighbor";
+    let (scenario, mut backfill) = empty_queue(name).await;
+    backfill.add_failures(name, 1).await;
+    warm_up(&scenario, 1).await;
+    scenario.clients.stop_share_consumer(name).await;
+    backfill.add_failures(name, 49_990).await;
+    // The second chunk starts in a small record batch.
+    backfill.add_failures(name, 9).await;
+    let replay = backfill.add_shared_failure(name).await;
+    scenario.until_open(name, 50_001).await;
+
+    let dead_letters = Reads::start(&scenario, &scenario.dead_letter_topic()).await;
+    backfill.write(replay.into_iter()).await;
+    let unconfirmed = async || scenario.dlqs().get(name).await.expect("the queue").status?.backlog?.unconfirmed;
+    until("the delivery to be counted", unconfirmed, |count| *count == Some(1)).await;
+    dead_letters.assert_at_most(0.1, "dead-letter topic");
+}
+
+#[tokio::test]
 async fn queues_share_one_read_of_the_ledger() {
     let name = "cost-quiet";
     let (scenario, mut backfill) = empty_queue(name).await;

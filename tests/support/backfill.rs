@@ -82,6 +82,16 @@ impl Backfill {
         dead_letters
     }
 
+    /// Adds an open message, and returns the entries with which another queue replays its record to the same source.
+    pub async fn add_shared_failure(&mut self, queue: &str) -> Vec<OutgoingRecord> {
+        let records = self.produce(queue, 2).await;
+        self.consume(queue, &records).await;
+        let (originals, sent) = records.split_at(1);
+        let dead_letters = &self.dead_letter(queue, originals).await;
+        let entries = self.entries(queue, self.kafka.topic_id(queue).await, &Offsets { originals, dead_letters, sent });
+        entries.iter().map(|entry| entry.outgoing(&self.ledger, TopicId::max())).collect()
+    }
+
     fn entries(&mut self, queue: &str, source_id: TopicId, offsets: &Offsets<'_>) -> [LedgerEntry; 4] {
         self.replays += 1;
         let uid = uuid::Uuid::new_v4().to_string();
@@ -150,7 +160,7 @@ impl Backfill {
         self.write(originals.iter().map(|offset| outgoing_dead_letter(queue, 0, *offset, 1))).await
     }
 
-    async fn write(&mut self, mut records: impl Iterator<Item = OutgoingRecord>) -> Vec<i64> {
+    pub async fn write(&mut self, mut records: impl Iterator<Item = OutgoingRecord>) -> Vec<i64> {
         let mut offsets = Vec::new();
         loop {
             let batch: Vec<_> = records.by_ref().take(RECORDS_PER_TRANSACTION).collect();

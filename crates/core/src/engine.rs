@@ -14,6 +14,7 @@ mod clock;
 mod counts;
 mod dismiss;
 mod error;
+mod evidence;
 mod job;
 mod outcome;
 pub mod ownership;
@@ -40,9 +41,12 @@ use self::state::{Ending, Phase};
 use self::steps::ActiveSteps;
 use crate::api::StepVerdict;
 use crate::api::outcome::Reason;
+use crate::kafka::TopicId;
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{End, LedgerEntry, Release};
+use crate::scan::replaced::Replaced;
 use crate::time::now;
+use futures::FutureExt;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -110,6 +114,8 @@ struct Run {
     foreign_claims: u32,
     /// The target topic whose deletion or recreation ended the replay.
     lost_target: Option<String>,
+    /// The earlier dead letters of the selected copies. `None` until the first batch is due.
+    replaced: Option<Arc<Replaced>>,
 }
 
 impl Run {
@@ -127,6 +133,7 @@ impl Run {
             has_stale_term: false,
             foreign_claims: 0,
             lost_target: None,
+            replaced: None,
         }
     }
 
@@ -204,9 +211,25 @@ impl Run {
 
     /// Commits ledger entries. After an error the producer is gone, so ownership has to be acquired again.
     async fn record(&mut self, entries: Vec<LedgerEntry>) -> Result<(), RunError> {
+        let topic = self.job.queue.dead_letter_topic_id;
+        self.record_for_topics(entries.into_iter().map(|entry| (topic, entry)).collect()).await
+    }
+
+    async fn record_for_topics(&mut self, entries: Vec<(TopicId, LedgerEntry)>) -> Result<(), RunError> {
         let _operation = self.progress.begin_operation("writing to the ledger");
         let Some(owner) = self.owner.take() else { return Err(OwnershipError::LeaseLost.into()) };
         self.owner = Some(owner.record(entries).await?);
+        Ok(())
+    }
+
+    /// This may wait for memory, so the run must hold no share of the budget.
+    async fn load_evidence(&mut self) -> Result<(), RunError> {
+        let replaced = evidence::load(&self.job).boxed().await?;
+        let entries = replaced.entries_before_sending();
+        if !entries.is_empty() && !self.job.start.dismisses {
+            self.record_for_topics(entries).await?;
+        }
+        self.replaced = Some(replaced.into());
         Ok(())
     }
 

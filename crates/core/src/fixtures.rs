@@ -1,8 +1,13 @@
-//! Sample topics for tests.
+//! Sample topics and messages for tests.
 
+use crate::kafka::Coordinates;
 use crate::kafka::LogRange;
 use crate::kafka::TopicId;
 use crate::kafka::admin::{ConfigEntry, ConfigSource, Configs, Operations, Partition, Topic, TopicLookup};
+use crate::ledger::dead_letter::{Cause, DeadLetter, Source};
+use crate::message::resolve::{PayloadSource, Resolution};
+use crate::message::timeline::Age;
+use crate::message::{Answer, Facts, Message, State};
 use crate::queue::topics::TopicInfo;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -39,4 +44,41 @@ pub fn deny_read(mut info: TopicInfo) -> TopicInfo {
         topic.operations.read = false;
     }
     info
+}
+
+/// The dead letter for this offset of `orders`, which is its own offset too.
+pub fn dead_letter(offset: i64) -> DeadLetter {
+    DeadLetter {
+        partition: 0,
+        offset,
+        timestamp: 0,
+        group: "billing".into(),
+        source: Source::Known(Coordinates::new("orders", 0, offset)),
+        original_timestamp: None,
+        text_key: None,
+        key_hash: None,
+        cause: Cause::Rejected,
+        message: "".into(),
+        deliveries: None,
+        has_payload: false,
+        is_exact: true,
+        has_exact_value: true,
+    }
+}
+
+/// The pending message of [`dead_letter`].
+pub fn message(offset: i64) -> Message {
+    Message {
+        dead_letter: dead_letter(offset),
+        state: State::Pending,
+        facts: Facts::default(),
+        age: Age::Current,
+        source_id: TOPIC_ID,
+        is_source_current: true,
+        resolution: Resolution { payload: PayloadSource::Original, replaced: false, is_original: Answer::Unknown },
+        embedded: None,
+        replayed: None,
+        action: None,
+        possible_writers: Vec::new(),
+    }
 }

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 /// The chart's memory limit.
 pub const DEFAULT_LIMIT: usize = 512 << 20;
-const SMALL_JOB: usize = 4 << 20;
+pub const SMALL_JOB: usize = 4 << 20;
 /// If no share is returned for this long, their clusters are slow, and one without a share may exceed the budget.
 const STALL: Duration = Duration::from_secs(10);
 /// Work that can pause returns its share after this long if others are waiting.

@@ -1,133 +1,58 @@
-//! The message that a dead letter stands for, and its state. Previews, queries, the open count and replays all decide with
-//! [`classify`]. Pure.
+//! The message that a dead letter stands for, and its state. Pure.
+//!
+//! Only [`decide`] produces a [`State`]. Other modules gather its [`Evidence`], or act on its result.
 
 pub mod identity;
 pub mod original;
 pub mod redeliveries;
 pub mod resolve;
+mod retry;
 pub mod selected;
+mod state;
 pub mod timeline;
 
-use crate::api::dlq_query::UnconfirmedCause;
+pub use self::retry::Retry;
+pub use self::state::{Doubt, DuplicateOf, Evidence, State, decide};
+use self::timeline::Age;
 use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::{DeadLetter, Source};
 use crate::ledger::{Action, ActionKind, Origin, Position, ReplayRef};
-use crate::message::redeliveries::Redelivery;
 use crate::message::resolve::{Fingerprint, PayloadSource, Resolution};
 use crate::time::Millis;
 use std::sync::Arc;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum State {
-    /// It failed and was not handled since, or it returned from a replay.
-    Pending,
-    /// Like `Pending`, but the original is gone and the dead letter has no payload.
-    Lost,
-    /// A replay has begun to send it, and the outcome is not known yet.
-    InDoubt,
-    Unconfirmed(UnconfirmedCause),
-    Sent,
-    Dismissed,
-    /// Another dead letter stands for the same message. That one has been handled, is in another queue of the group, or is a
-    /// resent copy of this one.
-    Duplicate,
-    /// The offset holds no record. A lock that times out on a transaction marker produces such a dead letter.
-    NotAMessage,
-}
-
-impl State {
-    pub fn is_open(self) -> bool {
-        matches!(self, Self::Pending | Self::Lost | Self::InDoubt | Self::Unconfirmed(_))
-    }
-
-    pub fn is_selected_by_default(self) -> bool {
-        matches!(self, Self::Pending | Self::Lost)
-    }
-}
-
-/// Everything that the state of a dead letter depends on.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Facts {
-    pub is_in_doubt: bool,
-    /// The latest action on the message, through this dead letter or another.
-    pub last_action: Option<ActionKind>,
-    /// The record that failed was written by that action or a later replay.
-    pub has_returned_since: bool,
-    /// Another queue of the group replayed the record that failed, and has taken the message back.
-    pub is_open_elsewhere: bool,
-    /// The source offset is within the log and was never a record.
-    pub is_marker: bool,
-    /// It would look like this if it were a marker that retention has deleted.
-    pub may_be_marker: bool,
-    /// An earlier scan found it to be a duplicate or a marker.
-    pub was_redundant: bool,
-    /// The source topic is unknown, and a message at the same coordinates was handled.
-    pub has_collision: bool,
-    /// The record that failed may be a replayed one of an unknown message, which can have other dead letters.
-    pub is_untraceable: bool,
-    pub is_payload_gone: bool,
-}
-
-pub fn classify(facts: Facts) -> State {
-    if facts.is_in_doubt {
-        return State::InDoubt;
-    }
-    if let Some(action) = facts.last_action
-        && action != ActionKind::TakenBack
-        && !facts.has_returned_since
-    {
-        return state_after(action);
-    }
-    if facts.is_open_elsewhere {
-        return State::Duplicate;
-    }
-    if facts.is_marker || (facts.may_be_marker && facts.was_redundant) {
-        return State::NotAMessage;
-    }
-    if facts.has_collision {
-        // Sending it could duplicate a message and closing it could lose one, so without evidence the user decides.
-        return if facts.was_redundant { State::Duplicate } else { State::Unconfirmed(UnconfirmedCause::Ambiguous) };
-    }
-    if facts.is_payload_gone {
-        return State::Lost;
-    }
-    if facts.is_untraceable { State::Unconfirmed(UnconfirmedCause::Ambiguous) } else { State::Pending }
-}
-
-pub fn state_after(action: ActionKind) -> State {
-    match action {
-        ActionKind::Sent => State::Sent,
-        ActionKind::Dismissed => State::Dismissed,
-        ActionKind::Interrupted => State::Unconfirmed(UnconfirmedCause::Interrupted),
-        ActionKind::Expired => State::Unconfirmed(UnconfirmedCause::Expired),
-        ActionKind::Skipped => State::Unconfirmed(UnconfirmedCause::Skipped),
-        ActionKind::Ambiguous => State::Unconfirmed(UnconfirmedCause::Ambiguous),
-        ActionKind::TakenBack | ActionKind::Reopened => State::Pending,
-    }
-}
 
 /// A dead letter, and what is known about its message.
 #[derive(Clone, Debug)]
 pub struct Message {
     pub dead_letter: DeadLetter,
     pub state: State,
+    pub facts: Facts,
+    /// What is known about the source topic without reading the record.
+    pub age: Age,
     /// The ID of the topic that held the record that failed, or nil if that is unknown.
     pub source_id: TopicId,
     /// Whether that topic is the one that has the name today.
     pub is_source_current: bool,
     pub resolution: Resolution,
-    /// Whether neither the original record nor an embedded payload is left, whatever the state.
-    pub is_payload_gone: bool,
     /// The fingerprint of the embedded payload. It is computed only if it is needed to identify the message.
     pub embedded: Option<Fingerprint>,
     /// Set if the record that failed is a replayed one.
     pub replayed: Option<Box<Replayed>>,
     /// The action that the state comes from.
     pub action: Option<Action>,
-    /// Whether the last thing that a user did with the message was to undo its dismissal.
+    /// If the source topic is unknown, the replays that may have written the record that failed.
+    pub possible_writers: Vec<Arc<ReplayRef>>,
+}
+
+/// What can be true of a message in any state.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Facts {
+    /// Neither the original record nor an embedded payload is left.
+    pub is_lost: bool,
+    /// The last thing that a user did with the message was to undo its dismissal.
     pub is_reopened: bool,
-    /// Set if the message is unconfirmed because the group may have received it again.
-    pub redelivery: Option<Box<Redelivery>>,
+    /// Its position is certainly wrong although the topic is not known to have been recreated, as after a migration.
+    pub is_misplaced: bool,
 }
 
 /// How a record that failed came to be written by a replay.
@@ -154,7 +79,7 @@ impl Message {
         self.replayed.as_ref().map_or(self.source(), |replayed| replayed.origin.position())
     }
 
-    /// The origin if the record that failed is in a replay topic, and otherwise that record. See [`crate::queue::routing`].
+    /// The origin if the record that failed is in a replay topic, and otherwise that record.
     pub fn main_source(&self) -> &Coordinates {
         match &self.replayed {
             Some(replayed) if self.is_from_replay_topic() => &replayed.origin.at,
@@ -214,6 +139,25 @@ impl Message {
         self.replayed.as_ref().filter(|replayed| replayed.returns > 0).map(|replayed| &replayed.replay)
     }
 
+    /// Whether the record that failed may have been written by the replay with this UID, even in a topic that is gone.
+    pub fn may_have_returned_from(&self, uid: &str) -> bool {
+        if let Some(action) = self.taken_back_by() {
+            return action.replay.uid == uid;
+        }
+        if self.source_id.is_nil() {
+            return self.possible_writers.iter().any(|replay| replay.uid == uid);
+        }
+        self.replayed.as_ref().is_some_and(|replayed| replayed.replay.uid == uid)
+    }
+
+    /// Whether the open count includes the message. A replay to another topic can be sending one that is closed.
+    pub fn is_counted(&self) -> bool {
+        match (&self.state, &self.action) {
+            (State::InDoubt, Some(action)) => State::after(action.kind).is_open(),
+            (state, _) => state.is_open(),
+        }
+    }
+
     pub fn first_failed_at(&self) -> Millis {
         self.replayed.as_ref().and_then(|replayed| replayed.first_failed_at).unwrap_or(self.dead_letter.timestamp)
     }
@@ -225,40 +169,4 @@ pub enum Answer {
     Yes,
     No,
     Unknown,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn facts_determine_the_state() {
-        let none = Facts::default();
-        let after = |action| Facts { last_action: Some(action), ..none };
-        let rows = [
-            (none, State::Pending),
-            (Facts { is_payload_gone: true, ..none }, State::Lost),
-            (Facts { is_payload_gone: true, ..after(ActionKind::Sent) }, State::Sent),
-            (Facts { has_returned_since: true, ..after(ActionKind::Sent) }, State::Pending),
-            (Facts { has_returned_since: true, ..after(ActionKind::Interrupted) }, State::Pending),
-            (after(ActionKind::Dismissed), State::Dismissed),
-            (
-                Facts { was_redundant: true, ..after(ActionKind::Skipped) },
-                State::Unconfirmed(UnconfirmedCause::Skipped),
-            ),
-            (Facts { is_in_doubt: true, ..after(ActionKind::Sent) }, State::InDoubt),
-            (Facts { is_marker: true, is_payload_gone: true, ..none }, State::NotAMessage),
-            (Facts { may_be_marker: true, is_payload_gone: true, ..none }, State::Lost),
-            (Facts { may_be_marker: true, was_redundant: true, ..none }, State::NotAMessage),
-            (Facts { was_redundant: true, ..none }, State::Pending),
-            (Facts { has_collision: true, ..none }, State::Unconfirmed(UnconfirmedCause::Ambiguous)),
-            (Facts { is_untraceable: true, ..none }, State::Unconfirmed(UnconfirmedCause::Ambiguous)),
-            (Facts { is_untraceable: true, is_payload_gone: true, ..none }, State::Lost),
-            (Facts { is_untraceable: true, ..after(ActionKind::Sent) }, State::Sent),
-            (Facts { has_collision: true, was_redundant: true, ..none }, State::Duplicate),
-        ];
-        for (facts, state) in rows {
-            assert_eq!(classify(facts), state, "{facts:?}");
-        }
-    }
 }

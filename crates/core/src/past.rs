@@ -1,23 +1,30 @@
-//! Reads what is known about a queue before its dead letters are scanned: the ledger, and the IDs of its source topics.
+//! Loads what is known about a queue besides the dead letters that a scan is reading.
+//!
+//! Each step returns the value that the next needs: [`Recorded`] from the ledger, a [`Past`] with the evidence of the queue's
+//! [`tracker`], and then what is [`Loaded`] for one batch.
 
 pub mod closed;
 pub mod rewind_detector;
 pub mod tracker;
 
-use super::message::state_after;
+use super::message::State;
 use crate::error::ScanError;
 use crate::kafka::{TopicId, parse_topic_id};
-use crate::ledger::{Action, Generation, History, LedgerSnapshot, Lineage, ReplayIndex};
+use crate::ledger::{
+    Action, Generation, History, LedgerSnapshot, Lineage, Links, MessageActions, Position, ReplayIndex,
+};
 use crate::message::redeliveries::Redeliveries;
 use crate::message::timeline::{self, Timeline};
 use crate::past::closed::ClosedDeadLetters;
 use crate::queue::scope::Scope;
 use crate::time::now;
 use std::collections::BTreeMap;
+use std::ops::Deref;
 use std::sync::Arc;
 
+/// The ledger, and the IDs of the source topics.
 #[derive(Default)]
-pub struct Past {
+pub struct Recorded {
     pub dlq_id: TopicId,
     pub history: Arc<History>,
     pub lineage: Arc<Lineage>,
@@ -25,25 +32,54 @@ pub struct Past {
     pub ledger: Option<Generation>,
     /// Whether an open transaction may hide ledger entries.
     pub is_provisional: bool,
-    /// The caller sets this from the queue's last count. Without it, a scan reads every dead letter.
-    pub closed: ClosedDeadLetters,
-    /// The caller sets this from the queue's tracker.
-    pub redeliveries: Arc<Redeliveries>,
     /// The actions of the scope's group on the scope's target.
     pub index: ReplayIndex,
     /// By topic name.
     pub timelines: BTreeMap<String, Timeline>,
 }
 
+pub struct Past {
+    recorded: Recorded,
+    pub redeliveries: Arc<Redeliveries>,
+    /// What the queue's last count found closed. Without it, a scan reads every dead letter.
+    pub closed: ClosedDeadLetters,
+}
+
+/// The lookups that may need an evicted replay.
+#[derive(Clone, Copy)]
+pub struct Loaded<'a> {
+    pub links: Links<'a>,
+    pub actions: MessageActions<'a>,
+}
+
 impl Past {
+    pub fn new(recorded: Recorded, redeliveries: Arc<Redeliveries>) -> Self {
+        Self { recorded, redeliveries, closed: ClosedDeadLetters::default() }
+    }
+
+    /// Loads the replays that may have written these records, or handled their messages.
+    pub async fn load(&self, records: &[Position<'_>]) -> Result<Loaded<'_>, ScanError> {
+        Ok(Loaded { links: self.lineage.load(records).await?, actions: self.index.load(records).await? })
+    }
+}
+
+impl Deref for Past {
+    type Target = Recorded;
+
+    fn deref(&self) -> &Recorded {
+        &self.recorded
+    }
+}
+
+impl Recorded {
     pub async fn read(scope: &Scope<'_>, dlq_id: TopicId, ledger: LedgerSnapshot) -> Result<Self, ScanError> {
         let history = ledger.history(dlq_id).await?;
         let names = scope.sources.iter().map(|source| source.topic.clone()).chain(history.topics()).collect();
-        let mut past = Self::new(scope, dlq_id, history, ledger.lineage(), &scope.admin.topic_ids(&names).await?);
-        past.ledger = ledger.generation();
-        past.is_provisional = ledger.is_provisional();
-        past.add_unrecorded_recreations(scope).await?;
-        Ok(past)
+        let mut recorded = Self::new(scope, dlq_id, history, ledger.lineage(), &scope.admin.topic_ids(&names).await?);
+        recorded.ledger = ledger.generation();
+        recorded.is_provisional = ledger.is_provisional();
+        recorded.add_unrecorded_recreations(scope).await?;
+        Ok(recorded)
     }
 
     /// `current_ids` holds the ID of each existing topic that the history or the queue names.
@@ -73,7 +109,7 @@ impl Past {
     /// Returns the action that sent or dismissed this exact dead letter. Nothing else needs to be looked up about it.
     pub fn closed_by(&self, partition: i32, offset: i64) -> Option<Action> {
         let action = self.index.of_dead_letter(partition, offset)?;
-        (!state_after(action.kind).is_open() && !self.index.is_in_doubt(partition, offset)).then_some(action)
+        (!State::after(action.kind).is_open() && !self.index.is_in_doubt(partition, offset)).then_some(action)
     }
 
     /// Handles topics that were recreated after the queue's last reconcile. Dead letters up to that reconcile come from the old

@@ -3,9 +3,11 @@
 pub mod adoption;
 pub mod corrections;
 pub mod directory;
+pub mod group_topics;
 pub mod handle;
 pub mod internal_topics;
 pub mod loss;
+pub mod lost_entries;
 pub mod mask_checks;
 pub mod observations;
 pub mod pool;
@@ -145,6 +147,12 @@ impl Queue {
     pub fn has_lost_ledger(&self, current: Option<&Ledger>) -> bool {
         let recorded = self.recorded_ledger_id.as_deref().and_then(parse_topic_id);
         recorded.is_some() && recorded != current.map(|ledger| ledger.id)
+    }
+
+    /// Whether the ledger has lost entries, and no user has accepted that yet. See [`lost_entries`].
+    pub fn has_lost_entries(&self, ledger: &LedgerSnapshot, dlq_id: TopicId) -> bool {
+        let required = ledger.required_acceptance(dlq_id);
+        ledger.has_unrecorded_loss(dlq_id) || (required.is_some() && required != self.accepted_ledger_id.as_deref())
     }
 
     /// Returns the ledger, and creates it if the queue never had one. Returns `None` after a loss, which an entry could hide.

@@ -6,6 +6,7 @@ pub mod edit_trial;
 pub mod newer_records;
 pub mod originals;
 pub mod record_summary;
+pub mod replaced;
 pub mod republished;
 pub mod result;
 pub mod scanner;

@@ -1,14 +1,14 @@
 //! Encodes and decodes ledger records, as described in `docs/design/ledger.md`. A change that an older operator would misread needs
 //! a new [`VERSION`].
 
-use super::entry::LedgerEntry;
+use super::entry::{LedgerEntry, Loss};
 use super::moves::Move;
 use redrive_kafka::TopicId;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// The newest format. Each entry is written in the oldest format that holds it, so that a rollback stays possible for longer.
-pub const VERSION: u32 = 3;
+pub const VERSION: u32 = 4;
 
 /// Why a ledger record can't be decoded.
 #[derive(Debug, thiserror::Error)]
@@ -68,6 +68,7 @@ pub fn encode(entry: &LedgerEntry) -> Vec<u8> {
         LedgerEntry::End(end) => envelope(header, end),
         LedgerEntry::Owned(owned) => envelope(header, owned),
         LedgerEntry::Rewinds(rewinds) => envelope(header, rewinds),
+        LedgerEntry::Evidence(evidence) => envelope(header, evidence),
         LedgerEntry::Loss(loss) => envelope(header, loss),
     }
 }
@@ -75,6 +76,9 @@ pub fn encode(entry: &LedgerEntry) -> Vec<u8> {
 /// A reader of format 1 would pair reordered dead letters with the wrong records, count a tolerated return as settled, and
 /// resume an edited replay without its edit.
 fn version_of(entry: &LedgerEntry) -> u32 {
+    if needs_format_4(entry) {
+        return 4;
+    }
     if needs_format_3(entry) {
         return 3;
     }
@@ -88,6 +92,11 @@ fn version_of(entry: &LedgerEntry) -> u32 {
         _ => false,
     };
     if needs_format_2 { 2 } else { 1 }
+}
+
+/// A reader of format 3 would send messages that the group has already received.
+fn needs_format_4(entry: &LedgerEntry) -> bool {
+    matches!(entry, LedgerEntry::Evidence(_) | LedgerEntry::Loss(Loss { accept_with: Some(_), .. }))
 }
 
 /// A reader of format 2 would miss that a message is open again, or that its group got it through another topic.
@@ -161,6 +170,7 @@ fn decode_kind(kind: &str, value: &[u8]) -> Result<LedgerEntry, DecodeError> {
         "end" => LedgerEntry::End(body(value)?),
         "owned" => LedgerEntry::Owned(body(value)?),
         "rewinds" => LedgerEntry::Rewinds(body(value)?),
+        "evidence" => LedgerEntry::Evidence(body(value)?),
         "loss" => LedgerEntry::Loss(body(value)?),
         _ => return Err(DecodeError::UnknownKind(kind.into())),
     })

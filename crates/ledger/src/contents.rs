@@ -3,7 +3,7 @@
 use crate::codec::DecodeError;
 use crate::reread::Connection;
 use crate::{History, LedgerEntry, LedgerError, LedgerSummary, Move};
-use redrive_kafka::{Coordinates, TopicId};
+use redrive_kafka::{Coordinates, Span, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -25,6 +25,10 @@ pub struct Contents {
     /// Every topic that has served as a replay topic.
     pub replay_topics: BTreeSet<String>,
     pub has_evicted: bool,
+    /// The dead-letter topics that had entries when the follower saw the ledger lose some, until a later entry records that.
+    pub unrecorded_losses: BTreeSet<TopicId>,
+    /// The ledger's end offsets at that time.
+    ends_at_loss: BTreeMap<i32, i64>,
     /// By dead-letter topic and key.
     unreadable: BTreeMap<TopicId, BTreeMap<Vec<u8>, UnreadableEntry>>,
 }
@@ -78,6 +82,12 @@ impl Contents {
         Self { connection: Some(Arc::new(connection)), generation: Some(generation), ..Self::default() }
     }
 
+    /// Notes that the ledger, which now has these `spans`, no longer holds everything that `earlier` was read from.
+    pub fn note_loss(&mut self, earlier: &Self, spans: &[Span]) {
+        self.unrecorded_losses = earlier.histories.keys().chain(&earlier.unrecorded_losses).copied().collect();
+        self.ends_at_loss = spans.iter().map(|span| (span.partition, span.until)).collect();
+    }
+
     /// `at` is the partition and offset of the entry's record.
     pub fn add(&mut self, dlq: TopicId, entry: LedgerEntry, (partition, offset): (i32, i64)) {
         self.repair(dlq, &entry);
@@ -86,6 +96,9 @@ impl Contents {
             // Most queues of a large installation have only this entry, and need no history.
             LedgerEntry::Owned(_) => return,
             LedgerEntry::Start(start) => self.replay_topics.extend(start.destination.replay_topics.values().cloned()),
+            LedgerEntry::Loss(_) if Some(&offset) >= self.ends_at_loss.get(&partition) => {
+                self.unrecorded_losses.remove(&dlq);
+            }
             _ => self.count_moves(dlq, &entry),
         }
         let history = self.histories.entry(dlq).or_insert_with(|| Arc::new(History::new(self.connection.clone())));
@@ -134,5 +147,30 @@ impl Contents {
 impl std::fmt::Debug for Contents {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Contents").field("histories", &self.histories).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unreadable_entries_past_the_limit_block_until_their_loss_is_accepted() {
+        let dlq = TopicId::from_u128(1);
+        let entries =
+            (0..=MAX_UNREADABLE).map(|index| LedgerEntry::Release(crate::Release { uid: index.to_string(), at: 0 }));
+        let mut contents = Contents::default();
+        for key in entries.clone().map(|entry| entry.key(dlq).into_bytes()) {
+            contents.add_unreadable(
+                dlq,
+                &key,
+                UnreadableEntry::new(Coordinates::new("ledger", 0, 0), &key, DecodeError::MissingValue),
+            );
+        }
+
+        (1..).zip(entries.take(MAX_UNREADABLE)).for_each(|(offset, entry)| contents.add(dlq, entry, (0, offset)));
+        assert!(contents.unreadable(dlq).is_some());
+        contents.add(dlq, LedgerEntry::Loss(crate::Loss { ends: BTreeMap::new(), accept_with: None, at: 0 }), (0, 999));
+        assert!(contents.unreadable(dlq).is_none());
     }
 }

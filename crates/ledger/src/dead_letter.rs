@@ -1,6 +1,7 @@
 //! A parsed dead letter, which is the input to ledger lookups.
 
 use redrive_kafka::Coordinates;
+use redrive_kafka::offset_set::PartitionSets;
 use std::borrow::Cow;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +34,28 @@ pub struct DeadLetter {
     pub has_exact_value: bool,
 }
 
+/// The place of a dead letter in its own topic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct DeadLetterId {
+    pub partition: i32,
+    pub offset: i64,
+}
+
+impl DeadLetterId {
+    pub fn is_in(self, dead_letters: &PartitionSets) -> bool {
+        dead_letters.contains(self.partition, self.offset)
+    }
+
+    pub fn add_to(self, dead_letters: &mut PartitionSets) {
+        dead_letters.insert(self.partition, self.offset);
+    }
+}
+
 impl DeadLetter {
+    pub fn id(&self) -> DeadLetterId {
+        DeadLetterId { partition: self.partition, offset: self.offset }
+    }
+
     /// Whether the message can be sent unchanged without its original record.
     pub fn has_exact_payload(&self) -> bool {
         self.has_payload && self.is_exact

@@ -2,7 +2,7 @@
 
 use super::moves::{Move, Origins};
 use super::position::Partition;
-use crate::Rewinds;
+use crate::{Evidence, Rewinds};
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive_kafka::{TopicId, TopicPartition};
 use serde::{Deserialize, Serialize};
@@ -24,6 +24,7 @@ pub enum LedgerEntry {
     End(End),
     Owned(Owned),
     Rewinds(Rewinds),
+    Evidence(Evidence),
     Loss(Loss),
 }
 
@@ -108,6 +109,9 @@ pub struct Start {
     /// Whether no dead letter of the queue shows where the target's failures go.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_failure_route_unknown: bool,
+    /// Whether compaction can remove a replayed record before the group reads it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_compacted_target: bool,
     pub at: i64,
 }
 
@@ -403,10 +407,13 @@ pub struct Owned {
     pub at: i64,
 }
 
-/// An earlier ledger was lost, so the dead letters below these offsets may have been replayed or dismissed.
+/// An earlier ledger or some entries were lost, so the dead letters below these offsets may have been replayed or dismissed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Loss {
     pub ends: BTreeMap<i32, i64>,
+    /// Set if the loss was recorded before a user accepted it. Replays wait until the queue's annotation has this value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accept_with: Option<String>,
     pub at: i64,
 }
 
@@ -415,6 +422,7 @@ impl LedgerEntry {
     pub fn key(&self, dlq: TopicId) -> String {
         let kind = self.kind();
         match self {
+            Self::Evidence(Evidence { id, .. }) => format!("{dlq}/{kind}/{id}"),
             Self::Rewinds(Rewinds { group, .. }) => format!("{dlq}/{kind}/{group}"),
             Self::Claim(_) | Self::Owned(_) | Self::Loss(_) => format!("{dlq}/{kind}"),
             Self::Start(Start { uid, .. })
@@ -433,7 +441,7 @@ impl LedgerEntry {
     /// Returns the UID of the entry's replay, or `None` for an entry about the topic itself.
     pub fn uid(&self) -> Option<&str> {
         match self {
-            Self::Claim(_) | Self::Owned(_) | Self::Rewinds(_) | Self::Loss(_) => None,
+            Self::Claim(_) | Self::Owned(_) | Self::Rewinds(_) | Self::Evidence(_) | Self::Loss(_) => None,
             Self::Start(Start { uid, .. })
             | Self::Intent(Intent { uid, .. })
             | Self::Outcome(Outcome { uid, .. })
@@ -469,6 +477,7 @@ impl LedgerEntry {
             Self::End(_) => "end",
             Self::Owned(_) => "owned",
             Self::Rewinds(_) => "rewinds",
+            Self::Evidence(_) => "evidence",
             Self::Loss(_) => "loss",
         }
     }

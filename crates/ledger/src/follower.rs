@@ -84,7 +84,7 @@ impl Follower {
         {
             let mut state = self.state.lock().await;
             let is_read =
-                |(partition, end): (&i32, &i64)| state.read.get(partition).is_some_and(|read| read.until >= *end);
+                |(partition, end): (&i32, &i64)| state.read.get(partition).is_some_and(|read| read.until == *end);
             if state.is_of(ledger) && ends.iter().all(is_read) {
                 let State { contents, retention, .. } = &mut *state;
                 retention.evict_if_due(contents, &self.admin).await;
@@ -116,7 +116,12 @@ impl Follower {
             };
             let connection =
                 Connection { ledger: ledger.clone(), admin: self.admin.clone(), settings: self.settings.clone() };
-            *state = State { contents: Contents::new(connection, generation).into(), ..State::default() };
+            let mut contents = Contents::new(connection, generation);
+            if state.is_of(ledger) {
+                tracing::warn!(ledger.topic, "the ledger no longer holds all entries that were read from it");
+                contents.note_loss(&state.contents, &spans);
+            }
+            *state = State { contents: contents.into(), ..State::default() };
         }
         for span in &spans {
             state.read.entry(span.partition).or_insert(Span { until: span.from, ..*span });

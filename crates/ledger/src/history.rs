@@ -9,7 +9,7 @@ use super::archive::{BlockId, BlockMap, Checkpoint};
 use super::entry::{Claim, LedgerEntry};
 use super::replay_history::{ReplayHistory, StartedReplay, merged};
 use crate::reread::Connection;
-use crate::{Loss, PartitionMap, Position, Rewinds};
+use crate::{Copied, Loss, PartitionMap, Position, Rewind, RewindSet};
 use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::PartitionSets;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +18,7 @@ use std::sync::Arc;
 /// All entries of one dead-letter topic. Each replay is either in `recent` or in `finished`.
 ///
 /// Replays whose dead letters Kafka has deleted may be evicted. A lookup by name needs [`Self::load_named`] first, and one by
-/// message needs [`Self::load_messages`].
+/// message needs [`crate::ReplayIndex::load`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
     /// The latest claim. Within one installation, the claim with the highest term wins.
@@ -28,7 +28,8 @@ pub struct History {
     /// The number of entries added, including superseded ones.
     pub entries: usize,
     /// By group.
-    pub rewinds: BTreeMap<String, Rewinds>,
+    pub rewinds: BTreeMap<String, Arc<RewindSet>>,
+    pub copied: Arc<Copied>,
     /// The position of the latest claim among the entries. Its owner has recovered every send that began before it.
     claim_position: usize,
     /// Keyed by the DLQReplay's UID. A new entry clones the history while a reader holds it, so clones share the other replays.
@@ -76,9 +77,18 @@ impl History {
             self.claim_position = position;
             self.claim = Some(winning_claim(self.claim.take(), claim));
         } else if let LedgerEntry::Rewinds(entry) = entry {
-            self.rewinds.insert(entry.group.clone(), entry);
+            self.add_rewinds(&entry.group, &entry.rewinds);
+        } else if let LedgerEntry::Evidence(evidence) = entry {
+            self.add_rewinds(&evidence.group, evidence.rewind.as_slice());
+            Arc::make_mut(&mut self.copied).add(&evidence.copied);
         } else if let LedgerEntry::Loss(loss) = entry {
             self.loss = Some(loss);
+        }
+    }
+
+    fn add_rewinds(&mut self, group: &str, rewinds: &[Rewind]) {
+        for rewind in rewinds {
+            Arc::make_mut(self.rewinds.entry(group.into()).or_default()).add(rewind);
         }
     }
 

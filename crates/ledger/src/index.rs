@@ -11,9 +11,11 @@ use super::history::{FinishedReplays, History};
 use super::position::Position;
 use super::replay_history::StartedReplay;
 use super::replay_ref::ReplayRef;
+use crate::LedgerError;
+use crate::dead_letter::DeadLetterId;
 use redrive_kafka::offset_set::PartitionSets;
 use redrive_kafka::{Coordinates, TopicId};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,8 +52,8 @@ pub struct Action {
 /// What one group's replays dismissed, or sent to one target. Sending messages to another topic doesn't count as replaying them
 /// to their source, unless the group itself settles them there.
 ///
-/// Archived replays are indexed one block at a time, when a lookup needs them. A lookup by record needs
-/// [`History::load_messages`] first.
+/// Archived replays are indexed one block at a time, when a lookup needs them. Lookups by record are on the result of
+/// [`Self::load`].
 #[derive(Debug, Default)]
 pub struct ReplayIndex {
     scope: Scope,
@@ -60,6 +62,24 @@ pub struct ReplayIndex {
     blocks: BlockCache<ActionTable>,
     /// Dead letters whose send began, and whose outcome no owner has determined yet.
     in_doubt: PartitionSets,
+}
+
+/// The actions on the messages that were [loaded](ReplayIndex::load).
+#[derive(Clone, Copy)]
+pub struct MessageActions<'a>(&'a ReplayIndex);
+
+impl MessageActions<'_> {
+    pub fn of_message(self, id: DeadLetterId, records: &[Position<'_>]) -> MessageStatus {
+        self.0.of_message((id.partition, id.offset), records)
+    }
+
+    pub fn after_reopening(self, id: DeadLetterId, records: &[Position<'_>]) -> MessageStatus {
+        self.0.after_reopening((id.partition, id.offset), records)
+    }
+
+    pub fn of_any_id(self, at: &Coordinates) -> Vec<(TopicId, Action)> {
+        self.0.of_any_id(at)
+    }
 }
 
 impl ReplayIndex {
@@ -76,13 +96,28 @@ impl ReplayIndex {
         index
     }
 
+    /// Loads the evicted replays that may have handled the messages of these records.
+    pub async fn load(&self, records: &[Position<'_>]) -> Result<MessageActions<'_>, LedgerError> {
+        let mut blocks = BTreeSet::new();
+        for record in records.iter().filter(|_| self.finished.has_evicted) {
+            blocks.extend(self.finished.blocks_at_message(record.topic, record.partition, record.offset));
+        }
+        self.finished.load(blocks).await?;
+        Ok(MessageActions(self))
+    }
+
+    /// For the owner of the dead-letter topic, who knows that nothing is in flight.
+    pub fn clear_in_doubt(&mut self) {
+        self.in_doubt = PartitionSets::new();
+    }
+
     /// Returns the latest action on this exact dead letter.
     pub fn of_dead_letter(&self, partition: i32, offset: i64) -> Option<Action> {
         self.of_message((partition, offset), &[]).action
     }
 
     /// Returns what is in effect for the message that has this dead letter and these records.
-    pub fn of_message(&self, dead_letter: (i32, i64), records: &[Position<'_>]) -> MessageStatus {
+    pub(crate) fn of_message(&self, dead_letter: (i32, i64), records: &[Position<'_>]) -> MessageStatus {
         let mut latest: Option<Action> = None;
         self.visit(Some(dead_letter), records, 1, |action| {
             if latest.as_ref().is_none_or(|latest| action.order >= latest.order) {
@@ -97,7 +132,7 @@ impl ReplayIndex {
     }
 
     /// Like [`Self::of_message`], as it would be after a reopening.
-    pub fn after_reopening(&self, dead_letter: (i32, i64), records: &[Position<'_>]) -> MessageStatus {
+    pub(crate) fn after_reopening(&self, dead_letter: (i32, i64), records: &[Position<'_>]) -> MessageStatus {
         let mut trail = self.trail(Some(dead_letter), records);
         trail.reopen();
         MessageStatus { action: trail.into_latest(), is_reopened: true }
@@ -109,12 +144,13 @@ impl ReplayIndex {
     }
 
     /// Returns the latest action on the message of this record. Without a topic ID, a position identifies no message.
-    pub fn of_record(&self, record: Position<'_>) -> Option<Action> {
+    #[cfg(test)]
+    pub(crate) fn of_record(&self, record: Position<'_>) -> Option<Action> {
         self.trail(None, &[record]).into_latest()
     }
 
     /// Returns the actions on messages at these coordinates, in every topic that has had the name, each with that topic's ID.
-    pub fn of_any_id(&self, at: &Coordinates) -> Vec<(TopicId, Action)> {
+    pub(crate) fn of_any_id(&self, at: &Coordinates) -> Vec<(TopicId, Action)> {
         let mut by_id = BTreeMap::<TopicId, Vec<Action>>::new();
         let mut add = |table: &ActionTable| {
             table.of_any_id(at).for_each(|(id, action)| by_id.entry(id).or_default().push(action.clone()))

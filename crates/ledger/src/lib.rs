@@ -31,6 +31,7 @@ mod contents;
 pub mod dead_letter;
 mod entry;
 mod error;
+mod evidence;
 mod follower;
 mod history;
 mod index;
@@ -55,15 +56,16 @@ pub use entry::{
     Outcome, Owned, Release, Settled, Start, Uncertain, Unconfirmed, WatchStart,
 };
 pub use error::LedgerError;
+pub use evidence::{Copied, Evidence};
 pub use follower::{Follower, LedgerSnapshot};
 pub use history::History;
-pub use index::{Action, ActionKind, MessageStatus, ReplayIndex};
-pub use lineage::{Delivery, Lineage, Link, Recipient};
+pub use index::{Action, ActionKind, MessageActions, MessageStatus, ReplayIndex};
+pub use lineage::{Delivery, Lineage, Link, Links, Recipient};
 pub use moves::{Move, Origins};
 pub use position::{Origin, Partition, PartitionMap, Position, PositionSet};
 pub use replay_history::{ReplayHistory, StartedReplay};
 pub use replay_ref::ReplayRef;
-pub use rewinds::{Rewind, Rewinds};
+pub use rewinds::{Rewind, RewindSet, Rewinds};
 pub use summary::LedgerSummary;
 pub use topic::{
     CONFIG_REMEDY, Completeness, DEFAULT_TRANSACTIONAL_ID_PREFIX, Ledger, LedgerProblem, LedgerSpec, MAX_ENTRY_BYTES,

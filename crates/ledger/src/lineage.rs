@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 /// Every record that a replay wrote. Clones share the histories, but each decodes its own blocks.
 ///
-/// The replay may be evicted, so a lookup of a [`Link`] needs [`Self::load`] first.
+/// The replay may be evicted, so the lookups of a [`Link`] are on the result of [`Self::load`].
 #[derive(Clone, Debug, Default)]
 pub struct Lineage {
     contents: Arc<Contents>,
@@ -77,6 +77,31 @@ impl Link {
     }
 }
 
+/// The links of the records that were [loaded](Lineage::load).
+#[derive(Clone, Copy)]
+pub struct Links<'a>(&'a Lineage);
+
+impl Links<'_> {
+    pub fn of(self, record: Position<'_>) -> Option<Link> {
+        self.0.link(record)
+    }
+
+    pub fn of_any_id(self, at: &Coordinates) -> impl Iterator<Item = Link> {
+        self.0.links_of_any_id(at)
+    }
+
+    /// Returns the topic of a record or, if a replay wrote it to a replay topic, the topic of its origin.
+    pub fn main_topic<'a>(self, record: &'a Coordinates) -> Cow<'a, str> {
+        if self.0.contents.replay_topics.contains(&record.topic)
+            && let Some(link) = self.of_any_id(record).max_by_key(|link| link.replay.started_at)
+            && let Some(origin) = link.origin().filter(|_| link.replay.uses_replay_topic)
+        {
+            return origin.topic.to_owned().into();
+        }
+        record.topic.as_str().into()
+    }
+}
+
 impl Recipient<'_> {
     /// Whether this is the queue's own replay to the source or its replay topic, which its history already accounts for.
     fn is_own(&self, dlq_id: TopicId, writer: &Writer) -> bool {
@@ -102,7 +127,7 @@ impl Lineage {
     }
 
     /// Loads the replays that may have written these records, in any topic that has had the name.
-    pub async fn load(&self, records: &[Position<'_>]) -> Result<(), LedgerError> {
+    pub async fn load(&self, records: &[Position<'_>]) -> Result<Links<'_>, LedgerError> {
         let mut blocks = BTreeMap::<TopicId, BTreeSet<BlockId>>::new();
         for record in records.iter().filter(|_| self.has_evicted()) {
             for (dlq, history) in self.writers_of(record.topic) {
@@ -113,7 +138,7 @@ impl Lineage {
         for (dlq, blocks) in blocks {
             self.contents.histories[&dlq].finished.load(blocks).await?;
         }
-        Ok(())
+        Ok(Links(self))
     }
 
     /// Whether [`Self::load`] can have any effect.
@@ -122,7 +147,7 @@ impl Lineage {
     }
 
     /// Returns `None` unless a replay wrote the record. Records of aborted transactions count, because they can fail too.
-    pub fn link(&self, record: Position<'_>) -> Option<Link> {
+    pub(crate) fn link(&self, record: Position<'_>) -> Option<Link> {
         let mut latest: Option<Link> = None;
         for (dlq, history) in self.writers_of(record.topic) {
             let target = history.targets.get(record.partition());
@@ -136,7 +161,7 @@ impl Lineage {
     }
 
     /// Returns the replayed records at these coordinates, in every topic that has had the name.
-    pub fn links_of_any_id(&self, at: &Coordinates) -> impl Iterator<Item = Link> {
+    pub(crate) fn links_of_any_id(&self, at: &Coordinates) -> impl Iterator<Item = Link> {
         let targets = self.targets(&at.topic, at.partition).filter(|(_, target)| target.may_contain(at.offset));
         let ids: BTreeSet<_> = targets.map(|(id, _)| id).collect();
         ids.into_iter().filter_map(|id| self.link(Position::new(at, id)))
@@ -145,17 +170,6 @@ impl Lineage {
     /// Whether a replay wrote a record at these coordinates, or may have if it is an old one. This needs nothing loaded.
     pub fn may_have_written(&self, at: &Coordinates) -> bool {
         self.targets(&at.topic, at.partition).any(|(_, target)| target.may_contain(at.offset))
-    }
-
-    /// Returns the topic of a record or, if a replay wrote it to a replay topic, the topic of its origin.
-    pub fn main_topic<'a>(&self, record: &'a Coordinates) -> Cow<'a, str> {
-        if self.contents.replay_topics.contains(&record.topic)
-            && let Some(link) = self.links_of_any_id(record).max_by_key(|link| link.replay.started_at)
-            && let Some(origin) = link.origin().filter(|_| link.replay.uses_replay_topic)
-        {
-            return origin.topic.to_owned().into();
-        }
-        record.topic.as_str().into()
     }
 
     /// Returns the offsets that replays wrote to this partition, in every topic that has had the name. It omits those that are older
@@ -172,13 +186,17 @@ impl Lineage {
         })
     }
 
-    /// Returns a number that rises with [`Self::deliveries`], without decoding a block.
+    /// Returns a number that rises with the deliveries, without decoding a block.
     pub fn delivery_count(&self, recipient: &Recipient<'_>) -> u64 {
         self.deliverers(recipient).values().sum()
     }
 
     /// Loads the replays that may have delivered the message of a record in `failed`. Such a replay mentions that record or a later one.
-    pub async fn load_deliveries(&self, recipient: &Recipient<'_>, failed: &PositionSet) -> Result<(), LedgerError> {
+    pub async fn load_deliveries(
+        &self,
+        recipient: &Recipient<'_>,
+        failed: &PositionSet,
+    ) -> Result<Vec<Delivery>, LedgerError> {
         for dlq in self.deliverers(recipient).into_keys() {
             let history = &self.contents.histories[&dlq];
             let mut blocks = BTreeSet::new();
@@ -189,11 +207,11 @@ impl Lineage {
             }
             history.finished.load(blocks).await?;
         }
-        Ok(())
+        Ok(self.deliveries(recipient))
     }
 
     /// Returns the committed deliveries of the replays that are loaded, oldest first.
-    pub fn deliveries(&self, recipient: &Recipient<'_>) -> Vec<Delivery> {
+    pub(crate) fn deliveries(&self, recipient: &Recipient<'_>) -> Vec<Delivery> {
         let mut deliveries = Vec::new();
         for dlq in self.deliverers(recipient).into_keys() {
             let finished = &self.contents.histories[&dlq].finished;

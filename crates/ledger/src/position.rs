@@ -150,6 +150,23 @@ impl PositionSet {
         self.get_or_default(partition).union_with(offsets);
     }
 
+    pub fn add_all(&mut self, more: &Self) {
+        more.iter().for_each(|(at, offsets)| self.add(at, offsets));
+    }
+
+    /// Returns the positions that are in exactly one of the two sets.
+    pub fn symmetric_difference(&self, other: &Self) -> Self {
+        let mut difference = Self::default();
+        for (one, other) in [(self, other), (other, self)] {
+            for (at, offsets) in one.iter() {
+                let mut rest = offsets.clone();
+                rest.subtract(other.get(at).unwrap_or(&OffsetSet::new()));
+                difference.add(at, &rest);
+            }
+        }
+        difference
+    }
+
     /// Estimates the memory in bytes.
     pub fn size(&self) -> usize {
         const PARTITION_BYTES: usize = 256;

@@ -71,7 +71,11 @@ impl ReplayHistory {
         }
         self.entries.insert(position as i64);
         match entry {
-            LedgerEntry::Claim(_) | LedgerEntry::Owned(_) | LedgerEntry::Loss(_) | LedgerEntry::Rewinds(_) => {}
+            LedgerEntry::Claim(_)
+            | LedgerEntry::Owned(_)
+            | LedgerEntry::Loss(_)
+            | LedgerEntry::Rewinds(_)
+            | LedgerEntry::Evidence(_) => {}
             LedgerEntry::Start(start) => self.start = Some(start),
             LedgerEntry::Intent(intent) => self.add_intent(intent, position),
             LedgerEntry::Outcome(outcome) => self.add_outcome(outcome, position),

@@ -1,45 +1,31 @@
-//! The entry that records where a group went back to, so that it receives records again that had failed.
+//! Which dead letters a group's rewinds cover. A set of rewinds covers exactly those that one of its members covers.
 
 use crate::Position;
+use crate::dead_letter::DeadLetterId;
 use redrive_kafka::TopicId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-/// Beyond this, the oldest two are merged into one that covers both.
-const MAX_REWINDS: usize = 16;
+/// An offset for each partition of the dead-letter topic.
+type Ends = BTreeMap<i32, i64>;
 
-/// All rewinds of one group. The entry replaces the group's previous one.
+/// The entry of format 3, which listed a group's rewinds under one key. It is only read.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rewinds {
     pub group: String,
-    /// Oldest first.
     pub rewinds: Vec<Rewind>,
     pub at: i64,
 }
 
-/// The group's offsets moved back, or a consumer restarted below a record that had failed.
+/// The group's offsets moved back, or a consumer restarted below a record that had failed. It covers the dead letters below
+/// `dead_letter_ends` whose records are at or above `offsets`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rewind {
     /// The end offsets of the dead-letter topic before the rewind. A record that fails again appears after them.
-    pub dead_letter_ends: BTreeMap<i32, i64>,
+    pub dead_letter_ends: Ends,
     /// The first offset that the group may receive again, by topic ID and partition.
     pub offsets: BTreeMap<TopicId, BTreeMap<i32, i64>>,
-}
-
-impl Rewinds {
-    /// Adding a rewind for a second time changes nothing.
-    pub fn add(&mut self, rewind: &Rewind) {
-        if self.rewinds.iter().any(|known| known.includes(rewind)) {
-            return;
-        }
-        // A consumer that crashes in a loop restarts at the same offset each time.
-        self.rewinds.retain(|known| !rewind.includes(known));
-        self.rewinds.push(rewind.clone());
-        if self.rewinds.len() > MAX_REWINDS {
-            let oldest = self.rewinds.remove(0);
-            oldest.positions().for_each(|(id, partition, offset)| self.rewinds[0].insert(id, partition, offset));
-        }
-    }
 }
 
 impl Rewind {
@@ -48,65 +34,164 @@ impl Rewind {
         *lowest = offset.min(*lowest);
     }
 
-    /// Whether the group receives this record again, or may if it is unknown which topic held it.
-    pub fn covers(&self, record: Position<'_>) -> bool {
-        if record.id.is_nil() {
-            return self.offsets.keys().any(|id| self.reaches(*id, record.partition, record.offset));
+    /// Returns the first offset that the group may receive again. A nil ID stands for any topic.
+    pub fn first_offset(&self, id: TopicId, partition: i32) -> Option<i64> {
+        let topics = self.offsets.iter().filter(|(other, _)| id.is_nil() || id == **other);
+        topics.filter_map(|(_, offsets)| offsets.get(&partition).copied()).min()
+    }
+}
+
+/// The union of any number of rewinds, by source partition and topic ID.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RewindSet(BTreeMap<i32, BTreeMap<TopicId, Steps>>);
+
+/// From each source offset up to the next, the ends below which dead letters are covered. They rise with the offset.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Steps(BTreeMap<i64, Arc<Ends>>);
+
+impl RewindSet {
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn add(&mut self, rewind: &Rewind) {
+        let ends = Arc::new(rewind.dead_letter_ends.clone());
+        for (id, offsets) in &rewind.offsets {
+            for (partition, first) in offsets {
+                self.0.entry(*partition).or_default().entry(*id).or_default().add(*first, &ends);
+            }
         }
-        self.reaches(record.id, record.partition, record.offset)
     }
 
-    /// Whether this dead letter was written before the rewind.
-    pub fn follows(&self, partition: i32, offset: i64) -> bool {
-        offset < self.dead_letter_ends.get(&partition).copied().unwrap_or(0)
+    /// Whether the group went back over the record after this dead letter was written. A nil ID stands for any topic.
+    pub fn covers(&self, record: Position<'_>, dead_letter: DeadLetterId) -> bool {
+        self.reaching(record).any(|(_, ends)| is_below(dead_letter, ends))
     }
 
-    fn reaches(&self, id: TopicId, partition: i32, offset: i64) -> bool {
-        self.offsets.get(&id).and_then(|offsets| offsets.get(&partition)).is_some_and(|first| *first <= offset)
+    /// Returns the topics in which the group went back over the record, but only before this dead letter was written.
+    pub fn preceding(&self, record: Position<'_>, dead_letter: DeadLetterId) -> impl Iterator<Item = TopicId> {
+        self.reaching(record).filter(move |(_, ends)| !is_below(dead_letter, ends)).map(|(id, _)| id)
     }
 
-    fn includes(&self, other: &Self) -> bool {
-        other.dead_letter_ends.iter().all(|(partition, end)| self.follows(*partition, end - 1))
-            && other.positions().all(|(id, partition, offset)| self.reaches(id, partition, offset))
+    /// Returns the rewinds that `other` needs in order to cover everything that this set does.
+    pub fn missing_from(&self, other: &Self) -> Vec<Rewind> {
+        let mut by_ends = BTreeMap::<&Ends, Rewind>::new();
+        for (partition, topics) in &self.0 {
+            for (id, steps) in topics {
+                let known = other.0.get(partition).and_then(|topics| topics.get(id));
+                for (first, ends) in &steps.0 {
+                    if !known.and_then(|known| known.at(*first)).is_some_and(|known| includes(known, ends)) {
+                        by_ends.entry(ends).or_default().insert(*id, *partition, *first);
+                    }
+                }
+            }
+        }
+        by_ends.into_iter().map(|(ends, rewind)| Rewind { dead_letter_ends: ends.clone(), ..rewind }).collect()
     }
 
-    fn positions(&self) -> impl Iterator<Item = (TopicId, i32, i64)> {
-        self.offsets
-            .iter()
-            .flat_map(|(id, offsets)| offsets.iter().map(|(partition, offset)| (*id, *partition, *offset)))
+    /// Frees the rewinds that cover only deleted dead letters.
+    pub fn forget_below(&mut self, log_starts: &Ends) {
+        for steps in self.0.values_mut().flat_map(BTreeMap::values_mut) {
+            steps.0.retain(|_, ends| !includes(log_starts, ends));
+        }
     }
+
+    fn reaching(&self, record: Position<'_>) -> impl Iterator<Item = (TopicId, &Ends)> {
+        let topics = self.0.get(&record.partition).into_iter().flatten();
+        let topics = topics.filter(move |(id, _)| record.id.is_nil() || record.id == **id);
+        topics.filter_map(move |(id, steps)| Some((*id, steps.at(record.offset)?.as_ref())))
+    }
+}
+
+impl Steps {
+    fn at(&self, offset: i64) -> Option<&Arc<Ends>> {
+        self.0.range(..=offset).next_back().map(|(_, ends)| ends)
+    }
+
+    fn add(&mut self, first: i64, ends: &Arc<Ends>) {
+        let later = self.0.split_off(&first);
+        self.push(first, ends);
+        later.iter().for_each(|(offset, ends)| self.push(*offset, ends));
+    }
+
+    /// No step may lie above `offset`.
+    fn push(&mut self, offset: i64, ends: &Arc<Ends>) {
+        let mut highest = ends.clone();
+        if let Some(previous) = self.at(offset) {
+            if includes(previous, ends) {
+                return;
+            }
+            for (partition, end) in previous.iter().filter(|(partition, end)| ends.get(partition) < Some(end)) {
+                Arc::make_mut(&mut highest).insert(*partition, *end);
+            }
+        }
+        self.0.insert(offset, highest);
+    }
+}
+
+fn is_below(dead_letter: DeadLetterId, ends: &Ends) -> bool {
+    ends.get(&dead_letter.partition).is_some_and(|end| dead_letter.offset < *end)
+}
+
+fn includes(ends: &Ends, others: &Ends) -> bool {
+    others.iter().all(|(partition, end)| ends.get(partition) >= Some(end))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{LedgerEntry, codec};
+    use crate::{Evidence, codec};
+    use proptest::prelude::*;
 
     const ID: TopicId = TopicId::from_u128(1);
 
-    fn rewinds(ends_and_offsets: impl Iterator<Item = (i64, i64)>) -> Rewinds {
-        let mut all = Rewinds { group: "shop/billing".into(), ..Rewinds::default() };
-        for (end, offset) in ends_and_offsets {
-            all.add(&Rewind { dead_letter_ends: [(0, end)].into(), offsets: [(ID, [(0, offset)].into())].into() });
-        }
-        all
+    fn rewind(first: i64, ends: [i64; 2]) -> Rewind {
+        Rewind { dead_letter_ends: (0..).zip(ends).collect(), offsets: [(ID, [(0, first)].into())].into() }
+    }
+
+    fn set_of<'a>(rewinds: impl IntoIterator<Item = &'a Rewind>) -> RewindSet {
+        let mut set = RewindSet::default();
+        rewinds.into_iter().for_each(|rewind| set.add(rewind));
+        set
     }
 
     #[test]
     fn crash_loop_leaves_one_rewind() {
-        let last = Rewind { dead_letter_ends: [(0, 99)].into(), offsets: [(ID, [(0, 7)].into())].into() };
-        assert_eq!(rewinds((1..100).map(|end| (end, 7))).rewinds, [last]);
+        let rewinds: Vec<_> = (1..100).map(|end| rewind(7, [end, 0])).collect();
+        assert_eq!(set_of(&rewinds).missing_from(&RewindSet::default()), [rewind(7, [99, 0])]);
     }
 
     #[test]
-    fn entry_is_bounded_and_forgets_no_record() {
-        let all = rewinds((1..100).map(|end| (end, end)));
-        assert_eq!(all.rewinds.len(), MAX_REWINDS);
-        assert!(all.rewinds[0].reaches(ID, 0, 1) && all.rewinds[0].follows(0, 0));
+    fn only_rewinds_over_deleted_dead_letters_are_freed() {
+        let mut set = set_of(&[rewind(1, [5, 5]), rewind(2, [5, 6])]);
+        set.forget_below(&[(0, 9), (1, 5)].into());
+        assert_eq!(set, set_of(&[rewind(2, [5, 6])]));
+    }
 
-        let entry = LedgerEntry::Rewinds(all);
+    #[test]
+    fn entry_has_format_4_and_its_own_key() {
+        let [entry, other] = [0, 0].map(|at| Evidence::of_rewind("shop/billing", rewind(7, [1, 2]), at));
         let value = codec::encode(&entry);
-        assert!(value.starts_with(br#"{"v":3,"#));
+        assert!(value.starts_with(br#"{"v":4,"#));
         assert_eq!(codec::decode(entry.key(ID).as_bytes(), Some(&value)).unwrap(), entry);
+        assert_ne!(entry.key(ID), other.key(ID));
+    }
+
+    proptest! {
+        #[test]
+        fn set_is_the_exact_union_in_any_order(drawn in prop::collection::vec((0..30i64, 0..4i64, 0..4i64), 0..60)) {
+            let rewinds: Vec<_> = drawn.iter().map(|(first, a, b)| rewind(*first, [first + a, first + b])).collect();
+            let set = set_of(&rewinds);
+            prop_assert_eq!(&set, &set_of(rewinds.iter().rev()));
+
+            let half = &rewinds[..rewinds.len() / 2];
+            prop_assert_eq!(&set, &set_of(half.iter().chain(&set.missing_from(&set_of(half)))));
+
+            for (source, offset) in (0..30).flat_map(|source| (source - 3..source + 4).map(move |at| (source, at))) {
+                let record = Position { topic: "orders", id: ID, partition: 0, offset: source };
+                let expected = drawn.iter().any(|(first, _, b)| *first <= source && offset < first + b);
+                prop_assert_eq!(set.covers(record, DeadLetterId { partition: 1, offset }), expected);
+            }
+        }
     }
 }

@@ -171,8 +171,8 @@ fn invalid_record_names_the_cause() {
     assert!(matches!(decode("claim", &valid), Err(DecodeError::InvalidKey(_))));
     assert!(matches!(codec::decode(key.as_bytes(), None), Err(DecodeError::MissingValue)));
     assert!(matches!(decode(&format!("{DLQ}/start/u"), &valid), Err(DecodeError::KeyMismatch { .. })));
-    let newer = valid.replace("\"v\":1", "\"v\":4");
-    assert!(matches!(decode(&key, &newer), Err(DecodeError::UnsupportedVersion { found: 4 })));
+    let newer = valid.replace("\"v\":1", "\"v\":5");
+    assert!(matches!(decode(&key, &newer), Err(DecodeError::UnsupportedVersion { found: 5 })));
     let other = valid.replace("\"claim\",", "\"future\",");
     assert!(matches!(decode(&key, &other), Err(DecodeError::UnknownKind(kind)) if kind == "future"));
     assert!(matches!(decode(&key, "{\"v\":1,\"kind\":\"claim\",\"entry\":{}}"), Err(DecodeError::InvalidValue(_))));

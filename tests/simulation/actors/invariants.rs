@@ -55,11 +55,12 @@ impl Oracle<'_> {
         let settled = status.progress.as_ref().map_or(0, |progress| progress.settled);
         // Only a final status has the warning about an empty group.
         let may_warn_later = !outcome::is_finished(&status.conditions);
+        let is_claim_weak = status.settlement.as_ref().is_some_and(|report| !report.sees_all_failures());
         let sends = self.sends.iter().filter(|send| send.replay() == uid && send.is_committed);
         let may_settle = sends.filter(|send| {
             self.was_processed(send.position, now())
                 || self.may_be_missed(send)
-                || self.is_superseded(send)
+                || (is_claim_weak && self.was_compacted(send))
                 || (may_warn_later && self.facts.skipped.contains(&send.position))
         });
         let processed = may_settle.count() as i64;
@@ -69,11 +70,10 @@ impl Oracle<'_> {
         );
     }
 
-    /// Compaction can remove such a record before the group reads it.
-    fn is_superseded(&self, send: &WrittenRecord<'_>) -> bool {
-        self.facts.update.is_some_and(|(update, _)| {
-            update.0 == send.position.0 && update > send.position && self.has_same_key(update, send.position)
-        })
+    /// Whether compaction has removed the committed record, because its key has a newer one.
+    fn was_compacted(&self, send: &WrittenRecord<'_>) -> bool {
+        let (topic, partition, _) = send.position;
+        send.is_committed && self.kafka.topic_by_id(topic).partitions[partition].is_compacted(send.record)
     }
 
     /// Whether a reset skipped the record, and Redrive either said that this may have happened or could not watch.
@@ -86,7 +86,7 @@ impl Oracle<'_> {
     fn must_be_shown(&self) -> BTreeSet<String> {
         let mut messages = self.unprocessed();
         messages.retain(|message| {
-            !self.sends_of(*message).any(|send| self.may_be_missed(send) || self.is_superseded(send))
+            !self.sends_of(*message).any(|send| self.may_be_missed(send) || self.was_compacted(send))
         });
         messages.retain(|message| self.dismissal_of(*message).is_none_or(|dismissal| dismissal.reopened_at.is_some()));
         messages.into_iter().map(|message| self.describe(message)).collect()
@@ -232,7 +232,7 @@ impl Oracle<'_> {
         for other in of_same_queue.filter(|other| other.is_committed && other.replay() != send.replay()) {
             assert!(
                 self.has_result(other.position, send.origin.at)
-                    || self.is_superseded(other)
+                    || self.was_compacted(other)
                     || self.facts.skipped.contains(&other.position),
                 "waits for the consumer: a new run sent {} before {} had a result",
                 self.describe(send.position),

@@ -14,7 +14,7 @@ use crate::kafka::record::Record;
 use crate::ledger::dead_letter::DeadLetter;
 use crate::message::identity::MessageSet;
 use crate::message::resolve::KeyDigest;
-use crate::message::{Message, State};
+use crate::message::{Message, Retry};
 use crate::scan::classifier::{Fetch, Originals};
 use crate::scan::newer_records::MAX_MESSAGES;
 use crate::scan::select::Matcher;
@@ -110,9 +110,8 @@ impl AttemptTally {
     /// `message` must be open.
     pub fn add(&mut self, message: &Message, Candidate { is_selected, key }: Candidate) {
         let dead_letter = &message.dead_letter;
-        // An inexact copy needs a user's consent.
-        let is_unsendable = message.state == State::Lost || message.has_only_inexact_copy();
-        if is_selected && !is_unsendable && matches!(message.state, State::Pending | State::InDoubt) {
+        let retry = is_selected.then(|| Retry::of(message));
+        if retry == Some(Retry::Send) {
             let attempts = message.returns().min(MAX_AUTO_ATTEMPTS);
             self.failures.push(Failure::new(message, key, attempts));
             let group = self.groups.entry(attempts).or_default();
@@ -123,7 +122,7 @@ impl AttemptTally {
             return;
         }
         keep_oldest(&mut self.oldest_other, message.first_failed_at());
-        if is_selected && is_unsendable {
+        if retry == Some(Retry::Unsendable) {
             self.lost.insert(dead_letter.partition, dead_letter.offset);
         }
     }
@@ -195,4 +194,23 @@ fn ranges_within(dead_letters: &PartitionSets, mut bytes_left: usize) -> Vec<Par
         }
     }
     list
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn messages_past_the_limit_of_keys_are_still_retried() {
+        let mut tally = AttemptTally::default();
+        for offset in 0..=MAX_MESSAGES as i64 {
+            tally.add(&crate::fixtures::message(offset), Candidate { is_selected: true, key: None });
+        }
+        AttemptTally::limit([&mut tally].into_iter());
+
+        let attempts = AttemptTally::add_up([&tally].into_iter());
+        let all_but_last = PartitionSets::from_pairs((0..MAX_MESSAGES as i64).map(|offset| (0, offset)));
+        let waiting = attempts.waiting(&all_but_last, 5);
+        assert_eq!((attempts.failures.len(), waiting.messages, waiting.groups.len()), (MAX_MESSAGES, 1, 1));
+    }
 }

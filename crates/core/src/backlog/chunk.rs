@@ -8,7 +8,7 @@ use crate::kafka::{Coordinates, Span, TopicId};
 use crate::ledger::{Position, PositionSet};
 use crate::message::identity::MessageSet;
 use crate::message::resolve::PayloadSource;
-use crate::message::{Message, State, state_after};
+use crate::message::{Message, State};
 use crate::time::Millis;
 
 /// Fewer open dead letters are simply read again.
@@ -28,8 +28,8 @@ pub struct Chunk {
     pub unconfirmed: MessageSet,
     pub lost: MessageSet,
     pub dead_letters: OffsetSet,
-    /// A duplicate is open again if the dead letter that stands for it is deleted.
-    pub has_duplicates: bool,
+    /// The sources and origins of the open dead letters and the duplicates, with nil IDs. New evidence names such records.
+    pub watched_records: PositionSet,
     pub unconfirmed_dead_letters: OffsetSet,
     /// The records without which an open message can't be sent unchanged.
     pub needed_originals: PositionSet,
@@ -57,7 +57,7 @@ impl Chunk {
             unconfirmed: MessageSet::default(),
             lost: MessageSet::default(),
             dead_letters: OffsetSet::new(),
-            has_duplicates: false,
+            watched_records: PositionSet::default(),
             unconfirmed_dead_letters: OffsetSet::new(),
             needed_originals: PositionSet::default(),
             failed: PositionSet::default(),
@@ -85,30 +85,33 @@ impl Chunk {
         if !message.resolution.replaced {
             self.note_failed_record(dead_letter.source.record());
         }
-        self.has_duplicates |= message.state == State::Duplicate;
-        match message.state {
-            // A replay to another topic can be sending a message that is closed.
-            State::InDoubt if message.action.as_ref().is_some_and(|action| !state_after(action.kind).is_open()) => {
-                return;
+        if message.state.is_open() || matches!(message.state, State::Duplicate(_)) {
+            let origin = message.replayed.as_ref().map(|replayed| &replayed.origin.at);
+            for record in origin.into_iter().chain([dead_letter.source.record()]) {
+                self.watched_records.insert(Position::new(record, TopicId::nil()));
             }
-            State::Pending | State::InDoubt => self.pending.insert(message),
-            State::Lost => self.lost.insert(message),
-            State::Unconfirmed(_) => {
-                if message.is_payload_gone {
-                    self.lost.insert(message);
-                }
-                self.unconfirmed_dead_letters.insert(dead_letter.offset);
-                self.unconfirmed.insert(message)
-            }
-            State::Sent | State::Dismissed | State::Duplicate | State::NotAMessage => return,
-        };
+        }
+        if !message.is_counted() {
+            return;
+        }
+
+        let is_lost = message.facts.is_lost && message.state != State::InDoubt;
+        if is_lost {
+            self.lost.insert(message);
+        }
+        if matches!(message.state, State::Unconfirmed(_)) {
+            self.unconfirmed_dead_letters.insert(dead_letter.offset);
+            self.unconfirmed.insert(message);
+        } else if !is_lost {
+            self.pending.insert(message);
+        }
         if let Some(candidate) = candidate {
             self.attempts.add(message, candidate);
         }
         self.dead_letters.insert(dead_letter.offset);
         keep_oldest(&mut self.oldest_failure, message.first_failed_at());
         let payload = message.resolution.payload;
-        if message.state == State::Pending || payload != PayloadSource::Unavailable {
+        if (message.state == State::Pending && !is_lost) || payload != PayloadSource::Unavailable {
             keep_oldest(&mut self.oldest_sendable, dead_letter.timestamp);
         }
         if payload == PayloadSource::Original && !dead_letter.has_exact_payload() {
@@ -122,7 +125,7 @@ impl Chunk {
         self.span.until = next.span.until;
         self.scanned_at = self.scanned_at.min(next.scanned_at);
         self.closed.append(&next.closed);
-        self.has_duplicates |= next.has_duplicates;
+        self.watched_records.add_all(&next.watched_records);
         self.pending.add(&next.pending);
         self.unconfirmed.add(&next.unconfirmed);
         self.lost.add(&next.lost);
@@ -150,12 +153,15 @@ impl Chunk {
     pub fn remove_closed(&mut self, changes: &LedgerChanges<'_>) {
         let open = self.dead_letters.intersection(&self.closed.unclosed);
         if open.is_empty() {
+            let has_duplicates = !self.closed.unclosed.is_empty();
+            let watched_records =
+                if has_duplicates { std::mem::take(&mut self.watched_records) } else { PositionSet::default() };
             *self = Self {
                 closed: std::mem::take(&mut self.closed),
                 failed: std::mem::take(&mut self.failed),
                 first_unreadable: self.first_unreadable.take(),
                 newest_failure: self.newest_failure,
-                has_duplicates: self.has_duplicates,
+                watched_records,
                 is_outdated: self.is_outdated,
                 ..Self::new(self.span, self.scanned_at)
             };
@@ -176,7 +182,7 @@ impl Chunk {
     pub fn size(&self) -> usize {
         let messages: usize = self.open_sets().iter().map(|set| set.size()).sum();
         let dead_letters = self.dead_letters.size() + self.unconfirmed_dead_letters.size();
-        let records = self.needed_originals.size() + self.failed.size();
+        let records = self.needed_originals.size() + self.failed.size() + self.watched_records.size();
         size_of::<Self>() + messages + dead_letters + records + self.closed.size() + self.attempts.size()
     }
 

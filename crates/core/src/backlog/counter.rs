@@ -14,8 +14,9 @@ use crate::kafka::LogRange;
 use crate::kafka::{Span, TopicId};
 use crate::ledger::{Generation, Ledger, PositionSet};
 use crate::message::identity::MessageSet;
-use crate::past::Past;
+use crate::message::redeliveries::{Changes, Redeliveries};
 use crate::past::closed::{ClosedDeadLetters, runs};
+use crate::past::{Past, Recorded};
 use crate::queue::Queue;
 use crate::queue::scope::Scope;
 use crate::queue::stream::length;
@@ -40,7 +41,7 @@ pub struct Counter {
     basis: Basis,
     revisions: Arc<Revisions>,
     lineage_revision: u64,
-    redelivery_revision: u64,
+    redeliveries: Arc<Redeliveries>,
     /// By partition and first offset. A range without a chunk has yet to be read.
     chunks: BTreeMap<(i32, i64), Chunk>,
     /// Has the keys of the chunks that hold dead letters of other groups.
@@ -105,11 +106,13 @@ impl Counter {
                 Some(topic) => Ledger::find(admin, topic).await?,
                 None => None,
             };
-            Past::read(&scope, dlq_id, queue.read_ledger_promptly(ledger.as_ref()).await?).await
+            Recorded::read(&scope, dlq_id, queue.read_ledger_promptly(ledger.as_ref()).await?).await
         };
-        let (sources, mut past) = tokio::try_join!(look_up(admin, &source_names), read_past)?;
+        let (sources, recorded) = tokio::try_join!(look_up(admin, &source_names), read_past)?;
         topics.extend(sources);
-        past.redeliveries = backlogs.tracker(queue, dlq_id).read(queue, &past, log).await?;
+        let tracker = backlogs.tracker(queue, dlq_id);
+        let redeliveries = tracker.read(queue, &recorded, log).await?;
+        let past = Past::new(recorded, redeliveries);
 
         self.set_basis(Basis { dlq_id, ledger: past.ledger, sources: source_basis(queue, &topics) });
         self.mark_outdated(&past, &queue.group, log, &topics);
@@ -124,9 +127,13 @@ impl Counter {
                 break;
             }
             self.check_size(MAX_BYTES)?;
-            for ReadChunk { chunk, other_owners } in
+            for ReadChunk { chunk, other_owners, copied } in
                 read_chunks(&mut classifier, chunks, spans, auto_replay.as_ref()).await?
             {
+                // Without the whole ledger, a dead letter that was sent could pass for a copied one.
+                if ledger_topic.is_some() && !past.is_provisional {
+                    tracker.add_copied(copied);
+                }
                 let key = self.add_chunk(chunk);
                 if other_owners.count() > 0 {
                     self.other_owners.entry(key).or_default().merge(&other_owners);
@@ -134,12 +141,10 @@ impl Counter {
             }
             AttemptTally::limit(self.chunks.values_mut().map(|chunk| &mut chunk.attempts));
         }
+        let open = self.add_up(queue, &classifier.topics).await?;
+        tracker.add_counted(dlq_id, log, &open.failed);
         let unsettled = past.history.unsettled(&queue.group).count();
-        Ok(OpenMessages {
-            unsettled,
-            is_provisional: past.is_provisional,
-            ..self.add_up(queue, &classifier.topics).await?
-        })
+        Ok(OpenMessages { unsettled, is_provisional: past.is_provisional, ..open })
     }
 
     /// Returns what the last count has found closed.
@@ -233,13 +238,13 @@ impl Counter {
             self.chunks.clear();
         }
         let changes = changes.unwrap_or_default();
-        let has_new_evidence = self.redelivery_revision != past.redeliveries.revision;
+        let evidence = Changes::between(&self.redeliveries, &past.redeliveries);
         for chunk in self.chunks.values_mut() {
             let Span { partition, from, until } = chunk.span;
             chunk.is_outdated |= chunk.closed.update(partition, &changes, |offset| past.closed_by(partition, offset));
             chunk.remove_closed(&changes);
             let log = &log[&partition];
-            chunk.is_outdated |= (has_new_evidence && (!chunk.dead_letters.is_empty() || chunk.has_duplicates))
+            chunk.is_outdated |= evidence.affect(partition, &chunk.closed.unclosed, &chunk.watched_records)
                 || (until - from < MIN_CHUNK_OFFSETS && until % CHUNK_OFFSETS != 0 && until < log.end)
                 || changes.end_estimate(chunk, now())
                 || changes.affect(chunk)
@@ -248,7 +253,7 @@ impl Counter {
         self.other_owners.retain(|key, _| self.chunks.contains_key(key));
         self.revisions = Revisions::new(&past.history, group).into();
         self.lineage_revision = past.lineage.revision();
-        self.redelivery_revision = past.redeliveries.revision;
+        self.redeliveries = past.redeliveries.clone();
     }
 
     /// Returns the next ranges without a chunk, each within the bounds of one.

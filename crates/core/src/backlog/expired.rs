@@ -8,7 +8,7 @@ use crate::api::{Backlog, OpenRange, QueueResource};
 use crate::error::ScanError;
 use crate::kafka::{TopicId, parse_topic_id};
 use crate::ledger::Ledger;
-use crate::past::Past;
+use crate::past::Recorded;
 use crate::queue::Queue;
 use crate::queue::scope::Scope;
 use crate::time::{Millis, now};
@@ -67,7 +67,7 @@ impl LastCount {
             return Ok(self.expired);
         }
         let ledger = Ledger::find(&queue.admin, &queue.services().ledger.topic).await?;
-        let past = Past::read(&Scope::new(queue), open.dlq_id, queue.read_ledger(ledger.as_ref()).await?).await?;
+        let past = Recorded::read(&Scope::new(queue), open.dlq_id, queue.read_ledger(ledger.as_ref()).await?).await?;
         let deleted = self.deleted_since(open, |partition, offset| past.closed_by(partition, offset).is_some());
         if deleted == 0 {
             return Ok(self.expired);
@@ -128,5 +128,18 @@ mod tests {
             let last = LastCount { messages, ranges: open_ranges(&before), ..LastCount::default() };
             assert_eq!(last.deleted_since(&after, |_, offset| closed.contains(&offset)), expected, "{case}");
         }
+    }
+
+    #[test]
+    fn total_is_a_lower_bound_past_the_limit_of_partitions() {
+        let partitions = 0..MAX_RANGES as i32 + 1;
+        let dead_letters = partitions.clone().map(|partition| (partition, OffsetSet::from_iter([0]))).collect();
+        let ranges = open_ranges(&OpenMessages { dead_letters, ..OpenMessages::default() });
+        let last = LastCount { messages: Some(partitions.end.into()), ranges, ..LastCount::default() };
+        let after = OpenMessages {
+            log_starts: partitions.map(|partition| (partition, 1)).collect(),
+            ..OpenMessages::default()
+        };
+        assert_eq!(last.deleted_since(&after, |_, _| false), MAX_RANGES as u64);
     }
 }

@@ -8,10 +8,14 @@ use crate::kafka::Span;
 use crate::kafka::reader::Order;
 use crate::kafka::record::Record;
 use crate::ledger::dead_letter::DeadLetter;
+use crate::ledger::{Copied, Links};
+use crate::message::redeliveries::CopyId;
 use crate::message::resolve::fingerprint;
 use crate::message::timeline::Age;
+use crate::message::{DuplicateOf, Message, State};
+use crate::past::Past;
 use crate::queue::stream::{DeadLetterStream, Parsed};
-use crate::scan::classifier::Classifier;
+use crate::scan::classifier::{Classifier, Sources};
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
 use crate::scan::select::Matcher;
 use std::collections::BTreeMap;
@@ -19,6 +23,8 @@ use std::collections::BTreeMap;
 pub struct ReadChunk {
     pub chunk: Chunk,
     pub other_owners: OtherOwners,
+    /// The states that would otherwise last only as long as the dead letter of a copy.
+    pub copied: Copied,
 }
 
 /// By partition and first offset.
@@ -33,34 +39,52 @@ pub async fn read_chunks(
 ) -> Result<Vec<ReadChunk>, ScanError> {
     let scope = classifier.scope;
     let keyed = |chunk: Chunk| {
-        ((chunk.span.partition, chunk.span.from), ReadChunk { chunk, other_owners: OtherOwners::default() })
+        (
+            (chunk.span.partition, chunk.span.from),
+            ReadChunk { chunk, other_owners: OtherOwners::default(), copied: Copied::default() },
+        )
     };
     let mut chunks = Chunks(chunks.into_iter().map(keyed).collect());
     let mut stream = DeadLetterStream::new(scope, spans, Order::ByPartition);
     while let Some(batch) = stream.next_batch(|record, parsed| chunks.keep_own(scope.group, record, parsed)).await? {
         let (dead_letters, records): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
-        classifier.load_lineage(&dead_letters).await?;
+        let links = classifier.load_links(&dead_letters).await?;
         let unclosed = dead_letters.into_iter().zip(records);
         let (dead_letters, records): (Vec<_>, Vec<_>) =
-            unclosed.filter(|(dead_letter, _)| chunks.note_unclosed(classifier, dead_letter)).unzip();
+            unclosed.filter(|(dead_letter, _)| chunks.note_unclosed(classifier.sources(), links, dead_letter)).unzip();
 
-        classifier.look_up_sources(&dead_letters).await?;
+        let loaded = classifier.load(&dead_letters).await?;
         let needs_fingerprints = dead_letters.iter().any(|dead_letter| dead_letter.has_payload);
         let options = SummaryOptions { fingerprint: needs_fingerprints, hashes: false, max_bytes: usize::MAX };
         let summarize = |record: &Record| RecordSummary::new(record, None, options);
         let fetch = Candidate::fetch(auto_replay, &dead_letters);
-        let originals = classifier.fetch_originals(&dead_letters, fetch, summarize).await?;
+        let originals = classifier.fetch_originals(loaded, &dead_letters, fetch, summarize).await?;
         let embedded = |index: usize| Some(fingerprint(&records[index]));
-        let messages = classifier.classify(dead_letters, embedded, &originals, fetch).await?;
+        let messages = classifier.classify(loaded, dead_letters, embedded, &originals, fetch).await?;
         for (message, record) in messages.iter().zip(&records) {
             let candidate =
                 auto_replay.map(|selection| Candidate::new(selection, scope.format, message, record, &originals));
             if let Some(read) = chunks.at(record.partition, record.offset) {
                 read.chunk.add(message, candidate);
+                note_copied(&mut read.copied, message, classifier.past);
             }
         }
     }
     Ok(chunks.0.into_values().collect())
+}
+
+/// A replay records what it closes, but a duplicate can also arrive later, and version 0.1 recorded none.
+fn note_copied(copied: &mut Copied, message: &Message, past: &Past) {
+    let id = message.dead_letter.id();
+    if let State::Duplicate(DuplicateOf::Copy(CopyId { dlq_id, dead_letter })) = message.state
+        && dlq_id == past.dlq_id
+        && past.closed_by(dead_letter.partition, dead_letter.offset).is_some()
+    {
+        id.add_to(&mut copied.closed);
+    }
+    if message.state.may_be_corrected() {
+        id.add_to(&mut copied.doubted);
+    }
 }
 
 impl Chunks {
@@ -70,7 +94,7 @@ impl Chunks {
 
     /// Returns the dead letters of `group`, and notes all other records.
     fn keep_own(&mut self, group: &str, record: Record, parsed: Parsed) -> Option<(DeadLetter, Record)> {
-        let ReadChunk { chunk, other_owners } = self.at(record.partition, record.offset)?;
+        let ReadChunk { chunk, other_owners, .. } = self.at(record.partition, record.offset)?;
         match parsed {
             Ok(dead_letter) if dead_letter.group == group => {
                 chunk.note_failure(record.timestamp);
@@ -91,15 +115,14 @@ impl Chunks {
     }
 
     /// Notes whether the dead letter is closed. Only the others have to be classified.
-    fn note_unclosed(&mut self, classifier: &Classifier<'_>, dead_letter: &DeadLetter) -> bool {
+    fn note_unclosed(&mut self, sources: Sources<'_>, links: Links<'_>, dead_letter: &DeadLetter) -> bool {
         let Some(ReadChunk { chunk, .. }) = self.at(dead_letter.partition, dead_letter.offset) else { return false };
-        let rules = classifier.rules();
-        let Some(action) = rules.closed_by(dead_letter) else {
+        let Some(action) = sources.past.closed_by(dead_letter.partition, dead_letter.offset) else {
             chunk.closed.unclosed.insert(dead_letter.offset);
             return true;
         };
         chunk.closed.close(dead_letter.offset, &action);
-        if rules.age(dead_letter) != Age::Earlier {
+        if sources.age(links, dead_letter) != Age::Earlier {
             chunk.note_failed_record(dead_letter.source.record());
         }
         false

@@ -7,6 +7,7 @@ use super::{Run, RunError};
 use crate::api::outcome::Reason;
 use crate::api::text::pluralize;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
+use crate::ledger::dead_letter::DeadLetterId;
 use crate::ledger::{Dismissal, Dismissed, LedgerEntry, Origins};
 use crate::time::now;
 use std::collections::BTreeMap;
@@ -63,6 +64,7 @@ impl Run {
             return Ok(());
         }
         self.publish(working, format!("{count} of {selected} {participle}; nothing is sent"));
+        let Some(replaced) = self.replaced.clone() else { return self.load_evidence().await };
         let Some(dismissing) = self.phase.dismissal_mut() else { return Ok(()) };
         let operation = self.progress.begin_operation("reading the dead letters");
         while dismissing.reader.read_step(MAX_PER_ENTRY).await? {
@@ -86,7 +88,11 @@ impl Run {
             self.record(vec![LedgerEntry::Reopened(entry)]).await?;
             self.account.reopened.add(&marked);
         } else {
-            self.record(vec![LedgerEntry::Dismissed(entry)]).await?;
+            let mut entries = replaced.entries_for(
+                pending.iter().map(|pending| DeadLetterId { partition: pending.partition, offset: pending.offset }),
+            );
+            entries.push((self.job.queue.dead_letter_topic_id, LedgerEntry::Dismissed(entry)));
+            self.record_for_topics(entries).await?;
             self.account.dismissed.add(&marked);
         }
         if let Some(dismissing) = self.phase.dismissal_mut() {

@@ -8,6 +8,7 @@ use super::send::route::UnknownTargetError;
 use super::send::unsendable::{self, Unsendable};
 use super::settle::sampler::WatchError;
 use crate::api::outcome::Reason;
+use crate::error::ScanError;
 use crate::kafka::ErrorKind;
 use crate::kafka::admin::BrokerError;
 use crate::kafka::sender::Rejection;
@@ -25,6 +26,8 @@ pub enum RunError {
     Batch(#[from] BuildBatchError),
     #[error(transparent)]
     Routing(#[from] UnknownTargetError),
+    #[error("cannot check whether the group has received the messages again: {0}")]
+    Evidence(Box<ScanError>),
     #[error("{}", unsendable::explain(messages))]
     Unsendable { messages: Vec<Unsendable> },
     /// A broker rejected one record of a batch. The run continues at once, to identify the record and skip it or fail.
@@ -34,6 +37,15 @@ pub enum RunError {
     RecordsLost { topic: String },
     #[error("the ledger {topic} was deleted or recreated during the replay")]
     LedgerLost { topic: String },
+}
+
+impl From<ScanError> for RunError {
+    fn from(error: ScanError) -> Self {
+        match error {
+            ScanError::ReadLedger(error) => OwnershipError::from(error).into(),
+            error => Self::Evidence(error.into()),
+        }
+    }
 }
 
 /// How the run reacts to an error.
@@ -79,6 +91,11 @@ impl RunError {
             Self::Watch(error) => error.kind(),
             Self::DeadLetters(error) => error.kind(),
             Self::Batch(error) => error.kind(),
+            Self::Evidence(error) => match &**error {
+                ScanError::ReadTopic(error) => error.kind(),
+                ScanError::Admin(error) => error.kind(),
+                _ => ErrorKind::Transient,
+            },
             Self::RecordRejected => ErrorKind::Transient,
             Self::Routing(_) | Self::Unsendable { .. } | Self::RecordsLost { .. } | Self::LedgerLost { .. } => {
                 ErrorKind::Terminal
@@ -98,7 +115,7 @@ impl RunError {
             Self::LedgerLost { .. } => End(Reason::LedgerLost),
             Self::Routing(_) | Self::Unsendable { .. } => End(Reason::Failed),
             Self::RecordRejected => RetryNow,
-            Self::Watch(_) | Self::DeadLetters(_) | Self::Batch(_) => RetryLater,
+            Self::Watch(_) | Self::DeadLetters(_) | Self::Batch(_) | Self::Evidence(_) => RetryLater,
         }
     }
 }

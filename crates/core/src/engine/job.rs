@@ -15,9 +15,9 @@ use crate::kafka::TopicId;
 use crate::leadership::Leadership;
 use crate::ledger::{Lineage, PositionSet, ReplayIndex, Start};
 use crate::memory::ClusterMemory;
-use crate::message::redeliveries::Redeliveries;
 use crate::past::tracker::RedeliveryTracker;
 use crate::payload::edit::Editor;
+use crate::queue::Queue;
 use crate::queue::corrections::Corrections;
 use crate::queue::directory::Directory;
 use crate::queue::handle::QueueHandle;
@@ -59,8 +59,9 @@ pub struct Job {
     pub skip_unsendable: bool,
     pub include_replayed: bool,
     pub tracker: Arc<RedeliveryTracker>,
-    /// What the tracker knew when the messages were selected. It is empty for a new owner.
-    pub redeliveries: Arc<Redeliveries>,
+    /// The queue as it was when the job was built, and `spec.trustSources`. A message is classified again with these.
+    pub declared_queue: Queue,
+    pub trusted_sources: Vec<String>,
     /// The records that earlier replays wrote, to find the origin of a returned message.
     pub lineage: Arc<Lineage>,
     /// What earlier replays did, to continue the attempts of a message that was taken back.

@@ -23,7 +23,7 @@ use self::unsendable::Unsendable;
 use super::accounting::Account;
 use super::settle::sampler;
 use super::steps::{ActiveSteps, POLL_INTERVAL, RecordedState};
-use super::{Job, Requests, Run, RunError};
+use super::{Job, Requests, Run, RunError, evidence};
 use crate::api::outcome::Reason;
 use crate::ledger::LedgerEntry;
 use futures::FutureExt;
@@ -35,12 +35,13 @@ const INTENT_SECONDS: u64 = 2;
 /// At this many messages per second or more, the next batch is prepared while the current one is in flight.
 const PIPELINE_RATE: u64 = 10_000;
 
-const REDELIVERED: &str = "the group has received some of the remaining messages again since the preview, through a rewind or another sender. Those are unconfirmed now, and nothing more is sent";
+const REDELIVERED: &str = "the group may have received some of the remaining messages again since the preview, through a rewind or another sender. Those are unconfirmed now, and nothing more is sent";
 const KEY_RETURNED: &str = "a message returned, and the next ones have its key. They wait for its next attempt";
 
 impl Run {
     /// Does one of three things: waits for a quota or the rate limit, records the next intent, or sends one batch.
     pub(super) async fn send(&mut self, at_most: u64, requests: Requests) -> Result<(), RunError> {
+        let Some(replaced) = self.replaced.clone() else { return self.load_evidence().await };
         let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
         let throttled = self.job.queue.settings.cluster_state.throttles.produce.remaining();
         if !throttled.is_zero() && steps.intended > 0 {
@@ -79,6 +80,7 @@ impl Run {
         }
         // Unchanged topic IDs prove that the records just read came from the previewed topics.
         sampler::check_topics(&self.job.queue.admin, &self.job.topic_ids()).await?;
+        let is_redelivered = evidence::is_redelivered(&self.job, &batch.dead_letters).boxed().await?;
         drop(operation);
         let remaining = at_most.saturating_sub(batch.len() as u64);
         let intent = self.build_pipelined_intent(batch.len(), remaining, requests).await?;
@@ -89,14 +91,14 @@ impl Run {
             steps.recorded = RecordedState::default();
             return Ok(());
         }
-        if is_redelivered(&self.job, &batch) {
+        if is_redelivered {
             self.end_with(Reason::SelectionChanged, REDELIVERED.into());
             return Ok(());
         }
         if !self.screen(&mut batch)? {
             return Ok(());
         }
-        self.send_batch(batch, remaining, intent, requests).await?;
+        self.send_batch(batch, replaced, remaining, intent, requests).await?;
         if let Some(steps) = self.phase.steps_mut() {
             steps.builder.release_unused_memory(size);
         }
@@ -134,13 +136,6 @@ impl ActiveSteps {
         }
         (!unsendable.is_empty()).then_some(unsendable)
     }
-}
-
-/// A user who asked to resend messages has already accepted duplicates.
-fn is_redelivered(job: &Job, batch: &Batch) -> bool {
-    let latest = job.tracker.latest();
-    !job.include_replayed
-        && batch.dead_letters.iter().any(|selected| latest.has_new_evidence(&job.redeliveries, selected))
 }
 
 fn routing<'r>(job: &'r Job, limits: &'r LimitsByTopic) -> Routing<'r> {

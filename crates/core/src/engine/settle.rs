@@ -3,6 +3,7 @@
 //! `poll` does so while the replay is sending and `post_run` afterward. Both apply the rules in `offsets`.
 
 pub(super) mod checkpoint;
+mod compaction;
 pub mod hold;
 pub(super) mod lag;
 pub(super) mod loss_detection;

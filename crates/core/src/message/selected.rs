@@ -2,7 +2,7 @@
 
 use crate::kafka::record::Headers;
 use crate::kafka::{Coordinates, TopicId};
-use crate::ledger::dead_letter::Source;
+use crate::ledger::dead_letter::{DeadLetterId, Source};
 use crate::ledger::{Origin, Position};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ impl SelectedDeadLetter {
         }
     }
 
-    /// See [`super::message::Message::main_source`].
+    /// See [`super::Message::main_source`].
     pub fn main_source(&self) -> &Coordinates {
         match &self.replayed_from {
             Some(origin) if self.is_from_replay_topic => &origin.at,
@@ -46,12 +46,16 @@ impl SelectedDeadLetter {
         }
     }
 
-    /// See [`super::message::Message::main_topic`].
+    /// See [`super::Message::main_topic`].
     pub fn main_topic(&self) -> &str {
         match &self.source {
             Source::Unknown { topic: Some(topic), .. } => topic,
             _ => &self.main_source().topic,
         }
+    }
+
+    pub fn id(&self) -> DeadLetterId {
+        DeadLetterId { partition: self.partition, offset: self.offset }
     }
 
     pub fn origin(&self) -> Position<'_> {

@@ -61,3 +61,16 @@ pub fn without(spans: &[Span], skipped: &PartitionSets) -> Vec<Span> {
     left.subtract(skipped);
     left.iter().flat_map(|(partition, offsets)| runs(*partition, offsets)).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn too_many_gaps_are_read_instead() {
+        let skippable = PartitionSets::from_pairs((0..=MAX_GAPS).map(|index| (0, 2 * index)));
+        let closed = ClosedDeadLetters { skippable, ..ClosedDeadLetters::default() };
+        assert_eq!(closed.gaps(Span { partition: 0, from: 0, until: 4 }), [0..1, 2..3]);
+        assert_eq!(closed.gaps(Span { partition: 0, from: 0, until: 2 * MAX_GAPS + 1 }), []);
+    }
+}

@@ -3,6 +3,7 @@
 //! A commit that only lags is no evidence, and a rewind that the group catches up on between two samples is invisible.
 
 use crate::kafka::TopicId;
+use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::Rewind;
 use crate::time::Millis;
 use std::collections::BTreeMap;
@@ -22,6 +23,8 @@ pub struct PartitionSample {
     pub progress: Option<Progress>,
     /// The IDs of the members that may read the partition.
     pub members: Vec<String>,
+    /// Whether the partition certainly has no owner. A classic group also hides the owners that stay through a rebalance.
+    pub is_revoked: bool,
     pub highest_failure: Option<i64>,
 }
 
@@ -43,6 +46,8 @@ impl Progress {
 pub struct RewindDetector {
     partitions: BTreeMap<(TopicId, i32), PartitionState>,
     dead_letter_ends: BTreeMap<i32, i64>,
+    /// Those of the sample before. The latest may include a failure that came after the group's offsets were read.
+    earlier_ends: BTreeMap<i32, i64>,
 }
 
 #[derive(Debug, Default)]
@@ -58,10 +63,14 @@ struct PartitionState {
 }
 
 impl RewindDetector {
+    pub fn has_seen(&self, dead_letters: &PartitionSets) -> bool {
+        dead_letters.iter().all(|(partition, offsets)| offsets.last() < self.earlier_ends.get(partition).copied())
+    }
+
     /// Returns the rewind since the previous sample, if there was one. A share group has no `commit_interval`.
     pub fn add(&mut self, sample: GroupSample, commit_interval: Option<Millis>) -> Option<Rewind> {
-        let dead_letter_ends = std::mem::replace(&mut self.dead_letter_ends, sample.dead_letter_ends);
-        let mut rewind = Rewind { dead_letter_ends, ..Rewind::default() };
+        self.earlier_ends = std::mem::replace(&mut self.dead_letter_ends, sample.dead_letter_ends);
+        let mut rewind = Rewind { dead_letter_ends: self.earlier_ends.clone(), ..Rewind::default() };
         for ((id, partition), current) in sample.partitions {
             let state = self.partitions.entry((id, partition)).or_default();
             let first = match commit_interval {
@@ -121,7 +130,8 @@ impl PartitionState {
         }
         let is_behind = current.highest_failure >= Some(self.passed.unwrap_or(0));
         self.behind_since = is_behind.then(|| self.behind_since.filter(|_| self.passed == before).unwrap_or(at));
-        if !self.is_unassigned {
+        // A member that gets a revoked partition back starts from the commit, like a new one.
+        if !self.is_unassigned || current.is_revoked {
             self.members = current.members;
         }
     }
@@ -140,8 +150,11 @@ mod tests {
         let mut offsets = Vec::new();
         for (second, (progress, member)) in (0..).zip(samples) {
             let members = member.split_whitespace().map(str::to_owned).collect();
-            let partitions =
-                [((TopicId::max(), 0), PartitionSample { progress, members, highest_failure: Some(5) })].into();
+            let partitions = [(
+                (TopicId::max(), 0),
+                PartitionSample { progress, members, is_revoked: false, highest_failure: Some(5) },
+            )]
+            .into();
             let rewind =
                 detector.add(GroupSample { at: second * 1000, partitions, ..GroupSample::default() }, commit_interval);
             offsets.extend(rewind.map(|rewind| rewind.offsets[&TopicId::max()][&0]));

@@ -1,38 +1,50 @@
 //! Gathers the evidence that a queue's messages reached its group again, and keeps it up to date.
 //!
 //! A dead letter's state can depend on later ones, so this reads the dead-letter topic ahead of any scan: once, and then only
-//! what is new. Rewinds leave no trace in Kafka, so they are sampled and recorded in the ledger.
+//! what is new. What Kafka would forget applies at once in this process, and waits here until it is in the ledger.
 
 mod index;
 mod sample;
 
 use self::index::Index;
+use super::Recorded;
+use super::rewind_detector::RewindDetector;
 use crate::error::ScanError;
-use crate::kafka::LogRange;
-use crate::kafka::TopicId;
 use crate::kafka::admin::AdminError;
 use crate::kafka::admin::share_groups::ShareOffsets;
-use crate::ledger::{LedgerEntry, LedgerError, Rewinds};
+use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::{LogRange, TopicId};
+use crate::ledger::{Copied, Evidence, LedgerError, PositionSet, RewindSet};
 use crate::message::redeliveries::Redeliveries;
-use crate::past::Past;
-use crate::past::rewind_detector::RewindDetector;
 use crate::queue::Queue;
 use crate::time::{Millis, now};
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Tracks one queue, for one incarnation of its dead-letter topic.
 #[derive(Default)]
 pub struct RedeliveryTracker {
     index: tokio::sync::Mutex<Index>,
-    /// The result of the last complete read, for callers that cannot wait for the index.
-    latest: Mutex<Arc<Redeliveries>>,
     /// The lock is held during a sample, because samples that overtake each other would look like a rewind.
     detector: tokio::sync::Mutex<RewindDetector>,
-    /// The rewinds that this process has seen, and those of them that it has recorded.
-    seen: Mutex<Rewinds>,
-    recorded: Mutex<Rewinds>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The result of the last complete read and the rewinds since, for callers that cannot wait for the index.
+    latest: Arc<Redeliveries>,
+    unindexed: Found,
+    unrecorded: Found,
+    sources: BTreeSet<String>,
+}
+
+/// Evidence that this process has found.
+#[derive(Clone, Default, PartialEq)]
+struct Found {
+    rewinds: RewindSet,
+    copied: Copied,
 }
 
 impl RedeliveryTracker {
@@ -40,48 +52,91 @@ impl RedeliveryTracker {
     pub async fn read(
         &self,
         queue: &Queue,
-        past: &Past,
+        recorded: &Recorded,
         log: &BTreeMap<i32, LogRange>,
     ) -> Result<Arc<Redeliveries>, ScanError> {
         let mut index = self.index.lock().await;
-        let mut all = past.history.rewinds.get(&queue.group).cloned().unwrap_or_default();
-        self.seen.lock().rewinds.iter().for_each(|rewind| all.add(rewind));
-        Box::pin(index.update(queue, past, log, all.rewinds)).await?;
-        *self.latest.lock() = index.redeliveries.clone();
-        Ok(index.redeliveries.clone())
+        let found = std::mem::take(&mut self.state.lock().unindexed);
+        index.add_evidence(recorded.dlq_id, &found.rewinds, &found.copied);
+        Box::pin(index.update(queue, &self.sources(queue), recorded, log)).await?;
+
+        let mut state = self.state.lock();
+        state.latest = index.redeliveries.clone();
+        for rewind in state.unindexed.rewinds.missing_from(state.latest.rewinds()) {
+            Arc::make_mut(&mut state.latest).add_rewind(&rewind);
+        }
+        Ok(state.latest.clone())
     }
 
     pub fn latest(&self) -> Arc<Redeliveries> {
-        self.latest.lock().clone()
+        self.state.lock().latest.clone()
+    }
+
+    /// Tracks these topics too. A queue's status lists a new source only later, and has room for only so many.
+    pub fn set_sources(&self, topics: BTreeSet<String>) {
+        self.state.lock().sources = topics;
+    }
+
+    fn sources(&self, queue: &Queue) -> BTreeSet<String> {
+        queue.sources.iter().map(|source| &source.topic).chain(&self.state.lock().sources).cloned().collect()
+    }
+
+    /// Whether a sample has been taken since these dead letters were written. A rewind covers only such dead letters.
+    pub async fn has_sampled(&self, dead_letters: &PartitionSets) -> bool {
+        self.detector.lock().await.has_seen(dead_letters)
     }
 
     /// Looks for a rewind since the last sample, and returns the offsets that the group has certainly passed. It writes nothing.
     pub async fn sample(&self, queue: &Queue) -> Result<ShareOffsets, AdminError> {
         let mut detector = self.detector.lock().await;
-        let (sample, passed) = sample::read(queue, &self.latest()).await?;
+        let (sample, passed) = sample::read(queue, self.sources(queue), &self.latest()).await?;
+
         let commit_interval = queue.settlement.commits().map(|rule| Millis::from(rule.interval_seconds) * 1000);
         if let Some(rewind) = sample.and_then(|sample| detector.add(sample, commit_interval)) {
             tracing::info!(queue.group, offsets = ?rewind.offsets, "the group went back, and may receive failed messages again");
-            self.seen.lock().add(&rewind);
+            let mut state = self.state.lock();
+            state.unindexed.rewinds.add(&rewind);
+            state.unrecorded.rewinds.add(&rewind);
             // A running replay must not wait for the next count to learn of it.
-            Arc::make_mut(&mut self.latest.lock()).add_rewind(rewind);
+            Arc::make_mut(&mut state.latest).add_rewind(&rewind);
         }
         Ok(passed)
     }
 
-    /// Writes any new rewinds to the ledger. Until then, they apply only in this process.
+    pub fn add_copied(&self, mut copied: Copied) {
+        let mut state = self.state.lock();
+        copied.subtract(&state.latest.copied);
+        state.unindexed.copied.add(&copied);
+        state.unrecorded.copied.add(&copied);
+    }
+
+    /// Takes the `failed` records from a count of the whole `log`, which saves a read when the first redelivery turns up.
+    pub fn add_counted(&self, dlq_id: TopicId, log: &BTreeMap<i32, LogRange>, failed: &PositionSet) {
+        if let Ok(mut index) = self.index.try_lock() {
+            index.add_counted(dlq_id, log, failed);
+        }
+    }
+
+    /// Writes the new evidence to the ledger. Writing some of it twice does no harm.
     pub async fn record(&self, queue: &Queue, dlq_id: TopicId) -> Result<(), LedgerError> {
-        let seen = self.seen.lock().clone();
-        if seen == *self.recorded.lock() {
+        let found = self.state.lock().unrecorded.clone();
+        if found == Found::default() {
             return Ok(());
         }
         let Some(ledger) = queue.intact_ledger().await? else { return Ok(()) };
+
         let handle = queue.bind(ledger, dlq_id);
-        let known = handle.history().await?.rewinds.get(&queue.group).cloned().unwrap_or_default();
-        let mut entry = Rewinds { group: queue.group.clone(), at: now(), ..known };
-        seen.rewinds.iter().for_each(|rewind| entry.add(rewind));
-        handle.append(LedgerEntry::Rewinds(entry)).await?;
-        *self.recorded.lock() = seen;
+        for rewind in found.rewinds.missing_from(&RewindSet::default()) {
+            handle.append(Evidence::of_rewind(&queue.group, rewind, now())).await?;
+        }
+        if !found.copied.is_empty() {
+            handle.append(Evidence::of_copies(&queue.group, found.copied.clone(), now())).await?;
+        }
+
+        let mut state = self.state.lock();
+        if state.unrecorded == found {
+            state.unrecorded = Found::default();
+        }
         Ok(())
     }
 }

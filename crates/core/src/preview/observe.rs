@@ -23,8 +23,7 @@ use crate::kafka::admin::{GroupVisibility, Topic};
 use crate::kafka::share_groups::Reader as GroupReader;
 use crate::kafka::{Span, TopicPartition};
 use crate::ledger::{History, Ledger, Lineage};
-use crate::message::redeliveries::Redeliveries;
-use crate::past::Past;
+use crate::past::{Past, Recorded};
 use crate::payload::edit::{EditKey, Editor, queue_name};
 use crate::queue::Queue;
 use crate::queue::internal_topics::{RequiredTopic, UncreatableTopic, uncreatable_topics};
@@ -68,14 +67,13 @@ pub struct PreviewObservation {
     pub application: Option<Application>,
     /// Set if selected messages failed before the queue was declared.
     pub adoption: Option<adoption::Adoption>,
-    /// Whether the queue knew another ledger, and no user has accepted its loss.
+    /// Whether the ledger or some of its entries are lost, and no user has accepted that.
     pub is_ledger_lost: bool,
     /// The requested bounds, even if retention has since deleted part of them.
     pub bounds: Vec<Span>,
     pub ledger: Option<Ledger>,
     pub history: Arc<History>,
     pub lineage: Arc<Lineage>,
-    pub redeliveries: Arc<Redeliveries>,
     pub scan: ScanResult,
     /// `None` if the queue's open messages could not be counted in time.
     pub others: Option<OtherMessages>,
@@ -148,7 +146,11 @@ pub async fn observe(
     let held_back = held_back(&log, scope.format.isolation());
     let log = readable(log, scope.format.isolation());
     select_open_for_own_group(&mut scope, settling_group).await?;
-    let mut past = Past::read(&scope, dead_letter_topic.id, queue.read_ledger(ledger.as_ref()).await?).await?;
+    let snapshot = queue.read_ledger(ledger.as_ref()).await?;
+    let is_ledger_lost =
+        queue.has_lost_ledger(ledger.as_ref()) || queue.has_lost_entries(&snapshot, dead_letter_topic.id);
+    let recorded = Recorded::read(&scope, dead_letter_topic.id, snapshot).await?;
+    let (mut past, committed) = add_redeliveries(recorded, backlogs, queue, &log).await?;
     past.load_named(matcher.named_replays()).await?;
     past.closed = backlogs.closed(queue, &past);
     keep_unsent_skips(&mut scope, &past.history);
@@ -156,7 +158,6 @@ pub async fn observe(
     let spans = clip(&bounds, &log);
     let scans_all = matcher.selects_all() && scope.copies_to().is_none() && spans == clip(&full_spans(&log), &log);
     let commits = scope.settlement.commits().is_some();
-    let committed = add_redeliveries(&mut past, backlogs, queue, &log).await?;
     let scope = Scope { committed: Some(&committed), ..scope };
     let name = queue_name(&queue.connector.namespace, dead_letter_topic.id, &queue.group);
     let editor = edit.map(|(edit, key)| Editor::new(edit, key, &name, &queue.masks)).transpose()?;
@@ -206,11 +207,10 @@ pub async fn observe(
         groups,
         dead_letter_topic,
         bounds,
-        is_ledger_lost: queue.has_lost_ledger(ledger.as_ref()),
+        is_ledger_lost,
         ledger,
-        history: past.history,
-        lineage: past.lineage,
-        redeliveries: past.redeliveries,
+        history: past.history.clone(),
+        lineage: past.lineage.clone(),
         scan,
         // An open transaction may hide others.
         others: others.filter(|others| others.open > 0 || held_back == 0),
@@ -235,17 +235,17 @@ async fn superseded(
 
 /// Samples the group, so that a rewind since the last poll counts too. Returns the offsets that the group has passed.
 async fn add_redeliveries(
-    past: &mut Past,
+    recorded: Recorded,
     backlogs: &Backlogs,
     queue: &Queue,
     log: &BTreeMap<i32, LogRange>,
-) -> Result<ShareOffsets, ScanError> {
-    let tracker = backlogs.tracker(queue, past.dlq_id);
+) -> Result<(Past, ShareOffsets), ScanError> {
+    let tracker = backlogs.tracker(queue, recorded.dlq_id);
     // The sample is compared with the failures, so those are read first.
-    tracker.read(queue, past, log).await?;
+    tracker.read(queue, &recorded, log).await?;
     let passed = tracker.sample(queue).await?;
-    past.redeliveries = tracker.read(queue, past, log).await?;
-    Ok(passed)
+    let redeliveries = tracker.read(queue, &recorded, log).await?;
+    Ok((Past::new(recorded, redeliveries), passed))
 }
 
 /// Returns the finished scanner, and the messages that `skipSuperseded` left out if it is set.

@@ -98,7 +98,7 @@ async fn select(
     while offsets.len() < limit
         && let Some(message) = scan.next().await?
     {
-        if returned_from.is_none_or(|start| scan.scanner.rules().may_have_returned_from(&message, &start.uid)) {
+        if returned_from.is_none_or(|start| message.may_have_returned_from(&start.uid)) {
             offsets.push(snapshot.coordinates(message.dead_letter.partition, message.dead_letter.offset));
             positions.push(scan.position());
         }

@@ -13,7 +13,7 @@ use crate::kafka::record::Record;
 use crate::kafka::share_groups::ShareOffsets;
 use crate::kafka::{Coordinates, ErrorKind, Span, TopicId};
 use crate::ledger::{Ledger, LedgerError, LedgerSnapshot, StartedReplay};
-use crate::past::Past;
+use crate::past::{Past, Recorded};
 use crate::payload::edit::{self, EditKey, Editor, InvalidEdit};
 use crate::payload::schemas::RecordRef;
 use crate::queue::Queue;
@@ -50,13 +50,13 @@ pub struct Snapshot<'a> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum LedgerState {
     Complete,
-    /// It is not the one that the queue has recorded.
+    /// It is not the one that the queue has recorded, or it has lost entries.
     Lost,
     Denied,
 }
 
 /// Unless the query `needs_ledger`, a ledger that may not be read counts as empty.
-async fn read_past(queue: &Queue, dlq_id: TopicId, needs_ledger: bool) -> Result<(Past, LedgerState), ScanError> {
+async fn read_past(queue: &Queue, dlq_id: TopicId, needs_ledger: bool) -> Result<(Recorded, LedgerState), ScanError> {
     let scope = Scope::new(queue);
     let services = queue.services();
     let read = async {
@@ -67,13 +67,13 @@ async fn read_past(queue: &Queue, dlq_id: TopicId, needs_ledger: bool) -> Result
         } else {
             queue.read_ledger_promptly(ledger.as_ref()).await?
         };
-        let past = Past::read(&scope, dlq_id, snapshot).await?;
-        let is_lost = queue.has_lost_ledger(ledger.as_ref());
+        let is_lost = queue.has_lost_ledger(ledger.as_ref()) || queue.has_lost_entries(&snapshot, dlq_id);
+        let past = Recorded::read(&scope, dlq_id, snapshot).await?;
         Ok((past, if is_lost { LedgerState::Lost } else { LedgerState::Complete }))
     };
     match read.await {
         Err(ScanError::ReadLedger(error)) if is_denied(&error) && !needs_ledger => {
-            Ok((Past::read(&scope, dlq_id, LedgerSnapshot::default()).await?, LedgerState::Denied))
+            Ok((Recorded::read(&scope, dlq_id, LedgerSnapshot::default()).await?, LedgerState::Denied))
         }
         result => result,
     }
@@ -115,11 +115,11 @@ impl<'a> Snapshot<'a> {
     ) -> Result<Self, ScanError> {
         let topic = find_dead_letter_topic(&scope).await?;
         let past = read_past(queue, topic.id, needs_ledger);
-        let (log, sources, (mut past, ledger)) =
+        let (log, sources, (recorded, ledger)) =
             tokio::try_join!(dead_letter_log(&scope, &topic), source_topics(queue), past)?;
         let tracker = backlogs.tracker(queue, topic.id);
-        let read = tokio::time::timeout(REDELIVERY_TIMEOUT, tracker.read(queue, &past, &log)).await;
-        past.redeliveries = read.unwrap_or_else(|_| Ok(tracker.latest()))?;
+        let read = tokio::time::timeout(REDELIVERY_TIMEOUT, tracker.read(queue, &recorded, &log)).await;
+        let mut past = Past::new(recorded, read.unwrap_or_else(|_| Ok(tracker.latest()))?);
         if ledger != LedgerState::Denied {
             past.closed = backlogs.closed(queue, &past);
         }

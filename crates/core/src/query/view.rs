@@ -2,13 +2,10 @@
 
 use super::error::QueryError;
 use super::time;
-use crate::api::dlq_query::{
-    Content, Decoded, Message, MessageAnswer, MessageHeader, MessageState, Origin, RecordLocation,
-};
+use crate::api::dlq_query::{Content, Decoded, Message, MessageAnswer, MessageHeader, Origin, RecordLocation};
 use crate::api::{MAX_QUOTED_CHARS, clip};
 use crate::kafka::Coordinates;
 use crate::kafka::record::Record;
-use crate::message::State;
 use crate::message::resolve::PayloadSource;
 use crate::payload::schemas::PayloadError;
 use crate::scan::scanner::incremental::ResolvedMessage;
@@ -180,6 +177,7 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
     let message = &resolved.message;
     let dead_letter = &message.dead_letter;
     let replayed = message.replayed.as_ref();
+    let (state, unconfirmed) = message.state.to_answer();
     Message {
         partition: dead_letter.partition,
         offset: dead_letter.offset,
@@ -194,9 +192,9 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
         original_timestamp: false,
         deliveries: dead_letter.deliveries,
         returns: message.returns(),
-        state: state(message.state),
-        unconfirmed: if let State::Unconfirmed(cause) = message.state { Some(cause) } else { None },
-        redelivery: message.redelivery.as_ref().map(|redelivery| redelivery.cause),
+        state,
+        unconfirmed,
+        redelivery: message.state.redelivery().map(|redelivery| redelivery.cause),
         closed_by: None,
         origin: match message.resolution.payload {
             PayloadSource::Original => Origin::Source,
@@ -217,14 +215,4 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
 
 pub fn record_location(at: &Coordinates) -> RecordLocation {
     RecordLocation { topic: at.topic.clone(), partition: at.partition, offset: at.offset }
-}
-
-fn state(state: State) -> MessageState {
-    match state {
-        State::Pending | State::Lost => MessageState::Open,
-        State::InDoubt | State::Unconfirmed(_) => MessageState::Uncertain,
-        State::Sent | State::Duplicate => MessageState::Replayed,
-        // The API has no state for an offset without a record, which needs no more attention than a dismissed message.
-        State::Dismissed | State::NotAMessage => MessageState::Dismissed,
-    }
 }

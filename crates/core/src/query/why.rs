@@ -36,8 +36,8 @@ pub async fn answer(snapshot: &Snapshot<'_>, request: &WhyQuestion, recipient: &
     let open = snapshot.open_messages().await?;
     let choice = choose::choose(snapshot, &mut scanner, &selection, &open).await?;
     let filters = scanner.filter_report(Audience::Sealed);
-    let located = locate::locate(snapshot, scanner.rules(), &choice.messages, &progress).await?;
-    let logs = SourceLogs::new(&choice.messages, scanner.rules(), &open.failed, located, &progress);
+    let located = locate::locate(snapshot, scanner.sources(), &choice.messages, &progress).await?;
+    let logs = SourceLogs::new(&choice.messages, scanner.sources(), &open.failed, located, &progress);
     let loaded = Loader::new(snapshot, &matcher, &logs).load(&mut scanner, &choice.messages).await?;
     let exceptions = exceptions::group(snapshot, &choice.messages).await?;
 

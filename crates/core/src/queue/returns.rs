@@ -23,12 +23,13 @@ const DEAD_LETTER_WORDS: [&str; 13] = [
     "poison",
 ];
 
-/// Why a message could fail again unnoticed.
+/// Why a message could fail again, or never arrive, unnoticed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BlindSpot {
     CommitsEarly,
     Unrecognizable,
     UnknownRoute,
+    Compacted,
     /// This topic may have received records that were not read.
     Unread(String),
 }
@@ -41,6 +42,7 @@ impl fmt::Display for BlindSpot {
             Self::UnknownRoute => {
                 f.write_str("no dead letter shows where the group puts messages that fail on the target topic")
             }
+            Self::Compacted => f.write_str("compaction may have removed a replayed record before the group read it"),
             Self::Unread(topic) => write!(f, "Redrive could not read {topic}, where failures may land too"),
         }
     }

@@ -9,10 +9,14 @@ use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, Span, TopicId};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use tokio::sync::Semaphore;
 
 /// The partitions with the most records are sampled.
 const MAX_PARTITIONS: usize = 8;
 const RECORDS_PER_END: i64 = 4;
+/// Limits the reads on one connection, because each can hold a megabyte for every partition.
+const MAX_READS: usize = 8;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Sample {
@@ -58,7 +62,10 @@ type Version = (Option<i64>, TopicId, Vec<Span>);
 
 /// Keeps the samples of each object by UID, so that an idle topic is not read again.
 #[derive(Default)]
-pub struct SampleCache(IdleCache<String, (Version, Samples)>);
+pub struct SampleCache {
+    samples: IdleCache<String, (Version, Samples)>,
+    reads: IdleCache<Settings, Arc<Semaphore>>,
+}
 
 impl SampleCache {
     pub async fn get(
@@ -70,11 +77,13 @@ impl SampleCache {
     ) -> Result<Samples, ReadError> {
         let uid = object.metadata.uid.clone().unwrap_or_default();
         let version = (object.metadata.generation, topic, spans.to_vec());
-        if let Some((_, samples)) = self.0.get(&uid).filter(|(cached, _)| *cached == version) {
+        if let Some((_, samples)) = self.samples.get(&uid).filter(|(cached, _)| *cached == version) {
             return Ok(samples);
         }
+        let reads = self.reads.get_or_insert_with(settings.clone(), || Semaphore::new(MAX_READS).into());
+        let _permit = reads.acquire().await;
         let samples = read(settings, &object.spec, spans).await?;
-        self.0.insert(uid, (version, samples.clone()));
+        self.samples.insert(uid, (version, samples.clone()));
         Ok(samples)
     }
 }

@@ -7,15 +7,19 @@ use crate::kafka::Span;
 use crate::kafka::reader::{Order, ReadError, Reader};
 use crate::kafka::record::Record;
 use crate::ledger::dead_letter::DeadLetter;
-use crate::memory::Share;
+use crate::memory::{SMALL_JOB, Share};
+use crate::message::resolve::Fingerprint;
 use crate::queue::scope::Scope;
 use crate::task::{self, Task};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use tokio::sync::mpsc;
 
 /// The memory of a long stream and of classifying its batches.
 const MAX_BYTES: usize = 48 << 20;
+/// The size of a dead letter, until some have been fetched.
 const ASSUMED_BYTES_PER_OFFSET: usize = 2 << 10;
+/// Brokers accept record batches of this size by default, and a response holds at least one.
+const RESPONSE_BYTES: usize = 1 << 20;
 const MAX_SCATTERED: usize = 32_000;
 const MAX_KEPT_RESPONSES: usize = 8;
 /// Consumers work concurrently, so failures are always somewhat out of order. Fetches read through such short distances.
@@ -35,24 +39,69 @@ impl Kept for Record {
     }
 }
 
+impl Kept for Fingerprint {
+    fn holds_response(&self) -> bool {
+        false
+    }
+}
+
 pub struct DeadLetterStream<'a> {
     scope: &'a Scope<'a>,
     order: Order,
-    /// The spans that are read together, last first.
+    /// The spans that are read together, last first. Those of `reader` stay until it ends.
     groups: Vec<Vec<Span>>,
     reader: Option<ParsedReader>,
+    /// The offset after the last record that was returned, by partition, for as long as the share can grow.
+    positions: BTreeMap<i32, i64>,
+    size: Size,
     share: Share,
+}
+
+/// Estimates the memory of a stream from the records that it has fetched.
+#[derive(Default)]
+struct Size {
+    offsets: usize,
+    fetched_records: usize,
+    fetched_bytes: usize,
+    reserved: usize,
+}
+
+impl Size {
+    fn new(spans: &[Span], order: Order) -> Self {
+        let offsets = length(spans) as usize;
+        // A merge by time holds a response of every partition before it returns anything.
+        let merged: BTreeSet<_> = spans.iter().filter(|_| order == Order::ByTime).map(|span| span.partition).collect();
+        let reserved = offsets.saturating_mul(ASSUMED_BYTES_PER_OFFSET).max(merged.len() * RESPONSE_BYTES);
+        Self { offsets, reserved: reserved.clamp(SMALL_JOB, MAX_BYTES), ..Self::default() }
+    }
+
+    /// Returns whether the stream needs a larger share.
+    fn add(&mut self, records: &[Record]) -> bool {
+        self.fetched_records += records.len();
+        self.fetched_bytes += records.iter().map(Record::size).sum::<usize>();
+        let expected = self.offsets.saturating_mul(self.fetched_bytes / self.fetched_records.max(1)).min(MAX_BYTES);
+        if expected <= self.reserved {
+            return false;
+        }
+        self.reserved = MAX_BYTES.min(2 * expected);
+        true
+    }
+
+    /// Half of the share is for responses, and the rest for classifying them.
+    fn max_fetches(&self) -> usize {
+        self.reserved / 2 / RESPONSE_BYTES
+    }
 }
 
 impl<'a> DeadLetterStream<'a> {
     pub fn new(scope: &'a Scope<'a>, mut spans: Vec<Span>, order: Order) -> Self {
         spans.retain(|span| span.from < span.until);
-        let share =
-            scope.memory.request((length(&spans) as usize).saturating_mul(ASSUMED_BYTES_PER_OFFSET).min(MAX_BYTES));
+        let size = Size::new(&spans, order);
+        let share = scope.memory.request(size.reserved);
         let mut groups = if order == Order::ByTime { vec![spans] } else { read_groups(spans) };
         groups.retain(|spans| !spans.is_empty());
         groups.reverse();
-        Self { scope, order, groups, reader: None, share }
+        Self { scope, order, groups, reader: None, positions: BTreeMap::new(), size, share }
     }
 
     /// Returns the next dead letters that `keep` accepts, or `None` at the end. A batch may be empty.
@@ -60,7 +109,6 @@ impl<'a> DeadLetterStream<'a> {
         &mut self,
         mut keep: impl FnMut(Record, Parsed) -> Option<(DeadLetter, T)>,
     ) -> Result<Option<Vec<(DeadLetter, T)>>, ScanError> {
-        self.share.granted().await;
         let mut batch = Vec::new();
         let mut kept_responses = 0;
         while let Some((records, parsed)) = self.read().await? {
@@ -78,17 +126,48 @@ impl<'a> DeadLetterStream<'a> {
 
     async fn read(&mut self) -> Result<Option<(Vec<Record>, Vec<Parsed>)>, ReadError> {
         loop {
-            if let Some(reader) = &mut self.reader
-                && let Some(batch) = reader.next_batch().await
-            {
-                return batch.map(Some);
+            let Some(reader) = &mut self.reader else {
+                let Some(spans) = self.groups.last() else { return Ok(None) };
+                self.share.granted().await;
+                self.reader = Some(self.open(spans));
+                continue;
+            };
+            let Some((records, parsed)) = reader.next_batch().await.transpose()? else {
+                self.reader = None;
+                self.groups.pop();
+                continue;
+            };
+
+            if self.size.reserved < MAX_BYTES {
+                if self.size.add(&records) {
+                    self.share = self.scope.memory.request(self.size.reserved);
+                    // A stream that waits must hold nothing, so it fetches these records again.
+                    if !self.share.is_granted() {
+                        self.reader = None;
+                        continue;
+                    }
+                }
+                self.positions.extend(records.iter().map(|record| (record.partition, record.offset + 1)));
             }
-            self.reader = None;
-            let Some(spans) = self.groups.pop() else { return Ok(None) };
-            let Scope { settings, dead_letter_topic, format, .. } = *self.scope;
-            let reader = Reader::open(settings, dead_letter_topic, spans, format.isolation(), self.order);
-            self.reader = Some(ParsedReader::start(reader, format.clone()));
+            return Ok(Some((records, parsed)));
         }
+    }
+
+    fn open(&self, spans: &[Span]) -> ParsedReader {
+        let mut unread = spans.to_vec();
+        for span in &mut unread {
+            span.from = span.from.max(self.positions.get(&span.partition).copied().unwrap_or(0));
+        }
+        let Scope { settings, dead_letter_topic, format, .. } = *self.scope;
+        let reader = Reader::open_with_max_fetches(
+            settings,
+            dead_letter_topic,
+            unread,
+            format.isolation(),
+            self.order,
+            self.size.max_fetches(),
+        );
+        ParsedReader::start(reader, format.clone())
     }
 }
 
@@ -162,26 +241,9 @@ impl ParsedReader {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kafka::Coordinates;
-    use crate::ledger::dead_letter::{Cause, Source};
+    use crate::fixtures::dead_letter;
 
     fn candidates(origins: impl Iterator<Item = i64>) -> Vec<(DeadLetter, ())> {
-        let dead_letter = |origin| DeadLetter {
-            partition: 0,
-            offset: 0,
-            timestamp: 0,
-            group: "billing".into(),
-            source: Source::Known(Coordinates::new("orders", 0, origin)),
-            original_timestamp: None,
-            text_key: None,
-            key_hash: None,
-            cause: Cause::Rejected,
-            message: "".into(),
-            deliveries: None,
-            has_payload: false,
-            is_exact: true,
-            has_exact_value: true,
-        };
         origins.map(|origin| (dead_letter(origin), ())).collect()
     }
 

@@ -1,21 +1,23 @@
 //! Gathers the facts about a batch of dead letters from Kafka, and turns each into a [`Message`].
 
 mod rules;
+mod sources;
 pub mod trace;
 
-pub use self::rules::Rules;
+use self::rules::Rules;
+pub use self::sources::Sources;
 use self::trace::Tracer;
-use super::record_summary::RecordSummary;
+use super::record_summary::{RecordSummary, SummaryOptions};
 use crate::error::ScanError;
 use crate::kafka::Coordinates;
 use crate::kafka::TopicId;
 use crate::kafka::reader::{Fetched, Fetcher};
 use crate::kafka::record::Record;
-use crate::ledger::Position;
 use crate::ledger::dead_letter::DeadLetter;
+use crate::ledger::{Links, Position};
 use crate::message::Message;
 use crate::message::resolve::Fingerprint;
-use crate::past::Past;
+use crate::past::{Loaded, Past};
 use crate::queue::scope::Scope;
 use crate::queue::topics::{TopicInfo, look_up};
 use crate::time::{Millis, now};
@@ -75,31 +77,38 @@ impl<'a> Classifier<'a> {
         }
     }
 
-    pub fn rules(&self) -> Rules<'_> {
+    pub fn sources(&self) -> Sources<'_> {
+        Sources { past: self.past, topics: &self.topics, now: self.now }
+    }
+
+    pub fn rules(&self, loaded: Loaded<'a>) -> Rules<'_> {
         Rules {
             group: self.scope.group,
             target: self.scope.copies_to(),
             past: self.past,
-            topics: &self.topics,
-            now: self.now,
+            loaded,
+            sources: self.sources(),
         }
     }
 
-    /// Loads the evicted replays that may have written the records that failed. [`Self::rules`] needs them.
-    pub async fn load_lineage(&self, dead_letters: &[DeadLetter]) -> Result<(), ScanError> {
-        if self.past.lineage.has_evicted() {
-            let records: Vec<_> = dead_letters.iter().map(any_source).collect();
-            self.past.lineage.load(&records).await?;
-        }
-        Ok(())
+    /// Loads only the replays that may have written the records that failed.
+    pub async fn load_links(&self, dead_letters: &[DeadLetter]) -> Result<Links<'a>, ScanError> {
+        Ok(self.past.lineage.load(&Vec::from_iter(dead_letters.iter().map(any_source))).await?)
     }
 
-    /// Must be called for each batch before [`Self::classify`].
-    pub async fn look_up_sources(&mut self, dead_letters: &[DeadLetter]) -> Result<(), ScanError> {
-        self.load_lineage(dead_letters).await?;
-        if self.past.history.has_evicted() {
-            self.past.history.load_messages(&Vec::from_iter(dead_letters.iter().map(any_source))).await?;
-        }
+    /// Takes all steps for a caller that needs only the states. Each dead letter comes with the fingerprint of its record.
+    pub async fn classify_only(&mut self, batch: Vec<(DeadLetter, Fingerprint)>) -> Result<Vec<Message>, ScanError> {
+        let (dead_letters, fingerprints): (Vec<_>, Vec<_>) = batch.into_iter().unzip();
+        let loaded = self.load(&dead_letters).await?;
+        let options = SummaryOptions { fingerprint: true, hashes: false, max_bytes: usize::MAX };
+        let summarize = |record: &Record| RecordSummary::new(record, None, options);
+        let originals = self.fetch_originals(loaded, &dead_letters, Fetch::All, summarize).await?;
+        self.classify(loaded, dead_letters, |index| Some(fingerprints[index]), &originals, Fetch::All).await
+    }
+
+    /// Loads the past of a batch, and looks up its topics.
+    pub async fn load(&mut self, dead_letters: &[DeadLetter]) -> Result<Loaded<'a>, ScanError> {
+        let loaded = self.past.load(&Vec::from_iter(dead_letters.iter().map(any_source))).await?;
         let mut names = BTreeSet::new();
         for source in dead_letters.iter().map(|dead_letter| &dead_letter.source) {
             names.insert(source.record().topic.as_str());
@@ -110,15 +119,15 @@ impl<'a> Classifier<'a> {
         if !new_topics.is_empty() && self.topics.len() + new_topics.len() > MAX_SOURCE_TOPICS {
             return Err(ScanError::TooManySources { topics: MAX_SOURCE_TOPICS, partitions: MAX_SOURCE_PARTITIONS });
         }
-        new_topics.extend(self.related_topics(dead_letters));
+        new_topics.extend(self.related_topics(loaded.links, dead_letters));
         self.topics.extend(look_up(self.scope.admin, &new_topics).await?);
-        Ok(())
+        Ok(loaded)
     }
 
     /// Returns the main sources and the targets that have not been looked up yet.
-    fn related_topics(&self, dead_letters: &[DeadLetter]) -> BTreeSet<String> {
+    fn related_topics(&self, links: Links<'_>, dead_letters: &[DeadLetter]) -> BTreeSet<String> {
         let main_topics = dead_letters.iter().filter_map(|dead_letter| match dead_letter.source.position() {
-            Some(source) => Some(self.past.lineage.main_topic(source)),
+            Some(source) => Some(links.main_topic(source)),
             None => dead_letter.source.topic().map(Into::into),
         });
         let main_topics: BTreeSet<_> = main_topics.collect();
@@ -131,15 +140,16 @@ impl<'a> Classifier<'a> {
     /// marker or compaction has removed it.
     pub async fn fetch_originals(
         &self,
+        loaded: Loaded<'a>,
         dead_letters: &[DeadLetter],
         fetch: Fetch,
         summarize: impl Fn(&Record) -> RecordSummary + Sync,
     ) -> Result<Originals, ScanError> {
-        let rules = self.rules();
+        let rules = self.rules(loaded);
         let wanted = dead_letters.iter().filter(|dead_letter| rules.fetches(dead_letter, fetch));
         let sources: Vec<_> = wanted.map(|dead_letter| dead_letter.source.record()).collect();
         let summarize = |record: Record, _: &mut BytesMut| summarize(&record);
-        let stable: Vec<_> = sources.iter().copied().filter(|source| rules.is_stable(source)).collect();
+        let stable: Vec<_> = sources.iter().copied().filter(|source| rules.sources.is_stable(source)).collect();
         let committed = self.committed.fetch_as(stable, summarize).await?;
         let others: Vec<_> = sources.into_iter().filter(|source| committed.get(source).is_none()).collect();
         let uncommitted = self.uncommitted.fetch_as(others, summarize).await?;
@@ -150,32 +160,32 @@ impl<'a> Classifier<'a> {
     /// payload at an index, which is often not needed.
     pub async fn classify(
         &mut self,
+        loaded: Loaded<'a>,
         dead_letters: Vec<DeadLetter>,
         embedded: impl Fn(usize) -> Option<Fingerprint>,
         originals: &Originals,
         fetch: Fetch,
     ) -> Result<Vec<Message>, ScanError> {
-        let rules = self.rules();
+        let rules = self.rules(loaded);
         let identify = |(index, dead_letter)| rules.identify(dead_letter, || embedded(index), originals, fetch);
         let mut messages: Vec<_> = dead_letters.into_iter().enumerate().map(identify).collect();
-        self.trace_origins(&mut messages).await?;
-        if self.past.history.has_evicted() {
-            let records: Vec<_> = messages.iter().flat_map(|message| [message.source(), message.origin()]).collect();
-            self.past.history.load_messages(&records).await?;
-        }
-        self.recheck_log_starts(&messages, originals, fetch).await?;
-        let rules = self.rules();
+        self.trace_origins(loaded.links, &mut messages).await?;
+        let origins: Vec<_> =
+            messages.iter().filter(|message| message.replayed.is_some()).map(Message::origin).collect();
+        let loaded = Loaded { actions: self.past.index.load(&origins).await?, ..loaded };
+        self.recheck_log_starts(loaded, &messages, originals, fetch).await?;
+        let rules = self.rules(loaded);
         messages.iter_mut().for_each(|message| rules.decide(message, originals, fetch));
         Ok(messages)
     }
 
     /// Follows the ledger where one step does not lead to the origin, or to the first failure.
-    async fn trace_origins(&mut self, messages: &mut [Message]) -> Result<(), ScanError> {
+    async fn trace_origins(&mut self, loaded: Links<'_>, messages: &mut [Message]) -> Result<(), ScanError> {
         let lineage = &*self.past.lineage;
         let mut traced = Vec::new();
         let mut links = Vec::new();
         for (index, message) in messages.iter().enumerate().filter(|(_, message)| message.replayed.is_some()) {
-            let Some(link) = lineage.link(message.source()) else { continue };
+            let Some(link) = loaded.of(message.source()) else { continue };
             if link.origin().is_none() || (self.traces_first_failure && message.returns() > 0) {
                 traced.push(index);
                 links.push((link, message.source().into()));
@@ -195,11 +205,12 @@ impl<'a> Classifier<'a> {
     /// A record that was deleted between the topic's lookup and the fetch looks like a marker, which would close its message.
     async fn recheck_log_starts(
         &mut self,
+        loaded: Loaded<'a>,
         messages: &[Message],
         originals: &Originals,
         fetch: Fetch,
     ) -> Result<(), ScanError> {
-        let rules = self.rules();
+        let rules = self.rules(loaded);
         let markers = messages.iter().filter(|message| rules.is_marker(message, originals, fetch));
         let names = markers.map(|message| message.dead_letter.source.record().topic.clone()).collect();
         for (name, latest) in look_up(self.scope.admin, &names).await? {

@@ -272,10 +272,9 @@ impl NewerRecords {
                         partition: record.partition,
                         offset: record.offset,
                     };
-                    if lineage.has_evicted() && self.follows_key_of(&record) {
-                        lineage.load(&[at]).await?;
+                    if self.follows_key_of(&record) {
+                        self.add(&record, at, lineage.load(&[at]).await?.of(at));
                     }
-                    self.add(&record, at, lineage);
                 }
                 on_response();
             }
@@ -288,12 +287,11 @@ impl NewerRecords {
         KeyDigest::from_record(record).is_some_and(|key| self.newest.contains_key(&key))
     }
 
-    fn add(&mut self, record: &Record, at: Position<'_>, lineage: &Lineage) {
+    fn add(&mut self, record: &Record, at: Position<'_>, link: Option<Link>) {
         if self.rule == SupersededBy::Tombstone && record.value.is_some() {
             return;
         }
         let Some(seen) = KeyDigest::from_record(record).and_then(|key| self.newest.get_mut(&key)) else { return };
-        let link = lineage.link(at);
         let origin = link.as_ref().and_then(Link::origin).filter(|origin| origin.id == at.id);
         let Position { partition, offset, .. } = origin.unwrap_or(at);
         let is_own = self.own_replay.as_ref().is_some_and(|replay| record.header(REPLAY) == Some(replay.as_bytes()));
@@ -383,7 +381,7 @@ mod tests {
                     partition: record.partition,
                     offset: record.offset,
                 };
-                newer.add(record, at, &Lineage::default());
+                newer.add(record, at, None);
             }
             let mut superseded = Superseded::default();
             newer.report(&messages, &mut superseded);
@@ -412,5 +410,13 @@ mod tests {
             assert_eq!(newer.limit_to(&mut budget, &messages, &topic), fits);
             assert_eq!(newer.unread(&topic).is_empty(), !fits);
         }
+    }
+
+    #[test]
+    fn any_partition_may_have_keys_past_the_limit() {
+        let mut messages = KeyedMessages { count: MAX_MESSAGES, ..KeyedMessages::default() };
+        let keyed = Keyed { key: KeyDigest::new(b"a"), offset: 0, timestamp: 0, dead_letter: (0, 0) };
+        messages.insert(&Coordinates::new("orders", 0, 0), keyed);
+        assert!(messages.has_overflowed && messages.may_have_any(&TopicPartition::new("orders", 7)));
     }
 }

@@ -144,3 +144,18 @@ impl WantedInTopic {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn search_past_the_limit_is_incomplete() {
+        let record = RecordInfo { timestamp: 0, size: 0, fingerprint: None, key: None, text_key: None };
+        let mut search = CopySearch { count: MAX_MESSAGES - 1, ..CopySearch::default() };
+        for (offset, is_incomplete) in [(0, false), (1, true)] {
+            search.insert(&crate::fixtures::message(offset), &record, None);
+            assert_eq!(search.is_incomplete, is_incomplete);
+        }
+    }
+}

@@ -256,7 +256,7 @@ impl ScanResult {
     }
 
     /// Counts a matching dead letter whose state keeps it out of the selection.
-    pub fn skip_handled(&mut self, state: State, action: Option<&Action>) {
+    pub fn skip_handled(&mut self, state: &State, action: Option<&Action>) {
         match state {
             State::Dismissed => self.skipped.dismissed += 1,
             State::Unconfirmed(_) => self.skipped.unconfirmed += 1,

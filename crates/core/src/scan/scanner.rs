@@ -83,6 +83,8 @@ struct Content {
     verdict: Option<Verdict>,
     /// The size of the context headers that a replay would forward.
     context_bytes: usize,
+    /// Set if the selection takes only dismissed messages.
+    state_after_reopening: Option<State>,
 }
 
 impl Kept for Content {
@@ -249,7 +251,7 @@ impl<'a> Scanner<'a> {
             && message.replayed.is_none()
             && !scope.trusted_sources.contains(&dead_letter.source.record().topic);
         if is_unproven && scope.send.is_some() && scope.format.name().is_some() {
-            let may_be_migrated = self.classifier.rules().age(dead_letter) != Age::Current;
+            let may_be_migrated = message.age != Age::Current;
             self.shifts.note_unproven(dead_letter, may_be_migrated);
         }
     }
@@ -285,23 +287,29 @@ impl<'a> Scanner<'a> {
         Content {
             embedded: self.classifier.scope.format.embedded(record).map(Box::new),
             verdict: None,
+            state_after_reopening: None,
             context_bytes: self.forwarded_context_bytes(record),
         }
     }
 
     async fn classify(&mut self, candidates: Vec<Candidate>, fetch: Fetch) -> Result<Batch, ScanError> {
         let (dead_letters, mut contents): (Vec<_>, Vec<_>) = candidates.into_iter().unzip();
-        self.classifier.look_up_sources(&dead_letters).await?;
+        let loaded = self.classifier.load(&dead_letters).await?;
         let options = self.summary_options(&contents);
         if let Some(edit) = &mut self.edit {
             edit.forget_originals();
         }
-        let originals = self.match_originals(&dead_letters, fetch, options).await?;
+        let originals = self.match_originals(loaded, &dead_letters, fetch, options).await?;
         let embedded = |index: usize| contents[index].embedded.as_deref().map(fingerprint);
-        let messages = self.classifier.classify(dead_letters, embedded, &originals, fetch).await?;
-        let rules = self.classifier.rules();
-        for message in messages.iter().filter(|message| rules.is_misplaced(message)) {
+        let messages = self.classifier.classify(loaded, dead_letters, embedded, &originals, fetch).await?;
+        for message in messages.iter().filter(|message| message.facts.is_misplaced) {
             self.shifts.note_wrong(&message.dead_letter);
+        }
+        if self.matcher.selects_dismissed() {
+            for (message, content) in messages.iter().zip(&mut contents) {
+                content.state_after_reopening =
+                    Some(self.classifier.rules(loaded).state_after_reopening(message, &originals));
+            }
         }
         self.match_embedded(&messages, &mut contents).await?;
         Ok(Batch { messages: messages.into_iter().zip(contents), originals, options })
@@ -356,8 +364,8 @@ impl<'a> Scanner<'a> {
                 if let Some(edit) = &mut self.edit {
                     edit.add(&message, record.and_then(|record| record.kept), content.embedded.map(|record| *record));
                 }
-                if self.matcher.selects_dismissed() {
-                    self.result.add_reopening(self.classifier.rules().state_after_reopening(&message, &originals));
+                if let Some(state) = content.state_after_reopening {
+                    self.result.add_reopening(state);
                 }
             }
         }
@@ -366,7 +374,8 @@ impl<'a> Scanner<'a> {
 
     /// A reopening must name the dead letter that the dismissal named, or that one would stay closed.
     fn was_dismissed_directly(&self, message: &Message) -> bool {
-        self.matcher.selects_dismissed() && self.classifier.rules().closed_by(&message.dead_letter).is_some()
+        self.matcher.selects_dismissed()
+            && self.classifier.past.closed_by(message.dead_letter.partition, message.dead_letter.offset).is_some()
     }
 }
 

@@ -118,7 +118,7 @@ impl Matcher {
         self.selection.closed_state() == Some(ClosedState::Dismissed)
     }
 
-    pub fn matches_state(&self, state: State) -> bool {
+    pub fn matches_state(&self, state: &State) -> bool {
         state.is_selected_by_default() || self.includes_replayed() || (self.selection.unconfirmed && state.is_open())
     }
 
@@ -237,7 +237,7 @@ impl Matcher {
             (Filter::DeadLettered, selection.max_attempts.is_none() || self.matches_time(message.last_failed_at())),
             (Filter::Returned, selection.returned.is_none_or(|returned| returned == (message.returns() > 0))),
             (Filter::Unconfirmed, !selection.unconfirmed || matches!(message.state, State::Unconfirmed(_))),
-            (Filter::State, selection.closed_state().is_none_or(|wanted| closed_state(message.state) == Some(wanted))),
+            (Filter::State, selection.closed_state().is_none_or(|wanted| message.state.to_selection() == Some(wanted))),
         ])
     }
 
@@ -273,14 +273,6 @@ impl Matcher {
         let millis = |time: &api::Time| time.0.as_millisecond();
         period.from.as_ref().is_none_or(|from| millis(from) <= timestamp)
             && period.until.as_ref().is_none_or(|until| timestamp < millis(until))
-    }
-}
-
-fn closed_state(state: State) -> Option<ClosedState> {
-    match state {
-        State::Sent => Some(ClosedState::Replayed),
-        State::Dismissed => Some(ClosedState::Dismissed),
-        _ => None,
     }
 }
 

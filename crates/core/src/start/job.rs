@@ -17,13 +17,13 @@ use crate::kafka::TopicId;
 use crate::kafka::admin::AdminError;
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{Destination, History, Ledger, Lineage, PositionSet, ReplayIndex, Start};
-use crate::message::redeliveries::Redeliveries;
 use crate::payload::prepare::Provenance;
 use crate::preview::observe::PreviewObservation;
 use crate::preview::plan::{self, PreviewPlan};
 use crate::queue::Queue;
 use crate::queue::handle::QueueHandle;
 use crate::queue::routing::Routing;
+use crate::queue::topics::TopicInfo;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -68,6 +68,7 @@ pub async fn new_job(
             replay_topics: if is_dismissal { BTreeMap::new() } else { replay_topics(routing, observed) },
             ..start.destination
         },
+        has_compacted_target: targets.keys().filter_map(|name| observed.topics.get(name)).any(TopicInfo::is_compacted),
         tracks_settlement: settling_group.is_some(),
         is_failure_route_unknown: !plan::returns::is_route_known(routing, observed),
         settling_group: settling_group.unwrap_or_default(),
@@ -81,7 +82,6 @@ pub async fn new_job(
         settling_group,
         policy: planned.policy,
         is_resumed: false,
-        redeliveries: observed.redeliveries.clone(),
         is_cancelled: false,
         origins: observed.scan.origins().cloned(),
     };
@@ -173,7 +173,6 @@ async fn resumed_inputs(
         settling_group,
         policy: plan::policy(&object.spec, configs.as_ref(), is_application),
         is_resumed: true,
-        redeliveries: Arc::default(),
         is_cancelled: reason_of(object) == Some(Reason::Cancelled),
         origins: None,
     })
@@ -187,7 +186,6 @@ struct JobInputs {
     settling_group: Option<SettlingGroup>,
     policy: Policy,
     is_resumed: bool,
-    redeliveries: Arc<Redeliveries>,
     is_cancelled: bool,
     origins: Option<PositionSet>,
 }
@@ -230,7 +228,8 @@ fn job(
         memory: queue.memory(),
         origins: inputs.origins,
         tracker: env.backlogs.tracker(queue, queue_handle.dead_letter_topic_id),
-        redeliveries: inputs.redeliveries,
+        declared_queue: queue.clone(),
+        trusted_sources: spec.trust_sources.clone(),
         queue: queue_handle,
         leadership: env.leadership.clone(),
         corrections: env.corrections.clone(),

@@ -5,6 +5,9 @@ use crate::api::{ACCEPT_LEDGER, DLQReplay, FIELD_MANAGER_FLAG};
 use crate::kafka::{parse_topic_id, topic_id_text};
 use crate::ledger::{Completeness, Ledger};
 use crate::queue::Queue;
+use crate::queue::lost_entries::required_acceptance;
+
+const DELETED: &str = "some of its records were deleted";
 
 /// Whether a replay may have sent messages even though the ledger has no entry for it.
 pub async fn may_have_sent(queue: &Queue, object: &DLQReplay) -> Result<bool, StartError> {
@@ -31,11 +34,20 @@ pub(super) async fn find_ledger_loss(
         )));
     }
     let Some(ledger) = ledger else { return Ok(None) };
+    if !queue.dead_letter_topic.is_empty()
+        && let Some(topic) = queue.admin.topic(&queue.dead_letter_topic).await?.found()
+        && let Some(required) = required_acceptance(queue, ledger, topic.id).await?
+    {
+        let is_accepted = queue.accepted_ledger_id.as_ref() == Some(&required);
+        return Ok((!is_accepted).then(|| explain_loss(object, ledger, DELETED, &required)));
+    }
+
+    // A loss from before this process started shows only in the ledger's offsets.
     if queue.accepted_ledger_id.as_deref().and_then(parse_topic_id) == current_id {
         return Ok(None);
     }
     let loss = lost_entries(ledger.completeness(&queue.admin).await?, queue.expects_ledger_entries);
-    Ok(loss.map(|loss| explain_loss(object, ledger, loss)))
+    Ok(loss.map(|loss| explain_loss(object, ledger, loss, &topic_id_text(ledger.id))))
 }
 
 /// The evidence that the ledger topic has lost entries without being recreated.
@@ -44,19 +56,18 @@ fn lost_entries(completeness: Completeness, expects_entries: bool) -> Option<&'s
         Completeness::Empty if expects_entries => {
             Some("it is empty, though DLQReplays have sent or dismissed messages")
         }
-        Completeness::Truncated => Some("some of its records were deleted"),
+        Completeness::Truncated => Some(DELETED),
         Completeness::Empty | Completeness::Complete => None,
     }
 }
 
-fn explain_loss(object: &DLQReplay, ledger: &Ledger, loss: &str) -> String {
+fn explain_loss(object: &DLQReplay, ledger: &Ledger, loss: &str, acceptance: &str) -> String {
     format!(
-        "the ledger {} has lost entries: {loss}. The replay history is incomplete, so nothing is sent. Once you accept the loss, a new replay may resend messages that were already replayed, unless it excludes the offsets in status.sent of earlier replays. To accept it: kubectl -n {} annotate {} {} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_LEDGER}={}",
+        "the ledger {} has lost entries: {loss}. The replay history is incomplete, so nothing is sent. Once you accept the loss, a new replay may resend messages that were already replayed, unless it excludes the offsets in status.sent of earlier replays. To accept it: kubectl -n {} annotate {} {} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_LEDGER}={acceptance}",
         ledger.topic,
         object.metadata.namespace.clone().unwrap_or_default(),
         object.spec.dlq_ref.kind.singular(),
-        object.spec.dlq_ref.name,
-        topic_id_text(ledger.id)
+        object.spec.dlq_ref.name
     )
 }
 

@@ -3,9 +3,10 @@
 use super::partition::{Chunk, PartitionReader};
 use super::{Output, ReadError, prefetch};
 use crate::record::Record;
-use tokio::sync::mpsc;
+use std::sync::Arc;
+use tokio::sync::{Semaphore, mpsc};
 
-/// The number of prefetched chunks, in addition to the one that each partition has in flight.
+/// The number of prefetched chunks, in addition to those in flight.
 const PREFETCH_CHUNKS: usize = 2;
 
 pub(super) struct ByPartition {
@@ -14,10 +15,11 @@ pub(super) struct ByPartition {
 }
 
 impl ByPartition {
-    pub(super) fn start(readers: impl Iterator<Item = PartitionReader>) -> Self {
+    pub(super) fn start(readers: impl Iterator<Item = PartitionReader>, max_fetches: usize) -> Self {
+        let fetches = Arc::new(Semaphore::new(max_fetches));
         let (sender, chunks) = mpsc::channel(PREFETCH_CHUNKS);
         for reader in readers {
-            tokio::spawn(prefetch(reader, sender.clone()));
+            tokio::spawn(prefetch(reader, sender.clone(), fetches.clone()));
         }
         Self { chunks, chunk: None }
     }

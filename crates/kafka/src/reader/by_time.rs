@@ -5,8 +5,8 @@ use super::{Output, ReadError, prefetch};
 use crate::record::Record;
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
-use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::TryRecvError;
+use tokio::sync::{Semaphore, mpsc};
 
 pub(super) struct ByTime {
     inputs: Vec<Input>,
@@ -78,7 +78,7 @@ impl ByTime {
 impl Input {
     fn start(reader: PartitionReader) -> Self {
         let (sender, chunks) = mpsc::channel(1);
-        tokio::spawn(prefetch(reader, sender));
+        tokio::spawn(prefetch(reader, sender, Semaphore::new(1).into()));
         Self { chunks, chunk: None, records: VecDeque::new() }
     }
 

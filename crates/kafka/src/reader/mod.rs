@@ -29,7 +29,7 @@ use log_client::LogClient;
 use partition::{Chunk, OutOfRangePolicy, PartitionReader, ReadOptions};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 
 /// How records of different partitions are interleaved. Each partition is always in offset order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,6 +76,31 @@ impl Reader {
         order: Order,
         idle_timeout: Duration,
     ) -> Self {
+        Self::start(settings, topic, spans, isolation, order, idle_timeout, Semaphore::MAX_PERMITS)
+    }
+
+    /// Like [`Self::open`], but [`Order::ByPartition`] fetches from only so many partitions at a time. A response holds at least one
+    /// record batch, whatever size was requested, so only this bounds the memory for large records.
+    pub fn open_with_max_fetches(
+        settings: &Settings,
+        topic: &str,
+        spans: Vec<Span>,
+        isolation: Isolation,
+        order: Order,
+        max_fetches: usize,
+    ) -> Self {
+        Self::start(settings, topic, spans, isolation, order, IDLE_TIMEOUT, max_fetches)
+    }
+
+    fn start(
+        settings: &Settings,
+        topic: &str,
+        spans: Vec<Span>,
+        isolation: Isolation,
+        order: Order,
+        idle_timeout: Duration,
+        max_fetches: usize,
+    ) -> Self {
         let client = Arc::new(LogClient::new(settings, isolation));
         let cursors = Cursor::by_partition(spans);
         let options =
@@ -84,7 +109,7 @@ impl Reader {
             .into_iter()
             .map(|(partition, cursor)| PartitionReader::new(&client, topic, partition, cursor, options));
         let records = match order {
-            Order::ByPartition => Records::ByPartition(ByPartition::start(readers)),
+            Order::ByPartition => Records::ByPartition(ByPartition::start(readers, max_fetches)),
             Order::ByTime => Records::ByTime(ByTime::start(readers)),
         };
         Self { records, failed: false }
@@ -113,11 +138,13 @@ fn chunk_size(partitions: usize) -> usize {
 type ChunkSender = mpsc::Sender<Result<Chunk, ReadError>>;
 
 /// Prefetches chunks while the channel has room. Stops at the end, after an error, or when the receiver is dropped.
-async fn prefetch(mut reader: PartitionReader, chunks: ChunkSender) {
+async fn prefetch(mut reader: PartitionReader, chunks: ChunkSender, fetches: Arc<Semaphore>) {
     loop {
+        let _fetch = fetches.acquire().await;
         let next = tokio::select! {
-            next = reader.next() => next.transpose(),
+            biased;
             () = chunks.closed() => None,
+            next = reader.next() => next.transpose(),
         };
         let Some(chunk) = next else { return };
         let is_last = chunk.is_err();

@@ -63,13 +63,13 @@ pub fn cause(message: &Message, kind: QueueKind) -> &'static str {
 fn redelivery(cause: RedeliveryCause) -> &'static str {
     match cause {
         RedeliveryCause::Rewound => {
-            "The group was rewound or restarted below this message, so it receives it again by itself. It has not failed again."
+            "The group was rewound or restarted below this message, so it may have received it again. It has not failed again."
         }
         RedeliveryCause::Replayed => {
             "Another replay wrote this message to a topic that the group reads. It has not failed again."
         }
         RedeliveryCause::Resent => {
-            "A later message has this one's key and dead-letter headers, but another value. If that is a correction, dismiss this one."
+            "A later message has this one's key and dead-letter headers, but may have another value. If that replaces this one, dismiss this one."
         }
         RedeliveryCause::Other => "The group may have received this message again since it failed.",
     }

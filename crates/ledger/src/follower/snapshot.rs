@@ -38,6 +38,16 @@ impl LedgerSnapshot {
         self.contents.unreadable(dlq)
     }
 
+    /// Whether the follower saw the ledger lose entries, and no entry about this dead-letter topic says so yet.
+    pub fn has_unrecorded_loss(&self, dlq: TopicId) -> bool {
+        self.contents.unrecorded_losses.contains(&dlq)
+    }
+
+    /// See [`crate::Loss::accept_with`].
+    pub fn required_acceptance(&self, dlq: TopicId) -> Option<&str> {
+        self.contents.histories.get(&dlq)?.loss.as_ref()?.accept_with.as_deref()
+    }
+
     pub fn lineage(&self) -> Arc<Lineage> {
         Arc::new(Lineage::new(self.contents.clone()))
     }

@@ -4,8 +4,8 @@
 //! any time. So eviction only saves memory, and never changes an answer.
 
 use super::History;
+use crate::LedgerError;
 use crate::archive::BlockId;
-use crate::{LedgerError, Position};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -15,22 +15,12 @@ impl History {
         self.finished.load(self.finished.archive.blocks_with(name).collect()).await
     }
 
-    /// Loads the replays that may have handled the messages of these records.
-    pub async fn load_messages(&self, records: &[Position<'_>]) -> Result<(), LedgerError> {
-        let mut blocks = BTreeSet::new();
-        for record in records.iter().filter(|_| self.finished.has_evicted) {
-            blocks.extend(self.finished.blocks_at_message(record.topic, record.partition, record.offset));
-        }
-        self.finished.load(blocks).await
-    }
-
     /// Loads the replays whose dead letters may still exist. They were evicted if the topic could not be seen.
     pub(crate) async fn load_unexpired(&self) -> Result<(), LedgerError> {
         let archive = &self.finished.archive;
         self.finished.load(archive.blocks().filter(|block| !archive.block(*block).is_expired).collect()).await
     }
 
-    /// Whether [`Self::load_messages`] can have any effect.
     pub fn has_evicted(&self) -> bool {
         self.finished.has_evicted
     }
@@ -53,6 +43,9 @@ impl History {
         let evicted: Vec<_> = self.evictable().filter(is_unneeded).chain(expired.iter().copied()).collect();
         if evicted.is_empty() {
             return;
+        }
+        if let Some(log_starts) = log_starts {
+            self.rewinds.values_mut().for_each(|rewinds| Arc::make_mut(rewinds).forget_below(log_starts));
         }
         let finished = Arc::make_mut(&mut self.finished);
         finished.has_evicted = true;

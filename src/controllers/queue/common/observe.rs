@@ -8,6 +8,7 @@ mod count_state;
 mod group_poll;
 pub mod ledger_cache;
 mod ledger_poll;
+mod lost_entries;
 pub mod open_counts;
 pub mod owners;
 pub mod snapshot;
@@ -102,6 +103,9 @@ impl CountService {
         if let Some(entry) = &view.unreadable {
             return unreadable::observe(context, object, &settings, (topic.id, stats), entry).await;
         }
+        if let Some(count) = lost_entries::observe(context, object, &settings, topic, view).await {
+            return count;
+        }
         if !self.ledger_losses.record(context, object, &settings, kafka).await {
             return OpenCount::Unknown;
         }
@@ -115,6 +119,7 @@ impl CountService {
                 return OpenCount::Counting;
             };
             queue.cluster_id = kafka.cluster_id.into();
+            context.backlogs.tracker(&queue, topic.id).set_sources(kafka.source_ids.keys().cloned().collect());
             let inputs = CountInputs {
                 spans: stats.spans.clone(),
                 ledger_id: view.ledger_id,

@@ -6,7 +6,7 @@ use crate::simulation::actors::oracle::Facts;
 use crate::simulation::actors::{Actors, ConsumerGroups, Kind, NOTICE_TIME, ShareGroups};
 use crate::simulation::kafka::consumer_group::CONSUMER;
 use crate::simulation::kafka::log::{Log, record};
-use crate::simulation::kafka::{GROUP, LEDGER, SOURCE};
+use crate::simulation::kafka::{DEAD_LETTERS, GROUP, LEDGER, SOURCE};
 use crate::simulation::rng::Rng;
 use crate::simulation::run_scripted;
 use crate::simulation::system::now;
@@ -15,7 +15,10 @@ use crate::support::reason;
 use kafka_protocol::records::Record;
 use kube::ResourceExt;
 use redrive::api::{ACCEPT_LEDGER, DLQReplayStatus};
+use redrive::controllers::context::Context;
+use redrive::controllers::{queue, replay};
 use redrive::kafka::topic_id_text;
+use redrive_core::backlog::Backlogs;
 use serde_json::json;
 
 type Spring = History<ConsumerGroups>;
@@ -41,7 +44,7 @@ fn many_rewinds_cover_exactly_their_own_failures() {
 #[test]
 fn rewind_right_after_the_first_count_is_seen() {
     run_scripted(|rng| {
-        let mut history = Spring::start(rng, Facts::default());
+        let mut history = History::<ShareGroups>::start(rng, Facts::default());
         let first = history.fail(0);
         history.rewind_over(first, Attempt::Succeeds);
         history.finish()
@@ -87,9 +90,13 @@ fn resumed_replay_respects_a_recorded_rewind() {
         history.world.run_for(NOTICE_TIME);
         history.rewind_over(last, Attempt::Succeeds);
 
-        // Without the queue controller, no count loads the rewind first.
-        history.world.operators.controller =
-            |context, shutdown| Box::pin(redrive::controllers::replay::controller::run(context, shutdown));
+        // The replay must not depend on a count, which takes long on a large queue. Here the counts never reach it.
+        history.world.operators.controller = |context, shutdown| {
+            let counting = Context { backlogs: Backlogs::new(LEDGER), ..Context::clone(&context) };
+            Box::pin(async move {
+                tokio::join!(queue::run(counting.into(), shutdown.clone()), replay::controller::run(context, shutdown));
+            })
+        };
         history.restart_operator();
         history.world.api.replays.edit(&name, |spec| spec.suspend = false);
         assert_eq!(reason(&history.wait_for_end(&name)), "SelectionChanged");
@@ -183,6 +190,58 @@ fn more_returns_than_are_traced_are_one_message() {
     });
 }
 
+#[test]
+fn evidence_survives_a_rebuild_of_the_index() {
+    run_scripted(|rng| {
+        let mut history = Spring::start(rng, Facts::default());
+        for attempt in [Attempt::Succeeds, Attempt::Fails] {
+            let fresh = history.fail(0);
+            history.rewind_over(fresh, attempt);
+        }
+        let [sent, open] = [history.fail(0), history.fail(0)];
+        history.copy(sent, 1);
+        history.copy(open, 0);
+        history.send(sent, Attempt::Succeeds);
+
+        history.world.kafka.logs(DEAD_LETTERS)[1].end += 1_000_000;
+        history.delete_dead_letters(1);
+        history.check();
+        history.finish()
+    });
+}
+
+#[test]
+fn more_failure_topics_than_are_watched_weaken_the_claim() {
+    run_scripted(|rng| {
+        let mut history = Spring::start(rng, Facts::default());
+        (0..101).for_each(|index| _ = history.world.kafka.create_topic(&format!("{SOURCE}-{index}-dlt"), 1));
+        history.fail(0);
+        history.world.fix_consumer();
+        assert!(!history.run(json!({"action": "Replay"})).settlement.expect("a report").sees_all_failures());
+        history.world
+    });
+}
+
+#[test]
+fn rewind_is_seen_in_a_source_that_the_status_has_no_room_for() {
+    run_scripted(|rng| {
+        let mut history = Spring::start(rng, Facts::default());
+        let world = &mut history.world;
+        for topic in (0..100).map(|index| format!("accounts-{index}")) {
+            world.kafka.create_topic(&topic, 1);
+            world.workload.consumer.application().subscribe(&mut world.kafka, &topic);
+            world.kafka.consumer_groups.get_mut(GROUP).expect("the group").commit(&topic, 0, 0);
+        }
+        world.restore_objects();
+        assert!(world.statuses().flatten().flat_map(|status| &status.sources).all(|source| source.topic != SOURCE));
+
+        let fresh = history.fail(0);
+        history.rewind_over(fresh, Attempt::Succeeds);
+        history.check();
+        history.world
+    });
+}
+
 fn lose_entries(rng: Rng, lose: fn(&mut Log)) -> World<Actors<ConsumerGroups>> {
     let mut history = Spring::start(rng, Facts::default());
     let first = history.fail(0);
@@ -236,8 +295,7 @@ fn replay_and_compact<K: Kind>(history: &mut History<K>, is_updated: bool) -> DL
 
     if is_updated {
         let key = Some(history.messages[id].value.clone());
-        let position = history.world.append(SOURCE, 0, Record { key, ..record(Some("newer".into()), now()) });
-        history.world.workload.facts.update = Some((position, now()));
+        history.world.append(SOURCE, 0, Record { key, ..record(Some("newer".into()), now()) });
     }
     history.world.kafka.logs(SOURCE).iter_mut().for_each(Log::compact);
     history.world.hang_consumer(0);

@@ -49,3 +49,17 @@ impl Holds {
         holds
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn holds_past_the_limit_are_all_counted() {
+        let mut holds = Holds::default();
+        holds.add("Reopened", PartitionSets::from_pairs((0..20_000).map(|index| (0, 2 * index))));
+        let status = holds.to_status();
+        assert_eq!((status[0].messages, holds.dead_letters().count()), (20_000, 20_000));
+        assert!(status[0].offsets[0].ranges.len() <= MAX_BYTES);
+    }
+}

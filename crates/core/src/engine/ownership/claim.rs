@@ -6,6 +6,7 @@
 
 use super::recovery::{self, RecoveryError};
 use super::registry::Ownerships;
+use crate::kafka::TopicId;
 use crate::kafka::sender::{Acknowledgment, OutgoingRecord, Rejection, SendError, Sender};
 use crate::leadership::Leadership;
 use crate::ledger::{Claim, DEFAULT_TRANSACTIONAL_ID_PREFIX, History, Ledger, LedgerEntry, LedgerError};
@@ -75,7 +76,7 @@ impl Owner {
         if !unresolved.is_empty() {
             entries.extend(recovery::resolve(&owner.queue, unresolved).await?);
         }
-        owner = owner.record(entries).await?;
+        owner = owner.record(entries.into_iter().map(|entry| (queue.dead_letter_topic_id, entry)).collect()).await?;
         // The ledger is read again instead of merging the new entries, so that only what it really holds is reported.
         let history = queue.history().await?;
         // A history without the new claim came from an isolated broker and may be missing other entries too.
@@ -91,8 +92,8 @@ impl Owner {
         check_claim(history.claim.as_ref(), leadership)
     }
 
-    /// Commits a transaction that contains only ledger entries.
-    pub async fn record(self, entries: Vec<LedgerEntry>) -> Result<Owner, OwnershipError> {
+    /// Commits a transaction that contains only ledger entries, each with the dead-letter topic that it is about.
+    pub async fn record(self, entries: Vec<(TopicId, LedgerEntry)>) -> Result<Owner, OwnershipError> {
         let (owner, _) = self.send(Vec::new(), move |_| entries).await?;
         Ok(owner)
     }
@@ -101,14 +102,13 @@ impl Owner {
     pub async fn send(
         self,
         records: Vec<OutgoingRecord>,
-        entries: impl FnOnce(&[Acknowledgment]) -> Vec<LedgerEntry> + Send + 'static,
+        entries: impl FnOnce(&[Acknowledgment]) -> Vec<(TopicId, LedgerEntry)> + Send + 'static,
     ) -> Result<(Owner, Vec<Acknowledgment>), OwnershipError> {
         require_lease(&self.leadership)?;
         let Owner { queue, leadership, sender } = self;
         let ledger = queue.ledger.clone();
-        let topic = queue.dead_letter_topic_id;
         let ledger_records = move |acknowledged: &[Acknowledgment]| {
-            entries(acknowledged).iter().map(|entry| entry.outgoing(&ledger, topic)).collect()
+            entries(acknowledged).iter().map(|(topic, entry)| entry.outgoing(&ledger, *topic)).collect()
         };
         let sent = sender.transact(records, ledger_records).await;
         let (sender, acknowledged, _) = sent.map_err(|error| classify_send_error(&queue.ledger, error))?;

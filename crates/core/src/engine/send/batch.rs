@@ -111,10 +111,12 @@ impl Batch {
         routing: Routing<'_>,
         editor: &BatchEditor,
         messages: Vec<Resolved>,
-    ) -> Result<(), PayloadError> {
+    ) -> Result<(), BuildBatchError> {
+        let dead_letters: Vec<_> = messages.iter().flatten().map(|(dead_letter, _)| &**dead_letter).collect();
+        let links = editor.load(&dead_letters).await.map_err(|error| ReadDeadLettersError::Trace(error.into()))?;
         let mut editables = Vec::with_capacity(messages.len());
         for (dead_letter, Content::Original(record) | Content::Embedded(record)) in messages.iter().flatten() {
-            editables.push(editor.editable(dead_letter, record));
+            editables.push(BatchEditor::editable(dead_letter, record, links));
         }
         let mut results = editor.apply(editables).await?;
         let mut builder = RecordBuilder::new(&routing.route.provenance);

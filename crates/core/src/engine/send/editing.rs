@@ -2,8 +2,9 @@
 
 use super::unsendable::UnsendableReason;
 use crate::engine::Job;
+use crate::error::ScanError;
 use crate::kafka::record::Record;
-use crate::ledger::{Lineage, Position};
+use crate::ledger::{Lineage, Links, Position};
 use crate::message::selected::SelectedDeadLetter;
 use crate::payload::edit::{Applied, EditFailure, Editable, Editor};
 use crate::payload::schemas::{PayloadError, Payloads};
@@ -29,8 +30,12 @@ impl BatchEditor {
         &self.editor.digest
     }
 
-    pub fn editable(&self, dead_letter: &SelectedDeadLetter, record: &Record) -> Editable {
-        let link = self.lineage.link(Position::new(dead_letter.source.record(), dead_letter.source_id));
+    pub async fn load(&self, dead_letters: &[&SelectedDeadLetter]) -> Result<Links<'_>, ScanError> {
+        Ok(self.lineage.load(&Vec::from_iter(dead_letters.iter().copied().map(source))).await?)
+    }
+
+    pub fn editable(dead_letter: &SelectedDeadLetter, record: &Record, links: Links<'_>) -> Editable {
+        let link = links.of(source(dead_letter));
         Editable {
             dead_letter: (dead_letter.partition, dead_letter.offset),
             topic: dead_letter.main_topic().to_owned(),
@@ -43,6 +48,10 @@ impl BatchEditor {
     pub async fn apply(&self, editables: Vec<Editable>) -> Result<BoxStream<'static, Edited>, PayloadError> {
         self.editor.apply_all(&self.payloads, editables, None, |_, applied| to_send(applied)).await
     }
+}
+
+fn source(dead_letter: &SelectedDeadLetter) -> Position<'_> {
+    Position::new(dead_letter.source.record(), dead_letter.source_id)
 }
 
 fn to_send(applied: Result<Applied, EditFailure>) -> Edited {

@@ -50,8 +50,7 @@ impl Parser {
             let Ok((dead_letter, _)) = parsed else { continue };
             dead_letter.attempt = self.earlier.returns_of_taken_back(dead_letter.partition, dead_letter.offset) + 1;
             let record = Position::new(dead_letter.source.record(), dead_letter.source_id);
-            self.lineage.load(&[record]).await?;
-            let Some(link) = self.lineage.link(record) else { continue };
+            let Some(link) = self.lineage.load(&[record]).await?.of(record) else { continue };
             if link.replay.group == self.group {
                 dead_letter.attempt = dead_letter.attempt.max(link.sent().attempt + 1);
             }

@@ -10,13 +10,14 @@ use crate::engine::ownership::claim::OwnershipError;
 use crate::engine::settle::sampler::{self, WatchError};
 use crate::engine::steps::{ActiveSteps, RecordedState};
 use crate::engine::{Job, Requests, Run, RunError};
-use crate::kafka::TopicPartition;
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::sender::{Acknowledgment, Rejection, SendError};
+use crate::kafka::{TopicId, TopicPartition};
 use crate::ledger::{Intent, LedgerEntry, Move, Outcome};
 use crate::memory::Share;
 use crate::message::selected::SelectedDeadLetter;
+use crate::scan::replaced::Replaced;
 use crate::time::{Millis, now};
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
@@ -27,6 +28,7 @@ impl Run {
     pub(super) async fn send_batch(
         &mut self,
         batch: Batch,
+        replaced: Arc<Replaced>,
         remaining: u64,
         intent: Option<(Intent, u64)>,
         requests: Requests,
@@ -49,7 +51,8 @@ impl Run {
         };
         let (intent, intended) = intent.unzip();
         let committed_moves = Arc::new(OnceLock::new());
-        let entries = ledger_entries(outcome, intent, &self.job, dead_letters.clone(), committed_moves.clone());
+        let entries =
+            ledger_entries(outcome, intent, replaced, &self.job, dead_letters.clone(), committed_moves.clone());
         let _operation =
             self.progress.begin_operation(format!("sending {}", counted(dead_letters.len() as u64, "message")));
         let routing = routing(&self.job, &self.limits);
@@ -156,11 +159,13 @@ impl Run {
 fn ledger_entries(
     outcome: Outcome,
     intent: Option<Intent>,
+    replaced: Arc<Replaced>,
     job: &Job,
     dead_letters: Vec<Arc<SelectedDeadLetter>>,
     moves: Arc<OnceLock<Vec<Move>>>,
-) -> impl FnOnce(&[Acknowledgment]) -> Vec<LedgerEntry> + use<> {
+) -> impl FnOnce(&[Acknowledgment]) -> Vec<(TopicId, LedgerEntry)> + use<> {
     let route = job.route.clone();
+    let topic = job.queue.dead_letter_topic_id;
     move |acknowledged| {
         let moves = moves.get_or_init(|| batch::moves(&route, &dead_letters, acknowledged)).clone();
         let mut entries = vec![LedgerEntry::Outcome(Outcome { moves, at: now(), ..outcome })];
@@ -168,7 +173,8 @@ fn ledger_entries(
         if acknowledged.len() == dead_letters.len() {
             entries.extend(intent.map(LedgerEntry::Intent));
         }
-        entries
+        let closed = replaced.entries_for(acknowledged.iter().map(|ack| dead_letters[ack.index].id()));
+        entries.into_iter().map(|entry| (topic, entry)).chain(closed).collect()
     }
 }
 

@@ -174,6 +174,17 @@ impl WatchedMessages {
         !self.is_empty() && self.clone().judge_with(before, current, hold).settled > self.settled
     }
 
+    /// Returns the messages that [`Self::judge_with`] would settle.
+    pub fn settling(&self, before: &Sample, current: &Sample, hold: &Hold) -> Offsets {
+        let mut judged = self.clone();
+        judged.judge_with(before, current, hold);
+        let mut settling = self.unsettled.clone();
+        for (partition, others) in [judged.unsettled, judged.expired, judged.skipped].into_iter().flatten() {
+            settling.entry(partition).or_default().subtract(&others);
+        }
+        settling
+    }
+
     pub fn merge(&mut self, other: WatchedMessages) {
         self.set_baseline(other.baseline);
         for (partition, offsets) in &other.unsettled {

@@ -11,11 +11,12 @@ mod sent_index;
 
 pub use self::cursor::TopicCursor;
 pub use self::sent_index::SentIndex;
+use super::compaction;
 
 use self::contents::SentContents;
 use self::other_topics::OtherTopics;
 use self::search::{Findings, Search};
-use super::hold::GracePeriod;
+use super::hold::{GracePeriod, Hold};
 use super::offsets::{Offsets, Sample, SettlingKind, WatchedMessages};
 use super::retries::{self, Retries};
 use super::sampler::WatchError;
@@ -83,6 +84,8 @@ pub struct ReturnWatcher {
     /// The dead letters whose messages may or may not have returned, and a topic with such a record.
     ambiguous: PartitionSets,
     ambiguous_topic: Option<String>,
+    /// Whether compaction may have removed a message that counts as settled.
+    pub may_be_compacted: bool,
 }
 
 impl ReturnWatcher {
@@ -105,6 +108,7 @@ impl ReturnWatcher {
             contents: SentContents::default(),
             ambiguous: PartitionSets::new(),
             ambiguous_topic: None,
+            may_be_compacted: false,
         }
     }
 
@@ -196,6 +200,7 @@ impl ReturnWatcher {
         let hold = poll.grace_period.hold(retries.waiting());
         if poll.watched.iter().any(|watched| watched.would_settle(poll.before, poll.current, &hold)) {
             self.others.discover(job, &self.cursors, Some(job.start.at)).boxed().await?;
+            self.check_compaction(&poll, &hold).boxed().await?;
         }
 
         let Findings { mut returned, ambiguous, ambiguous_topic } = self.read(&poll).boxed().await?;
@@ -210,6 +215,16 @@ impl ReturnWatcher {
         self.ambiguous_topic = self.ambiguous_topic.take().or(ambiguous_topic);
         let taken_back = poll.account.add_returned(returned);
         Ok(if job.start.closes_messages() { taken_back } else { PartitionSets::new() })
+    }
+
+    async fn check_compaction(&mut self, poll: &ReturnPoll<'_>, hold: &Hold) -> Result<(), WatchError> {
+        for watched in &poll.watched {
+            if poll.job.start.has_compacted_target && !self.may_be_compacted {
+                let settling = watched.settling(poll.before, poll.current, hold);
+                self.may_be_compacted = compaction::is_any_removed(&poll.job.queue.settings, &settling).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn read(&mut self, poll: &ReturnPoll<'_>) -> Result<Findings, WatchError> {
@@ -249,6 +264,7 @@ impl ReturnWatcher {
             },
         };
         let blind_spot = self.others.unread.first().cloned().map(BlindSpot::Unread).or(visibility.blind_spot());
+        let blind_spot = blind_spot.or(self.may_be_compacted.then_some(BlindSpot::Compacted));
         let topics = self.cursors.iter().chain(&self.others.cursors).map(|cursor| &cursor.start.topic);
         let topics = topics.filter(|topic| !self.is_retry_topic(job, topic) && !self.others.unread.contains(*topic));
         Some(SettlementReport {

@@ -29,7 +29,7 @@ pub enum WatchError {
     TopicLost { topic: String },
     #[error("cannot read the dead-letter topic: {0}")]
     DeadLettersUnreadable(#[from] ReadError),
-    #[error("cannot read the sent records, to compare them with a new dead letter: {0}")]
+    #[error("cannot read the sent records, to check what became of them: {0}")]
     SentRecordsUnreadable(ReadError),
     #[error(
         "dead letters of {partition} from offset {from} were deleted before they were read (the log now starts at {log_start}), so a returned message may have been missed"

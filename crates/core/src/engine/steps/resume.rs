@@ -15,7 +15,9 @@ use std::collections::BTreeMap;
 
 impl ActiveSteps {
     pub async fn resume(job: &Job, account: &Account, history: &ReplayHistory) -> Result<Self, RunError> {
-        let returns = restore_return_watcher(job, history);
+        let mut returns = restore_return_watcher(job, history);
+        // The ledger does not say what the earlier owner found when its batches settled.
+        returns.may_be_compacted = job.start.has_compacted_target && recorded_settlement(history).is_some();
         let clock = Clock::start();
         let current =
             sample(job, &history.sent_moves().map(|(sent_move, ..)| sent_move.target.clone()).collect()).await?;

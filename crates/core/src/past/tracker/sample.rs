@@ -1,6 +1,6 @@
 //! Samples a group's offsets and members on its source topics.
 
-use crate::kafka::admin::share_groups::{ShareOffset, ShareOffsets};
+use crate::kafka::admin::share_groups::{GroupKind, ShareOffset, ShareOffsets};
 use crate::kafka::admin::{Admin, AdminError, OffsetSpec, Topic};
 use crate::kafka::{Isolation, TopicPartition};
 use crate::message::redeliveries::Redeliveries;
@@ -12,9 +12,13 @@ use std::collections::{BTreeMap, BTreeSet};
 type Samples = BTreeMap<TopicPartition, PartitionSample>;
 
 /// Also returns the offsets that the group has certainly passed. There is no sample while the dead-letter topic is unavailable.
-pub async fn read(queue: &Queue, known: &Redeliveries) -> Result<(Option<GroupSample>, ShareOffsets), AdminError> {
+pub async fn read(
+    queue: &Queue,
+    mut names: BTreeSet<String>,
+    known: &Redeliveries,
+) -> Result<(Option<GroupSample>, ShareOffsets), AdminError> {
     let admin = &queue.admin;
-    let names = queue.sources.iter().map(|source| &source.topic).chain([&queue.dead_letter_topic]).cloned().collect();
+    names.insert(queue.dead_letter_topic.clone());
     let mut topics = admin.topics(&names).await?;
     let dlq = topics.remove(&queue.dead_letter_topic);
     let dlq: BTreeSet<_> = dlq.iter().filter_map(|lookup| lookup.found()).flat_map(partitions).collect();
@@ -53,14 +57,14 @@ pub async fn read(queue: &Queue, known: &Redeliveries) -> Result<(Option<GroupSa
 async fn consumer_group(queue: &Queue, sources: &BTreeSet<TopicPartition>) -> Result<Samples, AdminError> {
     // The members come second, so that a new member's first commit is never attributed to its predecessor.
     let committed = queue.admin.consumer_group_offsets(&queue.group).await?;
-    let mut owners = queue.admin.partition_owners(&queue.group).await?;
+    let kind = queue.admin.group_kind(&queue.group).await?;
+    let mut owners = queue.admin.partition_owners_of(&queue.group, kind).await?;
     let mut samples = Samples::new();
     for at in sources.iter().chain(committed.keys().filter(|at| !sources.contains(at))) {
         let progress = committed.get(at).copied().map(Progress::committed);
-        samples.insert(
-            at.clone(),
-            PartitionSample { progress, members: Vec::from_iter(owners.remove(at)), highest_failure: None },
-        );
+        let members = Vec::from_iter(owners.remove(at));
+        let is_revoked = members.is_empty() && kind == GroupKind::Consumer;
+        samples.insert(at.clone(), PartitionSample { progress, members, is_revoked, highest_failure: None });
     }
     Ok(samples)
 }
@@ -94,7 +98,7 @@ async fn share_group(queue: &Queue, sources: &BTreeSet<TopicPartition>) -> Resul
         });
         // Without the log end, a trailing start offset cannot be told from a reset.
         if after.contains_key(&at) {
-            samples.insert(at, PartitionSample { progress, members: members.clone(), highest_failure: None });
+            samples.insert(at, PartitionSample { progress, members: members.clone(), ..PartitionSample::default() });
         }
     }
     Ok(samples)

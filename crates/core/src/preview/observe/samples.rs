@@ -39,7 +39,6 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> PreviewObservation {
         ledger: None,
         history: History::default().into(),
         lineage: Default::default(),
-        redeliveries: Default::default(),
         scan,
         others: None,
         superseded: Default::default(),

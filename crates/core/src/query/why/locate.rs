@@ -12,7 +12,7 @@ use crate::message::Message;
 use crate::payload::prepare::REPLAY;
 use crate::query::snapshot::Snapshot;
 use crate::queue::scope::Scope;
-use crate::scan::classifier::Rules;
+use crate::scan::classifier::Sources;
 use crate::scan::originals::OriginalSearch;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::ControlFlow;
@@ -36,7 +36,7 @@ type Contents = HashMap<u64, Vec<(i32, i64)>>;
 
 pub async fn locate(
     snapshot: &Snapshot<'_>,
-    rules: Rules<'_>,
+    sources: Sources<'_>,
     messages: &[Message],
     progress: &ShareOffsets,
 ) -> Result<Located, ScanError> {
@@ -49,7 +49,7 @@ pub async fn locate(
     let mut located = Located::default();
     let share = TIMEOUT / by_topic.len().max(1) as u32;
     for (topic, messages) in by_topic {
-        let Some(info) = rules.topics.get(topic).filter(|info| info.is_readable()) else { continue };
+        let Some(info) = sources.topics.get(topic).filter(|info| info.is_readable()) else { continue };
         let mut contents = read_contents(snapshot, &messages).await?;
         let mut missing: usize = contents.values().map(Vec::len).sum();
         let committed = progress.iter().filter(|(at, _)| at.topic == topic);

@@ -7,7 +7,7 @@ use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::PositionSet;
 use crate::message::Message;
-use crate::scan::classifier::Rules;
+use crate::scan::classifier::Sources;
 use redrive_payload::explain::Position;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -43,7 +43,7 @@ pub struct Side {
 impl SourceLogs {
     pub fn new(
         messages: &[Message],
-        rules: Rules<'_>,
+        sources: Sources<'_>,
         failed: &PositionSet,
         located: Located,
         progress: &ShareOffsets,
@@ -62,8 +62,8 @@ impl SourceLogs {
                     log.failed.union_with(offsets);
                 }
                 log.ineligible = log.failed.clone();
-                rules.past.lineage.offsets_of_any_id(topic, *number).for_each(|sent| log.ineligible.union_with(sent));
-                log.processed = processed(partition, rules, progress).unwrap_or_default();
+                sources.past.lineage.offsets_of_any_id(topic, *number).for_each(|sent| log.ineligible.union_with(sent));
+                log.processed = processed(partition, sources, progress).unwrap_or_default();
             }
             log
         });
@@ -74,7 +74,7 @@ impl SourceLogs {
             keys.iter().any(|(other, _)| other.topic == at.topic) && failures.count() == 0
         });
         let without_failures =
-            without_failures.filter_map(|at| Some((at.clone(), processed(at, rules, progress)?))).collect();
+            without_failures.filter_map(|at| Some((at.clone(), processed(at, sources, progress)?))).collect();
         Self { logs, indexes: keys.into_iter().zip(0..).collect(), located, without_failures }
     }
 
@@ -147,8 +147,8 @@ fn key(message: &Message, located: &Located) -> LogKey {
     (TopicPartition::new(&at.topic, at.partition), message.resolution.replaced)
 }
 
-fn processed(partition: &TopicPartition, rules: Rules<'_>, progress: &ShareOffsets) -> Option<Range<i64>> {
-    let topic = rules.topics.get(&partition.topic).filter(|topic| topic.is_readable())?;
+fn processed(partition: &TopicPartition, sources: Sources<'_>, progress: &ShareOffsets) -> Option<Range<i64>> {
+    let topic = sources.topics.get(&partition.topic).filter(|topic| topic.is_readable())?;
     let log = topic.log_ranges.get(&partition.partition)?;
     let group = progress.get(partition)?;
     let start = group.start?;

@@ -73,8 +73,7 @@ impl Tracer {
                 let previous = at.as_ref().and_then(|at| fetched.get(at)?.as_ref());
                 let previous = previous.map(|dead_letter| (dead_letter.source.record().offset, dead_letter.timestamp));
                 let Some(record) = traces[index].step(&link, previous, group) else { continue };
-                lineage.load(&[record]).await?;
-                match lineage.link(record) {
+                match lineage.load(&[record]).await?.of(record) {
                     Some(earlier) => next.push((index, earlier)),
                     None => traces[index].is_origin_known = true,
                 }

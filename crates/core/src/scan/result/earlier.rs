@@ -66,15 +66,15 @@ impl EarlierReplays {
 
     pub(super) fn add(&mut self, message: &Message) {
         match message.state {
-            State::Sent | State::Duplicate => self.repeated += 1,
+            State::Sent | State::Duplicate(_) => self.repeated += 1,
             State::Dismissed => self.dismissed += 1,
             State::Unconfirmed(_) => self.unconfirmed += 1,
             _ => self.returned += u64::from(message.returns() > 0),
         }
-        if message.is_reopened {
+        if message.facts.is_reopened {
             insert(&mut self.reopened, &message.dead_letter);
         }
-        if let Some(replay) = message.redelivery.as_ref().and_then(|redelivery| redelivery.replay.as_ref()) {
+        if let Some(replay) = message.state.redelivery().and_then(|redelivery| redelivery.replay.as_ref()) {
             let received = self.received.get_or_insert_default();
             received.replay.clone_from(replay);
             insert(&mut received.dead_letters, &message.dead_letter);

@@ -10,6 +10,7 @@ use crate::kafka::record::Record;
 use crate::ledger::dead_letter::DeadLetter;
 use crate::message::Message;
 use crate::message::resolve::PayloadSource;
+use crate::past::Loaded;
 use crate::payload::schemas::NeededSchemas;
 use crate::payload::schemas::{PayloadError, Payloads};
 use crate::scan::classifier::{Fetch, Originals};
@@ -229,31 +230,31 @@ impl ContentScan {
     }
 }
 
-impl Scanner<'_> {
+impl<'a> Scanner<'a> {
     /// Fetches the original records, and keeps of each a summary with the first filter that rejects it.
     pub(super) async fn match_originals(
         &mut self,
+        loaded: Loaded<'a>,
         dead_letters: &[DeadLetter],
         fetch: Fetch,
         options: SummaryOptions,
     ) -> Result<Originals, ScanError> {
         if !self.content.decodes() {
-            return self.fetch_summaries("", dead_letters, fetch, options).await;
+            return self.fetch_summaries(loaded, "", dead_letters, fetch, options).await;
         }
-        let lineage = &self.classifier.past.lineage;
         let main_topics: Vec<_> =
-            dead_letters.iter().map(|dead_letter| lineage.main_topic(dead_letter.source.record())).collect();
+            dead_letters.iter().map(|dead_letter| loaded.links.main_topic(dead_letter.source.record())).collect();
         let topics: BTreeSet<&str> = main_topics.iter().map(AsRef::as_ref).collect();
         self.content.prepare(self.classifier.scope.payloads, &topics).await?;
         // A record does not name its topic, on which its schema may depend, so each topic is fetched on its own.
         let mut by_topic = Vec::new();
         for topic in &topics {
             if topics.len() == 1 {
-                return self.match_topic(topic, dead_letters, fetch, options).await;
+                return self.match_topic(loaded, topic, dead_letters, fetch, options).await;
             }
             let from_topic = dead_letters.iter().zip(&main_topics).filter(|(_, main_topic)| *main_topic == topic);
             let from_topic: Vec<_> = from_topic.map(|(dead_letter, _)| dead_letter.clone()).collect();
-            by_topic.push(self.match_topic(topic, &from_topic, fetch, options).await?);
+            by_topic.push(self.match_topic(loaded, topic, &from_topic, fetch, options).await?);
         }
         let copied = |(at, summary): (_, &RecordSummary)| (at, *summary);
         Ok(Originals {
@@ -264,13 +265,14 @@ impl Scanner<'_> {
 
     async fn match_topic(
         &mut self,
+        loaded: Loaded<'a>,
         topic: &str,
         dead_letters: &[DeadLetter],
         fetch: Fetch,
         options: SummaryOptions,
     ) -> Result<Originals, ScanError> {
         loop {
-            let originals = self.fetch_summaries(topic, dead_letters, fetch, options).await?;
+            let originals = self.fetch_summaries(loaded, topic, dead_letters, fetch, options).await?;
             if !self.content.load_missing(self.classifier.scope.payloads).await? {
                 return Ok(originals);
             }
@@ -279,12 +281,15 @@ impl Scanner<'_> {
 
     async fn fetch_summaries(
         &self,
+        loaded: Loaded<'a>,
         topic: &str,
         dead_letters: &[DeadLetter],
         fetch: Fetch,
         options: SummaryOptions,
     ) -> Result<Originals, ScanError> {
-        self.classifier.fetch_originals(dead_letters, fetch, |record| self.summarize(topic, record, options)).await
+        self.classifier
+            .fetch_originals(loaded, dead_letters, fetch, |record| self.summarize(topic, record, options))
+            .await
     }
 
     pub(super) fn summarize(&self, topic: &str, original: &Record, options: SummaryOptions) -> RecordSummary {

@@ -66,14 +66,14 @@ impl Scanner<'_> {
     ) -> Findings {
         let Message { dead_letter, resolution, .. } = message;
         let source = dead_letter.source.record();
-        let rules = self.classifier.rules();
+        let sources = self.classifier.sources();
         let is_source_known = dead_letter.source.is_known();
         let mut findings = Findings {
             context_too_large: content.context_bytes > MAX_CONTEXT_BYTES,
-            implausible: is_implausible(dead_letter.timestamp, rules.now) || is_too_early(dead_letter.timestamp),
+            implausible: is_implausible(dead_letter.timestamp, sources.now) || is_too_early(dead_letter.timestamp),
             not_committed: self.is_uncommitted(message),
             inexact: message.has_only_inexact_copy() || (!is_source_known && !dead_letter.is_exact),
-            misplaced: rules.is_misplaced(message) && rules.age(dead_letter) != Age::Earlier,
+            misplaced: message.facts.is_misplaced && message.age != Age::Earlier,
             ..Findings::default()
         };
         findings.null_copy = findings.inexact && content.embedded.as_ref().is_some_and(|copy| copy.value.is_none());
@@ -83,8 +83,8 @@ impl Scanner<'_> {
         let Some(record) = record else {
             let source_record = originals.get(source);
             findings.compacted_away =
-                source_record.is_none() && rules.can_be_read(source) && rules.is_compacted(source);
-            if resolution.replaced && resolution.is_original != Answer::No && rules.age(dead_letter) != Age::Earlier {
+                source_record.is_none() && sources.can_be_read(source) && sources.is_compacted(source);
+            if resolution.replaced && resolution.is_original != Answer::No && message.age != Age::Earlier {
                 findings.newer_timestamp = source_record.map(|record| record.info.timestamp);
             }
             return findings;
@@ -94,9 +94,9 @@ impl Scanner<'_> {
             findings.original_timestamp = Some(timestamp);
             // A replay's own aborted record stands for an original that was committed.
             findings.aborted =
-                message.replayed.is_none() && originals.uncommitted.get(source).is_some() && rules.is_stable(source);
-            findings.implausible |= is_implausible(timestamp, rules.now);
-            findings.expires_soon = is_source_known && limits.expires_soon(timestamp, rules.now);
+                message.replayed.is_none() && originals.uncommitted.get(source).is_some() && sources.is_stable(source);
+            findings.implausible |= is_implausible(timestamp, sources.now);
+            findings.expires_soon = is_source_known && limits.expires_soon(timestamp, sources.now);
         }
         if !resolution.replaced {
             findings.key = record.info.key;
@@ -118,13 +118,13 @@ impl Scanner<'_> {
     fn is_uncommitted(&self, message: &Message) -> bool {
         let scope = self.classifier.scope;
         let Some(committed) = scope.committed else { return false };
-        let record = match (&message.redelivery, message.dead_letter.source.position()) {
+        let record = match (message.state.redelivery(), message.dead_letter.source.position()) {
             (Some(redelivery), _) => &redelivery.record,
             (None, Some(source)) if message.is_source_current && scope.settlement.commits().is_some() => source,
             _ => return false,
         };
         let position = committed.get(&record.topic_partition()).and_then(|offset| offset.start);
-        position.is_none_or(|position| position <= record.offset) && self.classifier.rules().can_be_read(record)
+        position.is_none_or(|position| position <= record.offset) && self.classifier.sources().can_be_read(record)
     }
 
     pub(super) fn forwarded_context_bytes(&self, record: &Record) -> usize {

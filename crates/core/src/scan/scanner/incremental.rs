@@ -19,7 +19,7 @@ use crate::message::resolve::{PayloadSource, fingerprint};
 use crate::past::Past;
 use crate::queue::scope::Scope;
 use crate::queue::topics::TopicInfo;
-use crate::scan::classifier::{Fetch, Originals, Rules};
+use crate::scan::classifier::{Fetch, Originals, Sources};
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
 use crate::scan::select::Matcher;
 use bytes::BytesMut;
@@ -104,8 +104,8 @@ impl<'a> IncrementalScanner<'a> {
         Ok(Self { scanner, fetcher, dead_letter_fetcher, keeps_traces: false, sources, closed: PositionSet::default() })
     }
 
-    pub fn rules(&self) -> Rules<'_> {
-        self.scanner.classifier.rules()
+    pub fn sources(&self) -> Sources<'_> {
+        self.scanner.classifier.sources()
     }
 
     /// Returns the ranges of a span in which nothing can be selected.
@@ -208,13 +208,12 @@ impl<'a> IncrementalScanner<'a> {
         let present: Vec<_> = offsets.iter().map(|at| fetched.get(at).is_some_and(Option::is_some)).collect();
         let (dead_letters, embedded): (Vec<_>, Vec<_>) = offsets.iter().filter_map(|at| fetched.take(at)?).unzip();
         dead_letters.iter().for_each(|dead_letter| self.deny_unless_source(dead_letter));
-        self.scanner.classifier.look_up_sources(&dead_letters).await?;
+        let loaded = self.scanner.classifier.load(&dead_letters).await?;
 
-        let rules = self.rules();
         let sources: Vec<_> = dead_letters
             .iter()
             .map(|dead_letter| dead_letter.source.record())
-            .filter(|source| rules.can_be_read(source))
+            .filter(|source| self.sources().can_be_read(source))
             .collect();
         let options = SummaryOptions { fingerprint: true, hashes: false, max_bytes: usize::MAX };
         let read = |record: Record, _: &mut BytesMut| (RecordSummary::new(&record, None, options), extract(&record));
@@ -223,7 +222,8 @@ impl<'a> IncrementalScanner<'a> {
         let originals = Originals { uncommitted, ..Originals::default() };
         self.trace_first_failures();
         let classifier = &mut self.scanner.classifier;
-        let messages = classifier.classify(dead_letters, |index| embedded[index].0, &originals, Fetch::All).await?;
+        let messages =
+            classifier.classify(loaded, dead_letters, |index| embedded[index].0, &originals, Fetch::All).await?;
 
         let mut resolved = messages.into_iter().zip(embedded).map(|(message, (_, embedded, error))| {
             let source = message.dead_letter.source.record();

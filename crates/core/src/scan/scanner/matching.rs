@@ -8,9 +8,8 @@ use crate::kafka::{Coordinates, TopicId};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::{History, Position};
 use crate::message::resolve::PayloadSource;
-use crate::message::{Message, State, state_after};
+use crate::message::{Message, State};
 use crate::queue::stream::Parsed;
-use crate::scan::classifier::Rules;
 use crate::scan::record_summary::RecordSummary;
 use crate::scan::select::{Filter, Verdict};
 
@@ -45,11 +44,11 @@ impl Scanner<'_> {
             return None;
         }
         if !self.matcher.includes_replayed()
-            && let Some(action) = self.classifier.rules().closed_by(&dead_letter)
+            && let Some(action) = past.closed_by(dead_letter.partition, dead_letter.offset)
             // A dead letter that passed only because its origin may be named is not known to match yet.
             && (!may_be_replayed || self.matcher.miss(&dead_letter, false).is_none())
         {
-            self.result.skip_handled(state_after(action.kind), Some(&action));
+            self.result.skip_handled(&State::after(action.kind), Some(&action));
             return None;
         }
         if !may_be_replayed && self.limit.as_ref().is_some_and(|limit| limit.is_beyond(dead_letter.source.record())) {
@@ -72,8 +71,7 @@ impl Scanner<'_> {
         if self.skip_as_previewed(message) {
             return false;
         }
-        let rules = self.classifier.rules();
-        let is_in_remainder = self.remainder.as_ref().is_none_or(|remainder| remainder.contains(message, rules));
+        let is_in_remainder = self.remainder.as_ref().is_none_or(|remainder| remainder.contains(message));
         let miss = if is_in_remainder { self.matcher.message_miss(message) } else { Some(Filter::Remainder) };
         let miss = miss.or_else(|| self.dismissal_miss(message));
         if let Some(filter) = miss.or(record.and_then(|record| record.miss)) {
@@ -82,10 +80,10 @@ impl Scanner<'_> {
         }
         if !self.is_searchable(message, content) {
             let source = message.dead_letter.source.record();
-            self.result.skipped.add_unsearchable(source, self.classifier.rules().may_hide(source));
+            self.result.skipped.add_unsearchable(source, self.classifier.sources().may_hide(source));
             return false;
         }
-        if !self.matcher.matches_state(message.state) {
+        if !self.matcher.matches_state(&message.state) {
             self.skip_handled(message);
             return false;
         }
@@ -123,7 +121,7 @@ impl Scanner<'_> {
         } else if message.action.is_some() {
             self.held.insert(message);
         }
-        self.result.skip_handled(message.state, message.action.as_ref());
+        self.result.skip_handled(&message.state, message.action.as_ref());
     }
 
     /// Whether the key, header and payload filters can be applied to the message.
@@ -170,10 +168,10 @@ impl Remainder {
         has(&self.unsent, dead_letter) || has(&self.unconfirmed, dead_letter)
     }
 
-    fn contains(&self, message: &Message, rules: Rules<'_>) -> bool {
+    fn contains(&self, message: &Message) -> bool {
         has(&self.unsent, &message.dead_letter)
             || (has(&self.unconfirmed, &message.dead_letter) && matches!(message.state, State::Unconfirmed(_)))
-            || rules.may_have_returned_from(message, &self.uid)
+            || message.may_have_returned_from(&self.uid)
     }
 }
 

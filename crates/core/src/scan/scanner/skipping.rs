@@ -3,7 +3,7 @@
 use super::Scanner;
 use crate::kafka::Span;
 use crate::kafka::offset_set::PartitionSets;
-use crate::message::state_after;
+use crate::message::State;
 use crate::past::closed::{ClosedDeadLetters, offsets_of};
 
 /// Only reading shows how many closed dead letters match a filter. Up to this many, that number is worth the read.
@@ -42,7 +42,7 @@ impl<'a> Scanner<'a> {
             && let Some(action) = self.classifier.past.closed_by(partition, offset)
             && (sent.remove(partition, offset) || dismissed.remove(partition, offset))
         {
-            result.skip_handled(state_after(action.kind), Some(&action));
+            result.skip_handled(&State::after(action.kind), Some(&action));
         }
         result.skipped.replayed += sent.count();
         result.skipped.dismissed += dismissed.count();

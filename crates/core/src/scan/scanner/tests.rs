@@ -7,9 +7,12 @@ use crate::kafka::record::Header;
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
 use crate::ledger::{History, LedgerEntry, Lineage, Move, Origins, Outcome, Start, Unconfirmed};
+use crate::message::Doubt;
+use crate::past::Recorded;
 use crate::queue::scope::{PreviewSkips, SendOptions};
 use crate::queue::topics::TopicInfo;
 use crate::scan::select::Filter;
+use futures::FutureExt;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -156,8 +159,9 @@ impl Fixture {
             send: Some(send),
             skipped: self.skipped.clone(),
         };
-        let past =
-            Past::new(&scope, DLQ_ID, self.history.clone().into(), self.lineage.clone().into(), &BTreeMap::new());
+        let recorded =
+            Recorded::new(&scope, DLQ_ID, self.history.clone().into(), self.lineage.clone().into(), &BTreeMap::new());
+        let past = Past::new(recorded, Arc::default());
         let selection = serde_json::from_value(selection.clone()).expect("a selection");
         let matcher = Matcher::new(Some(&selection)).expect("a valid selection");
         let mut scanner = Scanner::new(&scope, matcher, &past).expect("a scanner");
@@ -201,7 +205,8 @@ impl Fixture {
         };
         let originals =
             Originals { committed: self.source_records.iter().map(summarize).collect(), ..Originals::default() };
-        let rules = scanner.classifier.rules();
+        let loaded = scanner.classifier.past.load(&[]).now_or_never().expect("nothing is evicted").expect("no error");
+        let rules = scanner.classifier.rules(loaded);
         let classify = |(dead_letter, mut content): Candidate| {
             let mut message =
                 rules.identify(dead_letter, || content.embedded.as_deref().map(fingerprint), &originals, Fetch::All);
@@ -315,10 +320,7 @@ fn collision_in_a_deleted_topic_is_left_to_the_user() {
     };
     assert_eq!(recreated("0").selects(json!({})), "");
     let result = recreated("0").scan(&json!({"unconfirmed": true}));
-    assert_eq!(
-        (selected(&result).as_str(), result.samples[0].state),
-        ("1", State::Unconfirmed(UnconfirmedCause::Ambiguous))
-    );
+    assert_eq!((selected(&result).as_str(), &result.samples[0].state), ("1", &State::Unconfirmed(Doubt::Ambiguous)));
     assert_eq!(recreated("0-1").selects(json!({})), "1", "that replay had found two messages");
 }
 
@@ -338,7 +340,7 @@ fn replayed_record_is_never_taken_for_a_marker() {
     let fixture = Fixture { dead_letter_ends: [(0, 1)].into(), ..fixture(dead_letters) };
     let result = fixture.replay("first", "orders", "0", [0, 7, 50]).scan(&json!({}));
     assert_eq!((selected(&result).as_str(), result.skipped.phantoms), ("1", 0));
-    assert_eq!(result.samples[0].state, State::Lost);
+    assert_eq!((&result.samples[0].state, result.samples[0].facts.is_lost), (&State::Pending, true));
 }
 
 #[test]

@@ -41,9 +41,21 @@ impl Admin {
     /// Returns the ID of the member that reads each partition. Kafka reports none during a rebalance, for a streams group,
     /// or if a member also reads a topic that ACLs hide.
     pub async fn partition_owners(&self, group: &str) -> Result<BTreeMap<TopicPartition, String>, AdminError> {
+        self.partition_owners_of(group, self.group_kind(group).await?).await
+    }
+
+    pub async fn group_kind(&self, group: &str) -> Result<GroupKind, AdminError> {
         let listed = self.groups().await?.into_iter().find(|listed| listed.id == group);
-        let members = self.members(group, listed.map_or(GroupKind::Other, |listed| listed.kind)).await;
-        match members {
+        Ok(listed.map_or(GroupKind::Other, |listed| listed.kind))
+    }
+
+    /// Like [`Self::partition_owners`], for a group whose kind is known.
+    pub async fn partition_owners_of(
+        &self,
+        group: &str,
+        kind: GroupKind,
+    ) -> Result<BTreeMap<TopicPartition, String>, AdminError> {
+        match self.members(group, kind).await {
             Err(error) if error.is_not_authorized() => Ok(BTreeMap::new()),
             members => Ok(members?.unwrap_or_default().owners),
         }

@@ -89,7 +89,7 @@ async fn record_if_lost(
     }
     let ledger = Ledger::ensure(&admin, &context.config.ledger()).await?;
     let at = now();
-    ledger.append(&admin, dlq, &LedgerEntry::Loss(Loss { ends, at }), at).await?;
+    ledger.append(&admin, dlq, &LedgerEntry::Loss(Loss { ends, accept_with: None, at }), at).await?;
     tracing::warn!(queue = object.queue_name(), "an earlier ledger was lost, so older messages may have been handled");
     Ok(())
 }
@@ -120,6 +120,8 @@ async fn has_unrecorded_loss(
     if needs_acceptance && ledger.completeness(admin).await? != Completeness::Complete {
         return Ok(false);
     }
-    let history = context.follower(settings).read(&ledger).await?.history(dlq).await?;
-    Ok(history.loss.is_none() && (is_accepted || history.claim.is_none()))
+    let snapshot = context.follower(settings).read(&ledger).await?;
+    let history = snapshot.history(dlq).await?;
+    // A loss that the follower saw gets an entry that waits for its own acceptance.
+    Ok(!snapshot.has_unrecorded_loss(dlq) && history.loss.is_none() && (is_accepted || history.claim.is_none()))
 }

@@ -1,13 +1,15 @@
-//! Samples the groups that have open messages, and records their rewinds in the ledger.
+//! Samples the groups that have open messages, and records their evidence in the ledger.
 
 use super::CountService;
 use super::ledger_poll::poll_each_cluster;
 use crate::api::QueueKind;
 use crate::controllers::context::Context;
 use crate::kafka::TopicId;
+use redrive_core::backlog::OpenMessages;
 use redrive_core::queue::Queue;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Mutex;
 use tokio::time::sleep;
 
 /// A group has to stop for a reset, which takes longer than this.
@@ -23,24 +25,47 @@ impl CountService {
     }
 }
 
-/// Concurrent requests for a share group's offsets stall its coordinator, so the groups take turns.
 async fn sample_all(context: &Context, queues: Vec<(QueueKind, TopicId, Arc<Queue>)>) {
     for (kind, dlq_id, queue) in queues {
-        let tracker = context.backlogs.tracker(&queue, dlq_id);
-        let partitions = match tracker.sample(&queue).await {
-            Ok(offsets) => offsets.len(),
-            Err(error) => {
-                // The next reconcile reports the error if it persists.
-                tracing::debug!(queue.group, %error, "cannot sample the group's offsets");
-                0
-            }
-        };
-        if context.leadership.is_held()
-            && let Err(error) = Box::pin(tracker.record(&queue, dlq_id)).await
-        {
-            tracing::warn!(queue.group, %error, "cannot record a rewind in the ledger");
-            context.metrics.failed(kind.singular(), "RecordRewind");
-        }
+        let partitions = sample(context, &queue, dlq_id).await;
+        record(context, kind, &queue, dlq_id).await;
         sleep(PAUSE_PER_PARTITION * partitions as u32).await;
+    }
+}
+
+/// Runs before a status shows the count, because a user may rewind the group or restart the operator right after.
+pub(super) async fn secure_evidence(
+    context: &Context,
+    kind: QueueKind,
+    queue: &Queue,
+    open: &OpenMessages,
+    turn: &Mutex<()>,
+) {
+    let tracker = context.backlogs.tracker(queue, open.dlq_id);
+    if !tracker.has_sampled(&open.dead_letters).await {
+        let _turn = turn.lock().await;
+        sample(context, queue, open.dlq_id).await;
+    }
+    record(context, kind, queue, open.dlq_id).await;
+}
+
+/// Returns the number of partitions. Concurrent requests for share groups' offsets stall their coordinator, so callers take turns.
+async fn sample(context: &Context, queue: &Queue, dlq_id: TopicId) -> usize {
+    match context.backlogs.tracker(queue, dlq_id).sample(queue).await {
+        Ok(offsets) => offsets.len(),
+        Err(error) => {
+            // The next reconcile reports the error if it persists.
+            tracing::debug!(queue.group, %error, "cannot sample the group's offsets");
+            0
+        }
+    }
+}
+
+async fn record(context: &Context, kind: QueueKind, queue: &Queue, dlq_id: TopicId) {
+    if context.leadership.is_held()
+        && let Err(error) = Box::pin(context.backlogs.tracker(queue, dlq_id).record(queue, dlq_id)).await
+    {
+        tracing::warn!(queue.group, %error, "cannot record in the ledger which messages the group received again");
+        context.metrics.failed(kind.singular(), "RecordRewind");
     }
 }

@@ -31,6 +31,8 @@ pub struct LedgerView {
     pub revision: i64,
     pub ownership: Ownership,
     pub unreadable: Option<UnreadableEntry>,
+    pub has_unrecorded_loss: bool,
+    pub required_acceptance: Option<String>,
 }
 
 #[derive(Default)]
@@ -83,6 +85,8 @@ impl LedgerCache {
             revision: snapshot.summary().revision_with(dlq, sources.iter().map(|source| &source.topic)),
             ownership: entry.ownership(snapshot.summary(), dlq),
             unreadable: snapshot.unreadable(dlq).cloned(),
+            has_unrecorded_loss: snapshot.has_unrecorded_loss(dlq),
+            required_acceptance: snapshot.required_acceptance(dlq).map(Into::into),
         })
     }
 

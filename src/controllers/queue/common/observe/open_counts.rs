@@ -2,6 +2,7 @@
 
 use super::count_inputs::{self, CountInputs};
 use super::count_state::CountState;
+use super::group_poll::secure_evidence;
 use super::snapshot::{OpenCount, OpenSummary};
 use crate::api::QueueKind;
 use crate::controllers::context::Context;
@@ -10,7 +11,8 @@ use crate::kafka::settings::Settings;
 use crate::ledger::LedgerSummary;
 use futures::FutureExt;
 use parking_lot::Mutex;
-use redrive_core::backlog::{BacklogKey, Backlogs, LastCount};
+use redrive_core::backlog::{BacklogKey, Backlogs, LastCount, OpenMessages};
+use redrive_core::cache::IdleCache;
 use redrive_core::error::ScanError;
 use redrive_core::queue::Queue;
 use redrive_core::task::{self, Task};
@@ -26,6 +28,8 @@ const MAX_COUNTS: usize = 32;
 const COUNT_WAIT: Duration = Duration::from_secs(1);
 /// How long a count may run before other queues get a turn. It doubles with each turn, so that a slow read can finish.
 const FIRST_TURN: Duration = Duration::from_secs(30);
+/// How long a finished count waits for a sample of its group, whose coordinator may be down.
+const EVIDENCE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for reading the sources' log starts. Corrections wait for this read.
 const SOURCES_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -115,13 +119,20 @@ impl QueueCount {
 pub struct OpenCounts {
     entries: Arc<Mutex<HashMap<QueueKey, QueueCount>>>,
     permits: Arc<Semaphore>,
+    /// By cluster ID.
+    sample_turns: IdleCache<String, Arc<tokio::sync::Mutex<()>>>,
     outdated: mpsc::UnboundedSender<QueueName>,
 }
 
 impl OpenCounts {
     /// A queue is sent to `outdated` when it needs a reconcile, because its count has finished or its ledger has changed.
     pub fn new(outdated: mpsc::UnboundedSender<QueueName>) -> Self {
-        Self { entries: Arc::default(), permits: Arc::new(Semaphore::new(MAX_COUNTS)), outdated }
+        Self {
+            entries: Arc::default(),
+            permits: Arc::new(Semaphore::new(MAX_COUNTS)),
+            sample_turns: IdleCache::default(),
+            outdated,
+        }
     }
 
     /// Returns the queue's latest count, and starts a new one if that may be out of date.
@@ -251,18 +262,30 @@ impl OpenCounts {
         let (done_sender, done) = oneshot::channel();
         let start_at = entry.state.start(inputs, Instant::now());
         let name = entry.name.clone();
-        let backlogs = context.backlogs.clone();
-        let metrics = context.metrics.clone();
+        let context = Box::new(context.clone());
+        let turn = self.sample_turns.get_or_insert_with(queue.cluster_id.clone(), Arc::default);
         let controller = name.kind.singular();
         let permits = self.permits.clone();
         let outdated = self.outdated.clone();
         let task = task::spawn(async move {
             sleep_until(start_at).await;
-            let counted =
-                AssertUnwindSafe(count_in_turns(&backlogs, &queue, &last_count, &permits)).catch_unwind().await;
+            let count = async {
+                let (open, summary) = count_in_turns(&context.backlogs, &queue, &last_count, &permits).await?;
+                if timeout(EVIDENCE_TIMEOUT, Box::pin(secure_evidence(&context, name.kind, &queue, &open, &turn)))
+                    .await
+                    .is_err()
+                {
+                    tracing::debug!(
+                        queue.group,
+                        "the count is shown before the group was sampled, because that is slow"
+                    );
+                }
+                Ok::<_, ScanError>(summary)
+            };
+            let counted = AssertUnwindSafe(count).catch_unwind().await;
             if let Ok(Err(error)) = &counted {
                 tracing::warn!(queue.group, %error, "cannot count the open messages");
-                metrics.failed(controller, "ReadDeadLetter");
+                context.metrics.failed(controller, "ReadDeadLetter");
             }
             if result_sender.send(counted.map(Result::ok)).is_ok() && done_sender.send(()).is_err() {
                 // A closed channel means that the controller has shut down.
@@ -279,14 +302,15 @@ async fn count_in_turns(
     queue: &Queue,
     last_count: &LastCount,
     permits: &Semaphore,
-) -> Result<OpenSummary, ScanError> {
+) -> Result<(Arc<OpenMessages>, OpenSummary), ScanError> {
     let mut turn = FIRST_TURN;
     loop {
         let _permit = permits.acquire().await;
         // The future is boxed so that the counts that wait for a permit stay small.
         if let Ok(counted) = timeout(turn, Box::pin(backlogs.count(queue))).await {
             let open = counted?;
-            return Ok(OpenSummary::new(&open, Box::pin(last_count.expired(queue, &open)).await?));
+            let summary = OpenSummary::new(&open, Box::pin(last_count.expired(queue, &open)).await?);
+            return Ok((open, summary));
         }
         turn = turn.saturating_mul(2);
     }

@@ -36,7 +36,9 @@ impl QueueState<'_> {
     pub fn summary(&self) -> Option<&OpenSummary> {
         match &self.backlog?.open {
             OpenCount::Counted { summary, .. } => Some(summary),
-            OpenCount::Unknown | OpenCount::LedgerUnreadable(_) | OpenCount::Counting => None,
+            OpenCount::Unknown | OpenCount::LedgerUnreadable(_) | OpenCount::EntriesLost(_) | OpenCount::Counting => {
+                None
+            }
         }
     }
 }
@@ -74,6 +76,8 @@ pub enum OpenCount {
     Unknown,
     /// An entry about this queue cannot be read. The text has the cause and the remedy.
     LedgerUnreadable(String),
+    /// The ledger has lost entries. This annotation value accepts that.
+    EntriesLost(String),
     /// This process has not finished a count yet.
     Counting,
     Counted {

@@ -50,5 +50,5 @@ async fn record_loss(
     let admin = context.clusters.admin(settings);
     let Some(ledger) = Ledger::find(&admin, &context.config.ledger_topic).await? else { return Ok(()) };
     let ends = stats.spans.iter().map(|span| (span.partition, span.until)).collect();
-    ledger.append(&admin, dlq, &LedgerEntry::Loss(Loss { ends, at: now() }), now()).await
+    ledger.append(&admin, dlq, &LedgerEntry::Loss(Loss { ends, accept_with: None, at: now() }), now()).await
 }

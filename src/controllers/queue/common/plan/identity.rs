@@ -72,11 +72,14 @@ pub fn ledger_lost(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Option
     }
     let previous = accepted_ledger(object, kafka)?;
     let current = kafka.ledger;
-    if current == Some(previous) {
+    let id = topic_id_text(previous);
+    let (loss, accepted) = if current != Some(previous) {
+        ("is gone, and with it", current.map_or_else(|| no_ledger_annotation_value(previous), topic_id_text))
+    } else if let OpenCount::EntriesLost(accepted) = &kafka.backlog?.open {
+        ("has lost entries, and with them", accepted.clone())
+    } else {
         return None;
-    }
-    let accepted = current.map_or_else(|| no_ledger_annotation_value(previous), topic_id_text);
-    let previous = topic_id_text(previous);
+    };
     let remedy = format!(
         "To accept the loss: kubectl -n {} annotate {} {} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_LEDGER}={accepted}",
         object.queue_namespace(),
@@ -86,7 +89,7 @@ pub fn ledger_lost(object: &dyn QueueResource, kafka: &QueueState<'_>) -> Option
     Some(Warning {
         reason: Reason::LedgerLost,
         message: format!(
-            "the ledger with topic ID {previous} is gone, and with it the record of what was replayed, so no replay can \
+            "the ledger with topic ID {id} {loss} the record of what was replayed, so no replay can \
              start. Once you accept the loss, messages that were already replayed may be sent again. {remedy}"
         ),
     })

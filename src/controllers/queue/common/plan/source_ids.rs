@@ -59,3 +59,24 @@ fn recreated(before: SourceStatus, id: TopicId, last_observed_at: Option<Millis>
     earlier.drain(..earlier.len().saturating_sub(MAX_EARLIER));
     SourceStatus { other_until: Some(until), earlier, ..current }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dead_letter_of_a_forgotten_id_never_passes_for_a_current_one() {
+        use redrive_core::message::timeline::{self, Age};
+        const HOUR: Millis = 3_600_000;
+        let mut id = TopicId::max();
+        let mut source = first_seen("orders", id, 0).unwrap();
+        for hour in 1..=MAX_EARLIER as i64 + 1 {
+            id = TopicId::from_u128(hour as u128);
+            source = recreated(source, id, Some(hour * HOUR - 1000), hour * HOUR);
+        }
+
+        let timelines = timeline::build(&[source], &Default::default(), &[("orders".into(), id)].into());
+        assert_eq!(timelines["orders"].age(HOUR / 2), Age::Earlier);
+        assert!(timelines["orders"].earlier_id_at(HOUR / 2).is_nil());
+    }
+}

@@ -11,7 +11,7 @@ use crate::message::Answer;
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// Beyond this many messages in flight, a record that matches none of the first may be a copy of any other.
+/// Beyond this many messages in flight, a record may be a copy of any, because an equal one may lie past the limit.
 const MAX_RECORDS: usize = 50_000;
 
 #[derive(Clone, Copy, Debug)]
@@ -93,6 +93,9 @@ impl SentContents {
 
     /// `copy` is what the record's queue declares. Without one, only equal bytes are a sign of anything.
     pub fn find(&self, record: &Record, copy: Option<CopyFidelity>) -> Copies {
+        if copy.is_some() && self.loaded.values().map(|offsets| offsets.len()).sum::<u64>() > MAX_RECORDS as u64 {
+            return Copies::OfAny;
+        }
         let digest = Digest::new(record);
         let same_value = self.by_value.get(&digest.value).map(Vec::as_slice).unwrap_or_default();
         let may_lack_key = copy == Some(CopyFidelity::ExactValue)
@@ -147,5 +150,10 @@ mod tests {
     #[test]
     fn record_that_could_not_be_read_matches_anything() {
         assert_eq!(contents(4).find(&record(None, "z"), Some(Exact)), Copies::OfAny);
+    }
+
+    #[test]
+    fn match_proves_nothing_past_the_limit() {
+        assert_eq!(contents(MAX_RECORDS as i64 + 1).find(&record(Some("a"), "x"), Some(Exact)), Copies::OfAny);
     }
 }

@@ -49,7 +49,7 @@ pub(super) fn ledger_was_lost(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if input.observed.is_ledger_lost {
         let found = MessageProblem::new(ProblemType::AlreadyReplayed, &input.observed.scan.selected, |count| {
             format!(
-                "the ledger is gone, so {count} message<|s> may have been replayed or dismissed already. No replay starts until you accept the loss, as the queue's Degraded condition describes"
+                "the ledger is gone or incomplete, so {count} message<|s> may have been replayed or dismissed already. No replay starts until you accept the loss, as the queue's Degraded condition describes"
             )
         });
         return Vec::from_iter(found.map(|found| found.with_subtype(ProblemSubtype::LedgerWasLost)));

@@ -1,0 +1,239 @@
+//! Finds the dead letters that a script has resent. The copy keeps their headers, so its own dead letter names them.
+//!
+//! Records with one key that name each other, directly or not, are a *family*, and its latest copy stands for the others. That
+//! depends only on which dead letters exist, so every queue of the group chooses the same one, in whatever order it reads.
+
+use super::{Need, Redelivery, any_id};
+use crate::api::dlq_query::RedeliveryCause;
+use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::{Coordinates, TopicId};
+use crate::ledger::dead_letter::DeadLetterId;
+use crate::ledger::{PartitionMap, Position, PositionSet};
+use crate::message::resolve::Fingerprint;
+use crate::message::{DuplicateOf, Message};
+use crate::time::Millis;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// Each takes about 500 bytes. Further copies are unconfirmed, as are the failures that they name.
+const MAX_COPIES: usize = 200_000;
+
+/// A copy's dead letter, which may be in another queue of the group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct CopyId {
+    pub dlq_id: TopicId,
+    pub dead_letter: DeadLetterId,
+}
+
+#[derive(Debug)]
+pub struct FailedCopy {
+    pub id: CopyId,
+    pub source: Coordinates,
+    /// The earlier failures in the same topic that its headers name.
+    pub named: Box<[Coordinates]>,
+    /// If it copies a replayed record, the start of that replay.
+    pub replayed_at: Option<Millis>,
+    pub key_hash: Option<u64>,
+    pub content: Fingerprint,
+}
+
+/// Collects the copies while their topics are read.
+#[derive(Default)]
+pub struct CopyLog {
+    copies: BTreeMap<CopyId, Arc<FailedCopy>>,
+    past_limit: PositionSet,
+    has_changed: bool,
+}
+
+#[derive(Debug, Default)]
+pub struct Copies {
+    list: Vec<Arc<FailedCopy>>,
+    /// The index of the latest copy in each record's family, by offset and key hash.
+    latest: PartitionMap<BTreeMap<(i64, Option<u64>), usize>>,
+    past_limit: PositionSet,
+}
+
+impl CopyLog {
+    pub fn add(&mut self, copy: FailedCopy) {
+        if copy.named.is_empty() || self.copies.contains_key(&copy.id) {
+            return;
+        }
+        self.has_changed = true;
+        if self.copies.len() < MAX_COPIES {
+            self.copies.insert(copy.id, copy.into());
+        } else {
+            copy.records().for_each(|record| _ = self.past_limit.insert(any_id(record)));
+        }
+    }
+
+    /// A dead letter that is gone no longer stands for an earlier one.
+    pub fn forget(&mut self, is_gone: impl Fn(CopyId) -> bool) {
+        let before = self.copies.len();
+        self.copies.retain(|id, _| !is_gone(*id));
+        self.has_changed |= self.copies.len() != before;
+    }
+
+    /// Returns `None` if nothing has changed since the last call.
+    pub fn take_update(&mut self) -> Option<Copies> {
+        if !std::mem::take(&mut self.has_changed) {
+            return None;
+        }
+        Some(Copies { past_limit: self.past_limit.clone(), ..Copies::new(self.copies.values().cloned().collect()) })
+    }
+}
+
+impl Copies {
+    fn new(mut list: Vec<Arc<FailedCopy>>) -> Self {
+        sort_oldest_first(&mut list);
+
+        // Each copy points to a later one of its family, or to itself if it is the latest so far.
+        let mut later: Vec<usize> = (0..list.len()).collect();
+        let mut latest = PartitionMap::<BTreeMap<_, usize>>::default();
+        for (index, copy) in list.iter().enumerate() {
+            for record in copy.records() {
+                let members = latest.get_or_default(any_id(record).partition());
+                let mut member = *members.entry((record.offset, copy.key_hash)).or_insert(index);
+                while member != index {
+                    member = std::mem::replace(&mut later[member], index);
+                }
+            }
+        }
+
+        for index in (0..later.len()).rev() {
+            later[index] = later[later[index]];
+        }
+        latest.values_mut().flat_map(BTreeMap::values_mut).for_each(|index| *index = later[*index]);
+        Self { list, latest, past_limit: PositionSet::default() }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.list.is_empty() && self.past_limit.is_empty()
+    }
+
+    pub fn is_past_limit(&self) -> bool {
+        !self.past_limit.is_empty()
+    }
+
+    /// Returns `None` if no copy concerns the message.
+    pub(super) fn need(&self, message: &Message) -> Option<Need> {
+        let source = message.dead_letter.source.record();
+        let key_hash = message.dead_letter.key_hash;
+        if let Some(copy) = self.latest_of(source, key_hash).filter(|copy| copy.stands_for(message)) {
+            return Some(copy.compare(message));
+        }
+        if self.past_limit.contains(any_id(source)) {
+            return Some(doubt(source.clone()));
+        }
+
+        let origin = &message.replayed.as_ref()?.origin.at;
+        let copy = self.latest_of(origin, key_hash).filter(|copy| copy.source != *origin)?;
+        // A copy from before the message's last replay may be closed already, so it cannot stand for the message.
+        let is_later = copy.source.partition == source.partition && copy.source.offset > source.offset;
+        Some(if is_later && !message.is_from_replay_topic() {
+            copy.compare(message)
+        } else {
+            doubt(copy.source.clone())
+        })
+    }
+
+    /// Whether a copy may stand for this record, whatever its key and its topic's ID.
+    pub fn may_replace(&self, record: Position<'_>) -> bool {
+        let record = Position { id: TopicId::nil(), ..record };
+        let keys = (record.offset, None)..=(record.offset, Some(u64::MAX));
+        let families = self.latest.get(record.partition()).map(|members| members.range(keys));
+        let mut copies = families.into_iter().flatten().map(|(_, index)| &self.list[*index]);
+        copies.any(|copy| any_id(&copy.source) != record || copy.names_itself()) || self.past_limit.contains(record)
+    }
+
+    /// Returns the selected dead letter of each latest copy. It is another one than the copy's own if that failed twice.
+    pub fn selected(&self, dlq_id: TopicId, selection: &PartitionSets) -> BTreeMap<CopyId, DeadLetterId> {
+        let mut selected = BTreeMap::new();
+        for copy in self.list.iter().filter(|copy| copy.id.dlq_id == dlq_id && copy.id.dead_letter.is_in(selection)) {
+            if let Some(latest) =
+                self.latest_of(&copy.source, copy.key_hash).filter(|latest| latest.source == copy.source)
+            {
+                selected.insert(latest.id, copy.id.dead_letter);
+            }
+        }
+        selected
+    }
+
+    /// Returns those of its records for which `other` has another latest copy, or none.
+    pub(super) fn differing_from(&self, other: &Self) -> PositionSet {
+        let mut differing = self.past_limit.symmetric_difference(&other.past_limit);
+        for (partition, members) in self.latest.iter() {
+            for (member, index) in members {
+                let known = other.latest.get(partition).and_then(|members| members.get(member));
+                if known.is_none_or(|known| other.list[*known].id != self.list[*index].id) {
+                    differing.insert(partition.at(member.0));
+                }
+            }
+        }
+        differing
+    }
+
+    fn latest_of(&self, record: &Coordinates, key_hash: Option<u64>) -> Option<&FailedCopy> {
+        let index = self.latest.get(any_id(record).partition())?.get(&(record.offset, key_hash))?;
+        Some(&self.list[*index])
+    }
+}
+
+/// A copy that another one names is older than that. The rest of the order only has to be the same for every reader.
+fn sort_oldest_first(list: &mut [Arc<FailedCopy>]) {
+    let mut named = PartitionMap::<BTreeSet<_>>::default();
+    for copy in &*list {
+        for record in copy.named.iter().filter(|record| **record != copy.source) {
+            named.get_or_default(any_id(record).partition()).insert((record.offset, copy.key_hash));
+        }
+    }
+    list.sort_by_cached_key(|copy| {
+        let source = any_id(&copy.source);
+        let is_named =
+            named.get(source.partition()).is_some_and(|named| named.contains(&(source.offset, copy.key_hash)));
+        (!is_named, copy.replayed_at, copy.named.len(), source.partition, source.offset, copy.id)
+    });
+}
+
+impl FailedCopy {
+    fn records(&self) -> impl Iterator<Item = &Coordinates> {
+        self.named.iter().chain([&self.source])
+    }
+
+    /// After a migration, a copy can land on the position that its own headers name.
+    fn names_itself(&self) -> bool {
+        self.named.contains(&self.source)
+    }
+
+    /// At its own position, a copy stands only for the dead letters from before a migration.
+    fn stands_for(&self, message: &Message) -> bool {
+        if self.source == *message.dead_letter.source.record() {
+            return self.names_itself()
+                && !message.is_source_current
+                && self.id.dead_letter != message.dead_letter.id();
+        }
+        !self.predates_replayed_record(message)
+    }
+
+    /// After a migration, a replayed record can land on a position that older headers name.
+    fn predates_replayed_record(&self, message: &Message) -> bool {
+        let Some(replay) = message.returned_from() else { return false };
+        let DeadLetterId { partition, offset } = self.id.dead_letter;
+        replay.dlq_id == self.id.dlq_id && replay.dlq_ends.get(&partition).is_some_and(|end| offset < *end)
+    }
+
+    /// Applications also forward headers to new events, so only an equal value makes it the same message.
+    fn compare(&self, message: &Message) -> Need {
+        if message.embedded == Some(self.content) {
+            Need::No(DuplicateOf::Copy(self.id))
+        } else {
+            doubt(self.source.clone())
+        }
+    }
+}
+
+pub(super) fn doubt(record: Coordinates) -> Need {
+    Need::Unknown(Redelivery { cause: RedeliveryCause::Resent, record, replay: None })
+}
+
+#[cfg(test)]
+mod tests;

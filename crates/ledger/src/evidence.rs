@@ -1,0 +1,60 @@
+//! Evidence that Kafka would forget: a rewind leaves no trace, and retention deletes the dead letter of a copy.
+//!
+//! Each entry has its own key and readers take the union, so neither the order of writes nor compaction changes the result.
+
+use crate::{LedgerEntry, Rewind};
+use redrive_kafka::offset_set::PartitionSets;
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Evidence {
+    pub id: Uuid,
+    pub group: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rewind: Option<Rewind>,
+    #[serde(default, skip_serializing_if = "Copied::is_empty")]
+    pub copied: Copied,
+    pub at: i64,
+}
+
+/// The dead letters whose messages a script has resent, and that failed again under another position.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Copied {
+    /// The copy may be a correction, or a replay was about to send it.
+    #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
+    pub doubted: PartitionSets,
+    /// The copy was sent or dismissed.
+    #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
+    pub closed: PartitionSets,
+}
+
+impl Evidence {
+    pub fn of_rewind(group: &str, rewind: Rewind, at: i64) -> LedgerEntry {
+        LedgerEntry::Evidence(Self { rewind: Some(rewind), ..Self::new(group, at) })
+    }
+
+    pub fn of_copies(group: &str, copied: Copied, at: i64) -> LedgerEntry {
+        LedgerEntry::Evidence(Self { copied, ..Self::new(group, at) })
+    }
+
+    fn new(group: &str, at: i64) -> Self {
+        Self { id: Uuid::new_v4(), group: group.into(), rewind: None, copied: Copied::default(), at }
+    }
+}
+
+impl Copied {
+    pub fn is_empty(&self) -> bool {
+        self.doubted.is_empty() && self.closed.is_empty()
+    }
+
+    pub fn add(&mut self, more: &Self) {
+        self.doubted.add(&more.doubted);
+        self.closed.add(&more.closed);
+    }
+
+    pub fn subtract(&mut self, known: &Self) {
+        self.doubted.subtract(&known.doubted);
+        self.closed.subtract(&known.closed);
+    }
+}
