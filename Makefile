@@ -49,9 +49,9 @@ demo:
 	@$(MAKE) -j3 cluster kafka build programs="etcd kube-apiserver kubectl"
 	@KEEP=$(KEEP) demo/run.sh
 
-SHARDS = unit main
+export SHARDS = unit main
 test:
-	@tests/run.sh $(SHARDS)
+	@set -f; tests/run.sh $$SHARDS
 
 test-all:
 	@tests/run.sh all

@@ -19,7 +19,7 @@ select_shards() { # SHARD...
   local shard
   mapfile -t all < <(sed -n 's/^\[\([a-z-]*\)\].*/\1/p' tests/shards.txt)
   for shard in "${@:-}"; do
-    contains "$shard" all "${all[@]}" || fail "There is no shard \"$shard\". Separate these with spaces: all ${all[*]}"
+    contains "$shard" all "${all[@]}" || fail "There is no shard \"$shard\". Choose among these, with spaces between them: all ${all[*]}"
   done
 
   selected=() others=()
