@@ -45,7 +45,9 @@ pub(super) fn not_committed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
             )
         },
     );
-    let wait = Remedy::manual("wait for its next commit, or restart it if it has stopped, then take a new preview");
+    let wait = Remedy::manual(
+        "wait for its next commit, or restart it if it has stopped, check that it has not processed <it|them> by then, and take a new preview",
+    );
     let allow = Remedy::set(
         "send <it|them> anyway, if the group is past <it|them> and will not commit",
         [SpecField::AllowUncommitted.to(true)],
