@@ -151,8 +151,9 @@ impl Queue {
 
     /// Whether the ledger has lost entries, and no user has accepted that yet. See [`lost_entries`].
     pub fn has_lost_entries(&self, ledger: &LedgerSnapshot, dlq_id: TopicId) -> bool {
-        let required = ledger.required_acceptance(dlq_id);
-        ledger.has_unrecorded_loss(dlq_id) || (required.is_some() && required != self.accepted_ledger_id.as_deref())
+        let annotation = self.accepted_ledger_id.as_deref();
+        ledger.has_unrecorded_loss(dlq_id)
+            || ledger.required_acceptance(dlq_id).is_some_and(|required| !lost_entries::accepts(annotation, &required))
     }
 
     /// Returns the ledger, and creates it if the queue never had one. Returns `None` after a loss, which an entry could hide.

@@ -4,7 +4,7 @@ use super::Queue;
 use super::scope::Scope;
 use super::topics::{find_dead_letter_topic, log_ranges};
 use crate::error::ScanError;
-use crate::kafka::{TopicId, topic_id_text};
+use crate::kafka::{TopicId, parse_topic_id, topic_id_text};
 use crate::ledger::{Ledger, LedgerEntry, Loss};
 use crate::time::now;
 
@@ -12,7 +12,7 @@ use crate::time::now;
 pub async fn required_acceptance(queue: &Queue, ledger: &Ledger, dlq_id: TopicId) -> Result<Option<String>, ScanError> {
     let snapshot = queue.read_ledger(Some(ledger)).await?;
     if !snapshot.has_unrecorded_loss(dlq_id) {
-        return Ok(snapshot.required_acceptance(dlq_id).map(Into::into));
+        return Ok(snapshot.required_acceptance(dlq_id));
     }
 
     let at = now();
@@ -26,4 +26,9 @@ pub async fn required_acceptance(queue: &Queue, ledger: &Ledger, dlq_id: TopicId
         .await?;
     tracing::warn!(queue.group, "the ledger has lost entries, so no replay starts until a user accepts that");
     Ok(Some(value))
+}
+
+/// Whether the annotation has the required value. A topic ID may be written in either of its forms.
+pub fn accepts(annotation: Option<&str>, required: &str) -> bool {
+    annotation == Some(required) || annotation.and_then(parse_topic_id).is_some_and(|id| topic_id_text(id) == required)
 }

@@ -5,7 +5,7 @@ use crate::api::{ACCEPT_LEDGER, DLQReplay, FIELD_MANAGER_FLAG};
 use crate::kafka::{parse_topic_id, topic_id_text};
 use crate::ledger::{Completeness, Ledger};
 use crate::queue::Queue;
-use crate::queue::lost_entries::required_acceptance;
+use crate::queue::lost_entries::{accepts, required_acceptance};
 
 const DELETED: &str = "some of its records were deleted";
 
@@ -38,11 +38,10 @@ pub(super) async fn find_ledger_loss(
         && let Some(topic) = queue.admin.topic(&queue.dead_letter_topic).await?.found()
         && let Some(required) = required_acceptance(queue, ledger, topic.id).await?
     {
-        let is_accepted = queue.accepted_ledger_id.as_ref() == Some(&required);
+        let is_accepted = accepts(queue.accepted_ledger_id.as_deref(), &required);
         return Ok((!is_accepted).then(|| explain_loss(object, ledger, DELETED, &required)));
     }
 
-    // A loss from before this process started shows only in the ledger's offsets.
     if queue.accepted_ledger_id.as_deref().and_then(parse_topic_id) == current_id {
         return Ok(None);
     }

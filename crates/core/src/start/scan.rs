@@ -12,7 +12,6 @@ use crate::preview::left_out;
 use crate::preview::observe::{self, PreviewObservation};
 use crate::preview::plan::{self, PreviewPlan, PreviewRequest};
 use crate::queue::Queue;
-use crate::queue::directory::Directory;
 use crate::queue::routing::{ReservedTopics, Routing};
 use crate::queue::scope::{PreviewSkips, Scope, SendOptions};
 use crate::scan::select::Matcher;

@@ -2,7 +2,7 @@
 
 use crate::contents::{Contents, Generation, UnreadableEntry};
 use crate::{History, LedgerError, LedgerSummary, Lineage};
-use redrive_kafka::{Coordinates, TopicId};
+use redrive_kafka::{Coordinates, TopicId, topic_id_text};
 use std::sync::Arc;
 
 /// The default is that of a cluster without a ledger.
@@ -43,9 +43,12 @@ impl LedgerSnapshot {
         self.contents.unrecorded_losses.contains(&dlq)
     }
 
-    /// See [`crate::Loss::accept_with`].
-    pub fn required_acceptance(&self, dlq: TopicId) -> Option<&str> {
-        self.contents.histories.get(&dlq)?.loss.as_ref()?.accept_with.as_deref()
+    /// Returns the annotation value that accepts the latest loss of entries, if there was one. Records that were deleted while no
+    /// follower was running have no entry, and need the ledger's ID.
+    pub fn required_acceptance(&self, dlq: TopicId) -> Option<String> {
+        let recorded = self.contents.histories.get(&dlq).and_then(|history| history.loss.as_ref()?.accept_with.clone());
+        let truncated = self.generation().filter(|generation| generation.deleted > 0);
+        recorded.or(truncated.map(|generation| topic_id_text(generation.id)))
     }
 
     pub fn lineage(&self) -> Arc<Lineage> {

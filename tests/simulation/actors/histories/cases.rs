@@ -285,6 +285,22 @@ fn lost_ledger_tail_is_a_new_loss_despite_an_old_annotation() {
     });
 }
 
+#[test]
+fn queue_reports_ledger_records_that_were_deleted_during_a_restart() {
+    run_scripted(|rng| {
+        let mut history = Spring::start(rng, Facts::default());
+        let id = history.fail(0);
+        history.send(id, Attempt::Succeeds);
+        history.world.kafka.logs(LEDGER).iter_mut().for_each(|log| log.start = log.end);
+        history.restart_operator();
+        assert!(
+            history.world.workload.facts.ledger_accepted_at.is_some(),
+            "no status asked the user to accept the loss"
+        );
+        history.world
+    });
+}
+
 /// Compacts the source before the consumer reads the replayed record.
 fn replay_and_compact<K: Kind>(history: &mut History<K>, is_updated: bool) -> DLQReplayStatus {
     let id = history.fail(0);

@@ -86,7 +86,7 @@ impl LedgerCache {
             ownership: entry.ownership(snapshot.summary(), dlq),
             unreadable: snapshot.unreadable(dlq).cloned(),
             has_unrecorded_loss: snapshot.has_unrecorded_loss(dlq),
-            required_acceptance: snapshot.required_acceptance(dlq).map(Into::into),
+            required_acceptance: snapshot.required_acceptance(dlq),
         })
     }
 

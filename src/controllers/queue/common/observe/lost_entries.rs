@@ -9,7 +9,7 @@ use crate::kafka::settings::Settings;
 use crate::ledger::Ledger;
 use redrive_core::error::ScanError;
 use redrive_core::queue::Queue;
-use redrive_core::queue::lost_entries::required_acceptance;
+use redrive_core::queue::lost_entries::{accepts, required_acceptance};
 
 /// Returns `None` if nothing was lost, or if a user has accepted it.
 pub async fn observe(
@@ -21,7 +21,7 @@ pub async fn observe(
 ) -> Option<OpenCount> {
     if !view.has_unrecorded_loss {
         let required = view.required_acceptance.clone()?;
-        return (object.annotation(ACCEPT_LEDGER) != Some(&required)).then_some(OpenCount::EntriesLost(required));
+        return (!accepts(object.annotation(ACCEPT_LEDGER), &required)).then_some(OpenCount::EntriesLost(required));
     }
     let recorded = Box::pin(record(context, object, settings, topic)).await.unwrap_or_else(|error| {
         tracing::warn!(queue = object.queue_name(), %error, "cannot record that the ledger has lost entries");
