@@ -1,5 +1,4 @@
 use super::*;
-use crate::api::dlq_query::UnconfirmedCause;
 use crate::fixtures::{self, TOPIC_ID};
 use crate::kafka::admin::Admin;
 use crate::kafka::offset_set::OffsetSet;
