@@ -122,7 +122,7 @@ spec:
                         type: integer
                       maxReturned:
                         default: 100%
-                        description: "How many messages may be dead-lettered again before a replay stops: a count such as 20, or a percentage such as 5%. With a percentage, the replay also stops once five or more messages in a row have returned as whole steps. Default: 100%."
+                        description: "How many messages may be dead-lettered again before a replay stops: a count such as 20, or a percentage such as 5%. With a percentage, the replay also stops once five or more messages in a row have returned as whole steps, unless the group has just processed more live records than that. Default: 100%."
                         maxLength: 16
                         maximum: 1000000000
                         minimum: 0
@@ -147,7 +147,7 @@ spec:
                     type: object
                   delay:
                     default: 1m
-                    description: "How long to wait after the last failure, such as 30s or 5m. A message's delay doubles with each attempt. Default: 1m."
+                    description: "How long a message waits after it fails, such as 30s or 5m. Its wait doubles with each attempt. At most one replay starts in this time. Default: 1m."
                     maxLength: 20
                     minLength: 1
                     pattern: >-
@@ -169,7 +169,7 @@ spec:
                     type: integer
                   maxDelay:
                     default: 1h
-                    description: "Upper limit of the delay, at most 168h. A message that has waited this long is sent even while others keep failing. Default: 1h."
+                    description: "Upper limit of the delay, at most 168h. While over 5% of the traffic fails, a message's last attempt waits this long. Default: 1h."
                     maxLength: 20
                     minLength: 1
                     pattern: >-
@@ -183,6 +183,11 @@ spec:
                     maximum: 1000000
                     minimum: 1
                     type: integer
+                  retryUnconfirmed:
+                    description: >-
+                      Also retries the unconfirmed messages whose only doubt is that the group may
+                      have processed them already. Set this if the consumer is idempotent.
+                    type: boolean
                   selection:
                     default: {}
                     description: >-
@@ -1525,6 +1530,10 @@ spec:
                         maximum: 2147483647
                         minimum: 1
                         type: integer
+                      startTime:
+                        description: When it was created.
+                        format: date-time
+                        type: string
                     required:
                     - name
                     - number
@@ -1534,13 +1543,13 @@ spec:
                     maxLength: 2048
                     type: string
                   nextAttempt:
-                    description: Which attempt the next replay is for its messages, starting at 1.
+                    description: The lowest attempt among the messages of the next replay, starting at 1.
                     format: int32
                     maximum: 2147483647
                     minimum: 1
                     type: integer
                   nextRunTime:
-                    description: When the next replay starts, unless more messages fail until then.
+                    description: When the next replay starts.
                     format: date-time
                     type: string
                   oldestManualTime:
@@ -1558,7 +1567,9 @@ spec:
                     minimum: 0
                     type: integer
                   overdueTime:
-                    description: When the longest wait for an attempt, or for the consumer, exceeds maxDelay.
+                    description: >-
+                      When a message will have been due, or the consumer awaited, for maxDelay.
+                      Waiting behind its key does not count.
                     format: date-time
                     type: string
                   parked:
@@ -1581,10 +1592,18 @@ spec:
                     type: string
                   stoppedRuns:
                     description: >-
-                      Replays that have stopped early since one last delivered a message. Each
-                      doubles the wait for the next. A change to the spec resets this.
+                      Replays that have stopped early since one last delivered a message. A change to
+                      the spec resets this.
                     format: int32
                     maximum: 2147483647
+                    minimum: 0
+                    type: integer
+                  unconfirmed:
+                    description: >-
+                      The waiting messages that are unconfirmed, with retryUnconfirmed. Omitted if
+                      there are none.
+                    format: int64
+                    maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   waiting:

@@ -1,4 +1,4 @@
-# Replays messages that reached the delivery limit, once nothing has failed for a minute. A message that fails five more times
+# Replays messages that reached the delivery limit, a minute after they failed. A message that fails five more times
 # is parked, and waits for a user. Applying this needs the verbs replay and publish on the queue.
 apiVersion: redrive.dev/v1alpha1
 kind: ShareGroupDLQ
@@ -15,3 +15,5 @@ spec:
     delay: 1m
     maxDelay: 1h
     maxAttempts: 5
+    # Set this to true if the consumer is idempotent.
+    retryUnconfirmed: false

@@ -27,7 +27,7 @@ async function parkedTagListsTheMessage() {
   await user.sees("1 message is parked after 1 attempt.", "poison", "Replay 1…");
   await user.audit("parked");
   await user.open("/activity");
-  await user.sees("Automatic attempt 1 of 1", "automatic replay");
+  await user.sees("Automatic retry", "automatic replay");
 }
 
 async function heldMessageIsExplainedAndListed() {

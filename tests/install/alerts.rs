@@ -4,8 +4,7 @@ mod prometheus;
 
 use crate::queue::{KafkaAdmin, World};
 use crate::support::{Cluster, Kafka, KafkaOptions, Scenario, accept, cache, free_port, reject};
-pub use prometheus::Prometheus;
-use prometheus::promtool;
+pub use prometheus::{Prometheus, promtool};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

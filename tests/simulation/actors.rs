@@ -2,7 +2,7 @@
 //! actors interfere. The invariants are judged by what the consumer processed.
 
 mod cast;
-mod consumer;
+pub mod consumer;
 mod dismissal;
 mod histories;
 mod invariants;

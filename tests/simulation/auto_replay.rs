@@ -70,7 +70,7 @@ impl Workload for AutoReplays {
     const EXPECTED_OUTCOMES: &[&str] = &[
         "a message was delivered",
         "a message was parked",
-        "a run waited for the backoff",
+        "a run waited for its turn",
         "an old run was deleted",
         "a key was replayed across runs",
     ];

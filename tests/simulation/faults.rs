@@ -123,7 +123,7 @@ impl<W: Workload> World<W> {
         self.with_leader(|leader| leader.skew += jump);
     }
 
-    fn crash_broker(&mut self, duration: Millis) {
+    pub fn crash_broker(&mut self, duration: Millis) {
         let broker = self.rng.index(self.kafka.brokers.len());
         trace(format!("broker {broker} is down"));
         self.kafka.brokers[broker] = false;

@@ -18,7 +18,7 @@ use self::log::{Log, record};
 use self::share_group::{RecordPosition, ShareGroup};
 use self::transactions::Coordinator;
 use super::rng::Rng;
-use super::system::Millis;
+use super::system::{EPOCH, Millis};
 use bytes::Bytes;
 use kafka_protocol::ResponseError;
 use kafka_protocol::records::Record;
@@ -75,6 +75,8 @@ pub struct Kafka {
     pub consumer_groups: BTreeMap<String, ConsumerGroup>,
     /// Each time that the consumer of [`GROUP`] processed a record successfully. This is for the oracle.
     pub processed: Vec<(RecordPosition, Millis)>,
+    /// Consumers receive a record only this long after its timestamp.
+    pub lag: Option<Millis>,
     pub group_configs: BTreeMap<String, Configs>,
     pub broker_configs: Configs,
     pub changes: Vec<Change>,
@@ -99,6 +101,7 @@ impl Kafka {
             other_group: None,
             consumer_groups: BTreeMap::new(),
             processed: Vec::new(),
+            lag: None,
             group_configs: BTreeMap::new(),
             broker_configs: Configs::new(),
             changes: Vec::new(),
@@ -137,8 +140,12 @@ impl Kafka {
 
     /// Finds a record, even if it was deleted.
     pub fn record_at(&self, (topic, partition, offset): RecordPosition) -> &Record {
-        let mut records = self.topic_by_id(topic).partitions[partition].records();
+        let mut records = self.topic_by_id(topic).partitions[partition].records_from(offset);
         records.find(|record| record.offset == offset).expect("the record existed")
+    }
+
+    pub fn is_behind_lag(&self, record: &Record) -> bool {
+        self.lag.is_some_and(|lag| record.timestamp + lag > EPOCH + self.now)
     }
 
     pub fn was_recreated(&self, name: &str) -> bool {

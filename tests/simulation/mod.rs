@@ -5,6 +5,7 @@ mod actors;
 mod api_server;
 mod applications;
 mod auto_replay;
+mod busy;
 mod conformance;
 mod faults;
 mod kafka;
@@ -196,7 +197,7 @@ fn seeds_or(default: Range<u64>) -> Range<u64> {
 fn run_if_child<W: Workload>(run: fn(Rng) -> World<W>) {
     let Ok(seed) = env::var(CHILD_SEED) else { return };
     let seed = seed.parse().expect("a numeric seed");
-    system::limit_cpu_time(60);
+    system::limit_cpu_time(W::MAX_CPU_SECONDS);
     system::simulate(seed);
     // The hook also fails the run on a panic in an operator task, which tokio would otherwise catch.
     panic::set_hook(Box::new(|panic| {

@@ -161,6 +161,10 @@ impl Operator {
         self.runtime.spawn(task(self.context.clone()))
     }
 
+    pub fn metrics(&self) -> String {
+        self.context.metrics.encode().expect("the metrics")
+    }
+
     pub fn edit_key(&self) -> String {
         self.context.edit_key.public()
     }

@@ -14,7 +14,7 @@ mod expired;
 mod reading;
 mod uncounted;
 
-pub use self::attempts::{AttemptGroup, Attempts, Holds, Waiting};
+pub use self::attempts::{Attempts, Failure, Holds, Split, WaitingMessage, ranges_within};
 pub use self::changes::COMPACTION_CHECK_INTERVAL;
 use self::closed_index::ClosedIndex;
 use self::counter::Counter;
@@ -68,8 +68,6 @@ pub struct OpenMessages {
     pub failed: PositionSet,
     /// When the oldest open message first failed.
     pub oldest_failure: Option<Millis>,
-    /// When the group's newest dead letter was written, open or not.
-    pub newest_failure: Option<Millis>,
     pub deadline: Option<Deadline>,
     /// A topic whose `retention.bytes` may delete an open message before the deadline.
     pub size_limited_topic: Option<String>,
@@ -92,7 +90,7 @@ fn key(queue: &Queue) -> Key {
         queue.dead_letter_topic.clone(),
         queue.group.clone(),
         queue.format.clone(),
-        queue.auto_replay.clone(),
+        queue.auto_replay_selection(),
     )
 }
 

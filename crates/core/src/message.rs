@@ -121,7 +121,7 @@ impl Message {
 
     pub fn returns(&self) -> u32 {
         let returns = self.replayed.as_ref().map_or(0, |replayed| replayed.returns);
-        self.taken_back_by().map_or(returns, |action| action.returns.max(returns))
+        self.taken_back_by().map_or(returns, |action| action.attempt.max(returns))
     }
 
     /// Set if the message last failed where no queue shows it, so that this dead letter stands for it again.

@@ -6,6 +6,7 @@
 pub mod closed;
 pub mod rewind_detector;
 pub mod tracker;
+pub mod traffic;
 
 use super::message::State;
 use crate::error::ScanError;

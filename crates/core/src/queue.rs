@@ -24,7 +24,8 @@ pub mod topics;
 use self::handle::{Connector, QueueHandle, Services, SharedKafkaSpec};
 use self::settlement::SettlementRule;
 use crate::api::{
-    ACCEPT_LEDGER, Approval, AutoReplaySelection, ConsumerGroupDLQSpec, QueueResource, ReplayTopic, SourceStatus,
+    ACCEPT_LEDGER, Approval, AutoReplay, AutoReplaySelection, ConsumerGroupDLQSpec, QueueResource, ReplayTopic,
+    SourceStatus,
 };
 use crate::format::Format;
 use crate::kafka::admin::Admin;
@@ -63,10 +64,7 @@ pub struct Queue {
     pub sources_checked_at: Option<Millis>,
     /// When the queue was created.
     pub declared_at: Option<Millis>,
-    /// The selection of the queue's automatic replay, if it has one.
-    pub auto_replay: Option<AutoReplaySelection>,
-    /// `spec.autoReplay.maxAttempts`, or 0 without automatic replay.
-    pub max_attempts: u32,
+    pub auto_replay: Option<Arc<AutoReplay>>,
     /// The ledger's topic ID when it was last seen.
     pub recorded_ledger_id: Option<String>,
     /// The topic ID of a ledger that a user has accepted despite lost entries.
@@ -108,8 +106,7 @@ impl Queue {
             replay_topic: dlq.replay_topic().cloned(),
             cluster_id: broker.and_then(|broker| broker.cluster_id.clone()).unwrap_or_default(),
             sources: status.sources.clone(),
-            auto_replay: dlq.auto_replay().map(|policy| policy.selection.clone()),
-            max_attempts: dlq.auto_replay().map_or(0, |policy| policy.max_attempts),
+            auto_replay: dlq.auto_replay().map(|policy| policy.into_owned().into()),
             recorded_ledger_id: broker.and_then(|broker| broker.ledger_topic_id.clone()),
             accepted_ledger_id: dlq.annotation(ACCEPT_LEDGER).map(str::to_owned),
             expects_ledger_entries: false,
@@ -119,6 +116,14 @@ impl Queue {
     /// Returns the queue as a user sees it who may see everything.
     pub fn unmasked(&self) -> Self {
         Self { masks: Masks::default(), format: self.format.unmasked(), ..self.clone() }
+    }
+
+    pub fn auto_replay_selection(&self) -> Option<AutoReplaySelection> {
+        self.auto_replay.as_ref().map(|policy| policy.selection.clone())
+    }
+
+    pub fn retries_unconfirmed(&self) -> bool {
+        self.auto_replay.as_ref().is_some_and(|policy| policy.retry_unconfirmed)
     }
 
     pub fn services(&self) -> &Services {

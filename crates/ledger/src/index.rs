@@ -45,8 +45,8 @@ pub struct Action {
     pub at: i64,
     /// The replay's position in the ledger, then the action's position within the replay.
     pub order: (usize, u8),
-    /// How often the message has returned if the action took it back, and otherwise 0.
-    pub returns: u32,
+    /// The attempt that was taken back, was interrupted or expired. It is 0 for other actions, and if it is unknown.
+    pub attempt: u32,
 }
 
 /// What one group's replays dismissed, or sent to one target. Sending messages to another topic doesn't count as replaying them
@@ -140,7 +140,8 @@ impl ReplayIndex {
 
     /// Returns how often the message of this dead letter has returned if it was taken back, and otherwise 0.
     pub fn returns_of_taken_back(&self, partition: i32, offset: i64) -> u32 {
-        self.of_dead_letter(partition, offset).map_or(0, |action| action.returns)
+        let action = self.of_dead_letter(partition, offset);
+        action.filter(|action| action.kind == ActionKind::TakenBack).map_or(0, |action| action.attempt)
     }
 
     /// Returns the latest action on the message of this record. Without a topic ID, a position identifies no message.

@@ -55,14 +55,17 @@ const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 12] = [
     }),
 ];
 
-const AUTO_REPLAY_GAUGES: [(&str, &str, AutoReplayValue); 8] = [
+const AUTO_REPLAY_GAUGES: [(&str, &str, AutoReplayValue); 9] = [
     ("parked_messages", "Open messages that automatic replay has left for a user.", |status| Some(status.parked)),
     ("auto_replay_held_messages", "Parked messages that a preview problem holds.", |status| Some(status.held)),
-    ("auto_replay_overdue_timestamp_seconds", "When the longest automatic wait exceeds maxDelay.", |status| {
+    ("auto_replay_overdue_timestamp_seconds", "When a message will have been due for maxDelay.", |status| {
         status.overdue_time.as_ref().map(seconds)
     }),
     ("auto_replay_waiting_messages", "Open messages that are waiting for an automatic attempt.", |status| {
         Some(status.waiting)
+    }),
+    ("auto_replay_unconfirmed_messages", "Unconfirmed messages that are waiting for an automatic attempt.", |status| {
+        Some(status.unconfirmed)
     }),
     ("auto_replay_unselected_messages", "Open messages outside the selection of automatic replay.", |status| {
         Some(status.outside_selection)
@@ -221,8 +224,10 @@ fn state(replay: &DLQReplay) -> Option<(Labels, Option<i64>)> {
     let reason = outcome::reason_of(&status.conditions)?;
     let mut labels = reference_labels(replay.namespace().unwrap_or_default(), replay.spec.dlq_ref.clone());
     labels.extend([("state", format!("{:?}", reason.stage())), ("reason", reason.to_string())]);
-    // Automatic replay expects returns during an outage, so they must not raise the alert for a failed replay.
-    let is_expected = replay.auto_replay_run().is_some() && reason == outcome::Reason::MessagesReturned;
+    // The next automatic run takes over from one that stopped, and the queue has an alert for whatever is left to a user.
+    let is_expected = replay.auto_replay_run().is_some()
+        && reason.stage() == outcome::Stage::Failed
+        && reason != outcome::Reason::Failed;
     let completion = if is_expected { None } else { status.completion_time.as_ref().map(seconds) };
     Some((labels, completion))
 }

@@ -97,6 +97,8 @@ tests:
   - {series: 'redrive_open_messages{name="adopted"}', values: _x20 5000x40}
   - {series: 'redrive_open_messages{name="automatic"}', values: 3x20 1003x40}
   - {series: 'redrive_auto_replay_waiting_messages{name="automatic"}', values: 0x20 1000x40}
+  - {series: 'redrive_open_messages{name="many-parked"}', values: 500x20 1500x40}
+  - {series: 'redrive_auto_replay_waiting_messages{name="many-parked"}', values: 0x20 1000x40}
   - {series: 'redrive_open_messages{name="suspended"}', values: 0x20 1000x40}
   - {series: 'redrive_auto_replay_waiting_messages{name="suspended"}', values: 0x20 1000x40}
   - {series: 'redrive_queue_suspended{name="suspended"}', values: 1x60}
@@ -146,6 +148,11 @@ tests:
   - {series: 'redrive_oldest_manual_timestamp_seconds{name="suspended"}', values: 0x60}
   - {series: 'redrive_queue_suspended{name="suspended",reason="Suspended"}', values: 1x60}
   - {series: 'redrive_parked_messages{name="poison"}', values: 0x30 1x30}
+  - {series: 'redrive_open_messages{name="poison"}', values: 5x30 6x30}
+  - {series: 'redrive_auto_replay_waiting_messages{name="poison"}', values: 5x60}
+  - {series: 'redrive_oldest_manual_timestamp_seconds{name="poison"}', values: _x31 -300000x30}
+  - {series: 'redrive_unconfirmed_messages{name="retried"}', values: 4x60}
+  - {series: 'redrive_auto_replay_unconfirmed_messages{name="retried"}', values: 4x60}
   - {series: 'redrive_auto_replay_blocked{name="blocked"}', values: 1x60}
   promql_expr_test:
   - expr: count by (alertname, name) (ALERTS{alertstate="firing"})

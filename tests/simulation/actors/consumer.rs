@@ -92,6 +92,20 @@ impl Consumer {
         })
     }
 
+    pub fn poison<'a>(&'a mut self, kafka: &'a mut Kafka) -> &'a mut BTreeSet<Bytes> {
+        match self {
+            Self::Share { .. } => &mut kafka.group.poison,
+            Self::Application(application) => &mut application.poison,
+        }
+    }
+
+    pub fn subscribe_to_replay_topic(&mut self, kafka: &mut Kafka) {
+        match self {
+            Self::Share { .. } => kafka.group.reads_replay_topic = true,
+            Self::Application(application) => application.subscribe(kafka, REPLAY_TOPIC),
+        }
+    }
+
     pub fn dead_letters<'a>(&'a self, kafka: &'a Kafka) -> &'a [DeadLetter] {
         match self {
             Self::Share { .. } => &kafka.group.dead_letters,
@@ -124,10 +138,7 @@ impl<K: Kind> World<Actors<K>> {
     }
 
     pub(super) fn poison(&mut self) -> &mut BTreeSet<Bytes> {
-        match &mut self.workload.consumer {
-            Consumer::Share { .. } => &mut self.kafka.group.poison,
-            Consumer::Application(application) => &mut application.poison,
-        }
+        self.workload.consumer.poison(&mut self.kafka)
     }
 
     pub(super) fn fix_consumer(&mut self) {

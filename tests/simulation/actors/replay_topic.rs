@@ -39,10 +39,7 @@ impl<K: Kind> World<Actors<K>> {
         assert_eq!(sent, 0, "reaches its group: records were sent to the replay topic before the group read it");
         trace("the consumer subscribes to the replay topic");
         self.workload.facts.is_subscribed = true;
-        match &mut self.workload.consumer {
-            Consumer::Share { .. } => self.kafka.group.reads_replay_topic = true,
-            Consumer::Application(application) => application.subscribe(&mut self.kafka, REPLAY_TOPIC),
-        }
+        self.workload.consumer.subscribe_to_replay_topic(&mut self.kafka);
     }
 
     /// Returns the fields with which a user chooses where a replay goes.

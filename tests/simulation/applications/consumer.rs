@@ -177,11 +177,11 @@ impl Application {
         let is_hidden = |record: &Record| {
             record.control || log.is_compacted(record) || (self.read_committed && log.is_aborted(record))
         };
-        log.records().find(|record| offsets.contains(&record.offset) && !is_hidden(record)).cloned()
+        log.records_from(offsets.start).find(|record| offsets.contains(&record.offset) && !is_hidden(record)).cloned()
     }
 
     fn consume(&mut self, kafka: &mut Kafka, task: &mut Task) {
-        let Some(record) = self.next_record(kafka, task) else {
+        let Some(record) = self.next_record(kafka, task).filter(|record| !kafka.is_behind_lag(record)) else {
             task.due = None;
             return;
         };

@@ -8,13 +8,13 @@ use crate::simulation::system::{Millis, now, trace};
 use crate::simulation::world::World;
 use bytes::Bytes;
 use kube::ResourceExt;
-use redrive::api::outcome::{self, Reason, Stage};
+use redrive::api::outcome;
 use redrive::api::{AutoReplay, DLQReplay};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The finished runs that the operator keeps, and a running one.
 const MAX_OBJECTS: usize = 4;
-/// The operator records the end of a run in whole seconds, and shortly before the API server receives it.
+/// The operator records the start of a run in whole seconds.
 const TOLERANCE: Millis = 1000;
 
 type Value = Option<Bytes>;
@@ -26,20 +26,16 @@ pub struct Invariants {
     /// The names of the runs so far, and whether each has ended.
     runs: BTreeMap<String, bool>,
     created_at: BTreeMap<String, Millis>,
-    stopped_runs: u32,
-    /// When the last run ended.
-    ended_at: Millis,
     last_state: String,
 }
 
 impl Invariants {
     fn check_start(&self, name: &str, policy: &AutoReplay) {
         assert!(self.runs.values().all(|has_ended| *has_ended), "one at a time: {name} was created during another run");
-        if self.stopped_runs > 0 {
-            let backoff = (policy.delay.as_millis() << self.stopped_runs.min(20)).min(policy.max_delay.as_millis());
-            let waited = now() - self.ended_at;
-            assert!(waited + TOLERANCE >= backoff, "backoff: {name} came after {waited} ms instead of {backoff} ms");
-            trace("END a run waited for the backoff");
+        if let Some(last) = self.created_at.values().max() {
+            let (waited, delay) = (now() - last, policy.delay.as_millis());
+            assert!(waited + TOLERANCE >= delay, "one run for each delay: {name} came after {waited} ms");
+            trace("END a run waited for its turn");
         }
     }
 
@@ -52,12 +48,6 @@ impl Invariants {
         }
         let progress = status.progress.clone().unwrap_or_default();
         trace(format!("{name} ends as {reason}: {} sent, {} returned", progress.sent, progress.returned));
-        self.ended_at = now();
-        if reason == Reason::MessagesReturned {
-            self.stopped_runs += 1;
-        } else if reason.stage() == Stage::Succeeded && progress.settled > 0 {
-            self.stopped_runs = 0;
-        }
     }
 }
 

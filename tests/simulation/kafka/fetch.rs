@@ -63,7 +63,7 @@ fn read(log: &Log, from: i64, read_committed: bool) -> Result<PartitionData, Res
         return Err(ResponseError::OffsetOutOfRange);
     }
     let end = log.end_for(read_committed);
-    let batches = log.batches.iter().filter(|batch| batch.offsets.end > from && batch.offsets.end <= end);
+    let batches = log.batches_from(from).iter().filter(|batch| batch.offsets.end <= end);
     let bytes: Vec<Bytes> = batches.map(|batch| batch.bytes.clone()).collect();
     let aborted = log.aborted.iter().filter(|(_, offsets)| offsets.end >= from && offsets.start < end);
     let aborted = aborted.map(|(id, offsets)| {

@@ -67,12 +67,21 @@ impl Log {
         self.batches.iter().flat_map(|batch| &batch.records)
     }
 
+    /// Returns the record batches that end after the offset.
+    pub fn batches_from(&self, offset: i64) -> &[Batch] {
+        &self.batches[self.batches.partition_point(|batch| batch.offsets.end <= offset)..]
+    }
+
+    pub fn records_from(&self, offset: i64) -> impl Iterator<Item = &Record> {
+        self.batches_from(offset).iter().flat_map(|batch| &batch.records).filter(move |record| record.offset >= offset)
+    }
+
     pub fn is_aborted(&self, record: &Record) -> bool {
         self.aborted.iter().any(|(id, offsets)| *id == record.producer_id && offsets.contains(&record.offset))
     }
 
     pub fn is_compacted(&self, record: &Record) -> bool {
-        self.batches.iter().any(|batch| batch.bytes.is_empty() && batch.offsets.contains(&record.offset))
+        self.batches_from(record.offset).first().is_some_and(|batch| batch.bytes.is_empty())
     }
 
     pub fn open_transaction(&self, producer: Producer) -> Option<usize> {

@@ -247,8 +247,8 @@ impl Kafka {
         }
         let read_committed = self.config(Resource::Group, group, ISOLATION) == Some("read_committed");
         let new = share.next..log.end_for(read_committed);
-        for record in log.records().filter(|record| new.contains(&record.offset)) {
-            if self.now < stuck_until.max(share.next_fetch_at) {
+        for record in log.records_from(new.start).filter(|record| new.contains(&record.offset)) {
+            if self.now < stuck_until.max(share.next_fetch_at) || self.is_behind_lag(record) {
                 break;
             }
             // When a lock expires across a transaction marker, the marker becomes a dead letter too.

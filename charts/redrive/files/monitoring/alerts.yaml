@@ -32,14 +32,15 @@
   # Messages that are waiting for an automatic attempt don't count, unless their queue is suspended.
   expr: |-
     (
-      max by (namespace, name, kind) (redrive_open_messages)
-      - min_over_time(max by (namespace, name, kind) (redrive_open_messages)[10m:30s])
+      max by (namespace, name, kind) (
+        redrive_open_messages - (redrive_auto_replay_waiting_messages unless on (namespace, name, kind) redrive_queue_suspended == 1)
+        or redrive_open_messages
+      )
+      - min_over_time(max by (namespace, name, kind) (
+        redrive_open_messages - (redrive_auto_replay_waiting_messages unless on (namespace, name, kind) redrive_queue_suspended == 1)
+        or redrive_open_messages
+      )[10m:30s])
     ) >= FAILURE_BURST
-    unless on (namespace, name, kind) (
-      max by (namespace, name, kind) (redrive_open_messages)
-      - max by (namespace, name, kind) (redrive_auto_replay_waiting_messages unless on (namespace, name, kind) redrive_queue_suspended == 1)
-      < FAILURE_BURST
-    )
   for: 2m
   labels: {severity: warning}
   annotations:
@@ -70,7 +71,13 @@
     description: "Recover them elsewhere or dismiss them{{ if not $labels.kind }}, and set spec.copyRecords{{ end }}: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
 
 - alert: RedriveMessagesUnconfirmed
-  expr: max by (namespace, name, kind) (redrive_unconfirmed_messages) > 0
+  # Those that automatic replay will retry don't count, unless their queue is suspended.
+  expr: |-
+    max by (namespace, name, kind) (
+      redrive_unconfirmed_messages
+      - (redrive_auto_replay_unconfirmed_messages unless on (namespace, name, kind) redrive_queue_suspended == 1)
+      or redrive_unconfirmed_messages
+    ) > 0
   for: 15m
   labels: {severity: warning}
   annotations:
@@ -141,7 +148,7 @@
   for: 15m
   labels: {severity: warning}
   annotations:
-    summary: Messages have waited for automatic replay longer than maxDelay.
+    summary: Messages have been due for an automatic attempt for longer than maxDelay.
     description: "For what it is waiting for: kubectl redrive show QUEUE_NAME -n {{ $labels.namespace }}"
 
 - alert: RedriveOpenCountStale
@@ -154,12 +161,17 @@
 
 - alert: RedriveDeadLettersWaiting
   # Messages that are waiting for an automatic attempt don't count, unless their queue is suspended.
+  # Parked messages have their own alert.
   expr: |-
     time() - min by (namespace, name, kind) (
       redrive_oldest_open_timestamp_seconds
       unless on (namespace, name, kind) (redrive_auto_replay_waiting_messages > 0 unless on (namespace, name, kind) redrive_queue_suspended == 1)
       or redrive_oldest_manual_timestamp_seconds
     ) > OPEN_FOR_SECONDS
+    unless on (namespace, name, kind) (
+      redrive_parked_messages >= redrive_open_messages - redrive_auto_replay_waiting_messages
+      unless on (namespace, name, kind) redrive_queue_suspended == 1
+    )
   for: 5m
   labels: {severity: warning}
   annotations:

@@ -20,12 +20,13 @@ const SUPPORTED_FILTERS: [&str; 5] = ["causes", "sourceTopics", "sourcePartition
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = tolerate_returns_by_default, transform = check_delays, transform = reject_switches)]
 pub struct AutoReplay {
-    /// How long to wait after the last failure, such as 30s or 5m. A message's delay doubles with each attempt.
+    /// How long a message waits after it fails, such as 30s or 5m. Its wait doubles with each attempt. At most one replay
+    /// starts in this time.
     #[serde(default = "default_delay")]
     #[schemars(with = "schema::Duration")]
     pub delay: Delay,
 
-    /// Upper limit of the delay, at most 168h. A message that has waited this long is sent even while others keep failing.
+    /// Upper limit of the delay, at most 168h. While over 5% of the traffic fails, a message's last attempt waits this long.
     #[serde(default = "default_max_delay")]
     #[schemars(with = "schema::Duration")]
     pub max_delay: Delay,
@@ -34,6 +35,11 @@ pub struct AutoReplay {
     #[serde(default = "default_max_attempts")]
     #[schemars(with = "i32", range(min = 1, max = MAX_AUTO_ATTEMPTS))]
     pub max_attempts: u32,
+
+    /// Also retries the unconfirmed messages whose only doubt is that the group may have processed them already. Set this if
+    /// the consumer is idempotent.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub retry_unconfirmed: bool,
 
     /// Filters that a message must all match. causes defaults to [DeliveryLimit], because a reject is the consumer's verdict.
     #[serde(default)]
@@ -57,7 +63,7 @@ pub struct AutoReplay {
 }
 
 impl AutoReplay {
-    /// Returns the delay for a message that has returned `failures` times, or for a queue after that many stopped replays.
+    /// Returns the delay for a message that has returned `failures` times.
     pub fn delay_after(&self, failures: u32) -> Delay {
         self.delay.doubled(failures, self.max_delay)
     }
@@ -123,7 +129,8 @@ fn tolerate_returns_by_default(schema: &mut Schema) {
         field["default"] = json!(default_canary().max_returned);
         field["description"] = json!(
             "How many messages may be dead-lettered again before a replay stops: a count such as 20, or a percentage such as 5%. \
-             With a percentage, the replay also stops once five or more messages in a row have returned as whole steps."
+             With a percentage, the replay also stops once five or more messages in a row have returned as whole steps, \
+             unless the group has just processed more live records than that."
         );
     }
 }

@@ -27,6 +27,11 @@ pub struct AutoReplayStatus {
     #[schemars(range(min = 0))]
     pub waiting: i64,
 
+    /// The waiting messages that are unconfirmed, with retryUnconfirmed. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    #[schemars(range(min = 0))]
+    pub unconfirmed: i64,
+
     /// Open messages that have reached maxAttempts or are held, and wait for a user.
     #[schemars(range(min = 0))]
     pub parked: i64,
@@ -50,23 +55,22 @@ pub struct AutoReplayStatus {
     #[schemars(with = "Option<schema::DateTime>")]
     pub oldest_manual_time: Option<Time>,
 
-    /// When the longest wait for an attempt, or for the consumer, exceeds maxDelay.
+    /// When a message will have been due, or the consumer awaited, for maxDelay. Waiting behind its key does not count.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub overdue_time: Option<Time>,
 
-    /// When the next replay starts, unless more messages fail until then.
+    /// When the next replay starts.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub next_run_time: Option<Time>,
 
-    /// Which attempt the next replay is for its messages, starting at 1.
+    /// The lowest attempt among the messages of the next replay, starting at 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<i32>", range(min = 1))]
     pub next_attempt: Option<u32>,
 
-    /// Replays that have stopped early since one last delivered a message. Each doubles the wait for the next. A change to the
-    /// spec resets this.
+    /// Replays that have stopped early since one last delivered a message. A change to the spec resets this.
     #[schemars(with = "i32", range(min = 0))]
     pub stopped_runs: u32,
 
@@ -104,9 +108,9 @@ pub enum AutoReplayState {
     Idle,
     /// The messages' delay has not passed yet.
     Scheduled,
-    /// Other messages have failed within the delay.
+    /// The group fails most of its traffic, so only probes are sent.
     StillFailing,
-    /// The last replay stopped early.
+    /// The last replay's messages returned, and there is no traffic to judge by, so only probes are sent.
     BackingOff,
     Running,
     /// A user's replay goes first.
@@ -138,6 +142,11 @@ pub struct AutoReplayRun {
     /// Number of the run, starting at 1.
     #[schemars(with = "i32", range(min = 1))]
     pub number: u32,
+
+    /// When it was created.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::DateTime>")]
+    pub start_time: Option<Time>,
 
     /// When it finished. Omitted while it is running.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -38,7 +38,6 @@ pub struct Chunk {
     pub oldest_failure: Option<Millis>,
     /// The time of the oldest open dead letter whose message can still be sent.
     pub oldest_sendable: Option<Millis>,
-    pub newest_failure: Option<Millis>,
     /// Empty unless the queue has automatic replay.
     pub attempts: AttemptTally,
     /// The position of the first record that does not have the format, and the cause.
@@ -63,15 +62,9 @@ impl Chunk {
             failed: PositionSet::default(),
             oldest_failure: None,
             oldest_sendable: None,
-            newest_failure: None,
             attempts: AttemptTally::default(),
             first_unreadable: None,
         }
-    }
-
-    /// Must see every dead letter of the group.
-    pub fn note_failure(&mut self, time: Millis) {
-        self.newest_failure = self.newest_failure.max(Some(time));
     }
 
     /// Must see every dead letter of the group whose source topic has not been recreated since.
@@ -135,7 +128,6 @@ impl Chunk {
         next.failed.iter().for_each(|(at, offsets)| self.failed.add(at, offsets));
         self.oldest_failure = oldest(self.oldest_failure, next.oldest_failure);
         self.oldest_sendable = oldest(self.oldest_sendable, next.oldest_sendable);
-        self.newest_failure = self.newest_failure.max(next.newest_failure);
         self.attempts.merge(&next.attempts);
         self.first_unreadable = self.first_unreadable.take().or_else(|| next.first_unreadable.clone());
     }
@@ -145,7 +137,7 @@ impl Chunk {
         let mut closed = self.closed.clone();
         closed.unclosed = OffsetSet::new();
         let failed = self.failed.clone();
-        Self { closed, failed, newest_failure: self.newest_failure, ..Self::new(self.span, scanned_at) }
+        Self { closed, failed, ..Self::new(self.span, scanned_at) }
     }
 
     /// Removes the messages that were closed, if that is possible without reading anything. A replay closes whole chunks, and
@@ -160,7 +152,6 @@ impl Chunk {
                 closed: std::mem::take(&mut self.closed),
                 failed: std::mem::take(&mut self.failed),
                 first_unreadable: self.first_unreadable.take(),
-                newest_failure: self.newest_failure,
                 watched_records,
                 is_outdated: self.is_outdated,
                 ..Self::new(self.span, self.scanned_at)

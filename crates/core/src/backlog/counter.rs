@@ -29,8 +29,11 @@ use std::sync::Arc;
 
 /// A chunk covers at most this many offsets, and starts at a multiple of it or at the log start.
 const CHUNK_OFFSETS: i64 = 50_000;
-/// The unclosed dead letters of a smaller last chunk are simply read again with the ones after it.
+/// The unclosed dead letters of a smaller last chunk are simply read again with the ones after it, unless the queue has
+/// automatic replay, where dead letters never stop arriving.
 const MIN_CHUNK_OFFSETS: i64 = 1000;
+/// The newest chunks of a partition that may stay apart because their messages will be retried.
+const MAX_RETRIED_CHUNKS: usize = 32;
 /// One read covers at most this many offsets, after which other queues get a turn.
 const OFFSETS_PER_READ: i64 = 200_000;
 /// Counting stops once the chunks of one queue take this much memory, and resumes when messages are closed or expire.
@@ -115,11 +118,11 @@ impl Counter {
         let past = Past::new(recorded, redeliveries);
 
         self.set_basis(Basis { dlq_id, ledger: past.ledger, sources: source_basis(queue, &topics) });
-        self.mark_outdated(&past, &queue.group, log, &topics);
+        self.mark_outdated(&past, queue, log, &topics);
         let mut classifier = Classifier::new(&scope, &past);
         classifier.topics = topics;
         classifier.traces_first_failure = true;
-        let auto_replay = queue.auto_replay.as_ref().map(|selection| Matcher::new(Some(&selection.to_selection())));
+        let auto_replay = queue.auto_replay.as_ref().map(|policy| Matcher::new(Some(&policy.selection.to_selection())));
         let auto_replay = auto_replay.transpose()?;
         loop {
             let (chunks, spans) = self.next_read(log);
@@ -134,15 +137,20 @@ impl Counter {
                 if ledger_topic.is_some() && !past.is_provisional {
                     tracker.add_copied(copied);
                 }
-                let key = self.add_chunk(chunk);
+                let key = (chunk.span.partition, chunk.span.from);
+                self.chunks.insert(key, chunk);
                 if other_owners.count() > 0 {
                     self.other_owners.entry(key).or_default().merge(&other_owners);
                 }
             }
             AttemptTally::limit(self.chunks.values_mut().map(|chunk| &mut chunk.attempts));
         }
+        self.merge_chunks(queue.auto_replay.as_ref().map_or(0, |policy| policy.max_attempts));
         let open = self.add_up(queue, &classifier.topics).await?;
         tracker.add_counted(dlq_id, log, &open.failed);
+        if queue.auto_replay.is_some() {
+            tracker.traffic.add_count(log, &open.failed, &past.lineage);
+        }
         let unsettled = past.history.unsettled(&queue.group).count();
         Ok(OpenMessages { unsettled, is_provisional: past.is_provisional, ..open })
     }
@@ -186,18 +194,26 @@ impl Counter {
         Ok(())
     }
 
-    /// Extends the previous chunk where possible. A queue that grows steadily would otherwise gain a chunk with every count, and
-    /// small chunks take several times more memory for each message. Returns the key that the chunk ends up under.
-    fn add_chunk(&mut self, chunk: Chunk) -> (i32, i64) {
-        let Span { partition, from, .. } = chunk.span;
-        match self.chunks.range_mut((partition, 0)..=(partition, from)).next_back().map(|(_, chunk)| chunk) {
-            Some(previous) if previous.span.until == from && from % CHUNK_OFFSETS != 0 => {
+    /// Joins neighbors. A queue that grows steadily would otherwise gain a chunk with every count, and small chunks take several
+    /// times more memory for each message. Those that will be retried stay apart, or each run would have the parked messages
+    /// read again.
+    fn merge_chunks(&mut self, max_attempts: u32) {
+        let mut unmerged = std::mem::take(&mut self.chunks);
+        while let Some((key @ (partition, from), chunk)) = unmerged.pop_first() {
+            let is_recent = unmerged.range(..=(partition, i64::MAX)).nth(MAX_RETRIED_CHUNKS).is_none();
+            let stays_apart = |chunk: &Chunk| is_recent && chunk.attempts.has_fewer_than(max_attempts);
+            if let Some((previous_key, previous)) = self.chunks.iter_mut().next_back()
+                && (previous.span.partition, previous.span.until) == key
+                && from % CHUNK_OFFSETS != 0
+                && !stays_apart(previous)
+                && !stays_apart(&chunk)
+            {
                 previous.append(&chunk);
-                (partition, previous.span.from)
-            }
-            _ => {
-                self.chunks.insert((partition, from), chunk);
-                (partition, from)
+                if let Some(owners) = self.other_owners.remove(&key) {
+                    self.other_owners.entry(*previous_key).or_default().merge(&owners);
+                }
+            } else {
+                self.chunks.insert(key, chunk);
             }
         }
     }
@@ -219,10 +235,11 @@ impl Counter {
     fn mark_outdated(
         &mut self,
         past: &Past,
-        group: &str,
+        queue: &Queue,
         log: &BTreeMap<i32, LogRange>,
         topics: &BTreeMap<String, TopicInfo>,
     ) {
+        let group = &queue.group;
         self.chunks.retain(|(partition, from), chunk| {
             // The dead letters of other groups are only counted, so a deletion among them needs a new read.
             let until = if self.other_owners.contains_key(&(*partition, *from)) { from + 1 } else { chunk.span.until };
@@ -244,8 +261,9 @@ impl Counter {
             chunk.is_outdated |= chunk.closed.update(partition, &changes, |offset| past.closed_by(partition, offset));
             chunk.remove_closed(&changes);
             let log = &log[&partition];
+            let has_grown = until - from < MIN_CHUNK_OFFSETS && until % CHUNK_OFFSETS != 0 && until < log.end;
             chunk.is_outdated |= evidence.affect(partition, &chunk.closed.unclosed, &chunk.watched_records)
-                || (until - from < MIN_CHUNK_OFFSETS && until % CHUNK_OFFSETS != 0 && until < log.end)
+                || (has_grown && queue.auto_replay.is_none())
                 || changes.end_estimate(chunk, now())
                 || changes.affect(chunk)
                 || changes::has_lost_records(chunk, log, topics, now());
@@ -305,7 +323,6 @@ impl Counter {
         open.count = open.messages.count();
         open.oldest_failure = chunks().filter_map(|chunk| chunk.oldest_failure).min();
         open.first_unreadable = chunks().find_map(|chunk| chunk.first_unreadable.clone());
-        open.newest_failure = chunks().filter_map(|chunk| chunk.newest_failure).max();
         open.attempts = AttemptTally::add_up(chunks().map(|chunk| &chunk.attempts));
         open.needed_sources = needed.iter().map(|(at, _)| at.topic.to_owned()).collect();
         let oldest_dead_letter = chunks().filter_map(|chunk| chunk.oldest_sendable).min();
@@ -349,8 +366,9 @@ mod tests {
         for from in (0..60_000).step_by(2000) {
             let mut chunk = Chunk::new(Span { partition: 0, from, until: from + 2000 }, 0);
             chunk.dead_letters.insert(from);
-            counter.add_chunk(chunk);
+            counter.chunks.insert((chunk.span.partition, chunk.span.from), chunk);
         }
+        counter.merge_chunks(0);
         let chunks: Vec<_> =
             counter.chunks.values().map(|chunk| (chunk.span.until, chunk.dead_letters.len())).collect();
         assert_eq!(chunks, [(50_000, 25), (60_000, 5)]);
@@ -377,7 +395,7 @@ mod tests {
         for offset in 0..CHUNK_OFFSETS {
             chunk.note_failed_record(&crate::kafka::Coordinates::new("orders", 0, offset << 16));
         }
-        counter.add_chunk(chunk);
+        counter.chunks.insert((0, 0), chunk);
         assert!(counter.check_size(MAX_BYTES).is_ok());
         assert!(matches!(counter.check_size(100_000), Err(ScanError::TooManyToCount { .. })));
     }

@@ -63,7 +63,7 @@ pub async fn read_chunks(
         let messages = classifier.classify(loaded, dead_letters, embedded, &originals, fetch).await?;
         for (message, record) in messages.iter().zip(&records) {
             let candidate =
-                auto_replay.map(|selection| Candidate::new(selection, scope.format, message, record, &originals));
+                auto_replay.map(|selection| Candidate::new(selection, classifier, message, record, &originals));
             if let Some(read) = chunks.at(record.partition, record.offset) {
                 read.chunk.add(message, candidate);
                 note_copied(&mut read.copied, message, classifier.past);
@@ -96,10 +96,7 @@ impl Chunks {
     fn keep_own(&mut self, group: &str, record: Record, parsed: Parsed) -> Option<(DeadLetter, Record)> {
         let ReadChunk { chunk, other_owners, .. } = self.at(record.partition, record.offset)?;
         match parsed {
-            Ok(dead_letter) if dead_letter.group == group => {
-                chunk.note_failure(record.timestamp);
-                return Some((dead_letter, record));
-            }
+            Ok(dead_letter) if dead_letter.group == group => return Some((dead_letter, record)),
             Ok(other) => {
                 chunk.closed.of_other_groups.insert(record.offset);
                 other_owners.add(&other.group, 1);

@@ -23,6 +23,9 @@ use crate::time::Millis;
 pub struct Policy {
     pub initial_step: u64,
     pub max_step: u64,
+    /// How many live records a healthy group had just processed when an automatic run began, and otherwise 0. A step that
+    /// settles lets the next be this large, and fewer returns in a row do not show that the consumer is broken.
+    pub recent_successes: u64,
     /// How long a step may take to settle after its last acknowledged send.
     pub step_timeout: Millis,
     /// The delivery limit times the lock duration. A message that crashes its consumer takes this long to return, so a partly
@@ -308,6 +311,7 @@ impl Canary {
         let has_step_failed =
             is_step_sent && current.settled + current.pending + current.expired + current.skipped == 0;
         let failed_step = if has_step_failed { self.returned_in_a_row + observation.returned_in_step } else { 0 };
+        let failed_step = if failed_step > self.policy.recent_successes { failed_step } else { 0 };
         Returns { sent: self.sent, returned: observation.returned, failed_step }
     }
 
@@ -340,7 +344,7 @@ impl Canary {
             settled: step.settled,
             group_was_empty: step.group_was_empty,
         };
-        step_size::next(self.step.as_ref().map(previous), self.policy.initial_step, self.policy.max_step)
+        step_size::next(self.step.as_ref().map(previous), &self.policy)
     }
 
     fn sending(&mut self, observation: &Observation, request: Request) -> Action {

@@ -5,9 +5,9 @@ use crate::error::ScanError;
 use crate::kafka::Coordinates;
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::reader::Fetcher;
-use crate::message::State;
 use crate::message::resolve::fingerprint;
 use crate::message::selected::SelectedDeadLetter;
+use crate::message::{Retry, State};
 use crate::past::{Past, Recorded};
 use crate::queue::Queue;
 use crate::queue::group_topics::GroupTopic;
@@ -67,7 +67,8 @@ pub async fn is_redelivered(job: &Job, batch: &[Arc<SelectedDeadLetter>]) -> Res
     recorded.index.clear_in_doubt();
     let past = Past::new(recorded, job.tracker.latest());
     let messages = Classifier::new(&scope, &past).classify_only(dead_letters).await?;
-    Ok(messages.iter().any(|message| message.state != State::Pending))
+    let mut doubtful = messages.iter().filter(|message| message.state != State::Pending);
+    Ok(doubtful.any(|message| !job.retries_unconfirmed() || Retry::of(message) != Retry::MayDuplicate))
 }
 
 fn scope_of_preview<'a>(job: &'a Job, queue: &'a Queue) -> Scope<'a> {

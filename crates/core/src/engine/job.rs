@@ -12,6 +12,7 @@ use super::settle::sampler::SettlingGroup;
 use crate::api::RetryTopic;
 use crate::api::outcome::Reason;
 use crate::kafka::TopicId;
+use crate::kafka::offset_set::PartitionSets;
 use crate::leadership::Leadership;
 use crate::ledger::{Lineage, PositionSet, ReplayIndex, Start};
 use crate::memory::ClusterMemory;
@@ -73,6 +74,27 @@ pub struct Job {
 }
 
 impl Job {
+    pub fn retries_unconfirmed(&self) -> bool {
+        self.start.automatic && self.declared_queue.retries_unconfirmed()
+    }
+
+    /// The selected dead letters that no other replay may have handled when this one starts.
+    pub fn exclusive(&self) -> PartitionSets {
+        if self.include_replayed {
+            return PartitionSets::new();
+        }
+        let mut exclusive = self.start.selected.clone();
+        if self.retries_unconfirmed() {
+            for (partition, offsets) in &mut exclusive {
+                *offsets = offsets
+                    .iter()
+                    .filter(|offset| self.earlier.of_dead_letter(*partition, *offset).is_none())
+                    .collect();
+            }
+        }
+        exclusive
+    }
+
     /// The reason and message of a job that is about to start.
     pub fn first_status(&self) -> (Reason, &'static str) {
         if self.start.reopens {

@@ -114,8 +114,12 @@ impl Run {
             return Err(RunError::Unsendable { messages });
         }
         if self.job.start.automatic {
-            // A step that settles nothing does not grow, so skipping a busy key could take one step for each of its messages.
-            if steps.canary.step().is_some_and(|step| step.sent == 0) && steps.builder.key_guard.postpones_all(batch) {
+            // Without live traffic, a step that settles nothing does not grow, so skipping a busy key could take one step for
+            // each of its messages.
+            if self.job.policy.recent_successes == 0
+                && steps.canary.step().is_some_and(|step| step.sent == 0)
+                && steps.builder.key_guard.postpones_all(batch)
+            {
                 self.end_with(Reason::MessagesReturned, KEY_RETURNED.into());
                 return Ok(false);
             }

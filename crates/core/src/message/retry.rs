@@ -1,24 +1,29 @@
-//! What automatic replay does with one open message. The queue's schedule decides when.
+//! What automatic replay may do with one open message. The queue's schedule decides when.
 
-use super::{Message, State};
+use super::{Doubt, Message, State};
+use crate::api::dlq_query::RedeliveryCause::{Replayed, Rewound};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Retry {
-    /// It is sent once its backoff has passed, unless it has no attempts left.
+    /// It is sent once its backoff has passed, unless it has no attempts left or the run's preview holds it.
     Send,
-    /// It is lost, or only an inexact copy is left, which needs a user's consent.
-    Unsendable,
-    /// Only a user can find out whether the group has processed it.
-    Park,
+    /// The group may have processed it already, so it is sent only with `retryUnconfirmed`.
+    MayDuplicate,
+    /// It is lost, or someone may have skipped or corrected it on purpose.
+    Never,
 }
 
 impl Retry {
     pub fn of(message: &Message) -> Self {
-        match message.state {
-            _ if message.has_only_inexact_copy() => Self::Unsendable,
-            State::Pending if message.facts.is_lost => Self::Unsendable,
-            State::Pending | State::InDoubt => Self::Send,
-            _ => Self::Park,
+        match &message.state {
+            State::InDoubt => Self::Send,
+            _ if message.facts.is_lost => Self::Never,
+            State::Pending => Self::Send,
+            State::Unconfirmed(Doubt::Interrupted | Doubt::Expired) => Self::MayDuplicate,
+            State::Unconfirmed(Doubt::Redelivered(redelivery)) if matches!(redelivery.cause, Rewound | Replayed) => {
+                Self::MayDuplicate
+            }
+            _ => Self::Never,
         }
     }
 }

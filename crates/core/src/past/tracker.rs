@@ -9,6 +9,7 @@ mod sample;
 use self::index::Index;
 use super::Recorded;
 use super::rewind_detector::RewindDetector;
+use super::traffic::TrafficMeter;
 use crate::error::ScanError;
 use crate::kafka::admin::AdminError;
 use crate::kafka::admin::share_groups::ShareOffsets;
@@ -29,6 +30,8 @@ pub struct RedeliveryTracker {
     /// The lock is held during a sample, because samples that overtake each other would look like a rewind.
     detector: tokio::sync::Mutex<RewindDetector>,
     state: Mutex<State>,
+    /// It uses the same samples.
+    pub traffic: TrafficMeter,
 }
 
 #[derive(Default)]
@@ -90,6 +93,11 @@ impl RedeliveryTracker {
     pub async fn sample(&self, queue: &Queue) -> Result<ShareOffsets, AdminError> {
         let mut detector = self.detector.lock().await;
         let (sample, passed) = sample::read(queue, self.sources(queue), &self.latest()).await?;
+        if let Some(sample) = sample.as_ref().filter(|_| queue.auto_replay.is_some())
+            && let Err(error) = self.traffic.add_sample(queue, &passed, sample.dead_letter_ends.clone()).await
+        {
+            tracing::warn!(queue.group, %error, "cannot measure the traffic in the group's retry topics");
+        }
 
         let commit_interval = queue.settlement.commits().map(|rule| Millis::from(rule.interval_seconds) * 1000);
         if let Some(rewind) = sample.and_then(|sample| detector.add(sample, commit_interval)) {

@@ -79,8 +79,8 @@ pub struct PreviewObservation {
     pub others: Option<OtherMessages>,
     /// The messages whose key has a newer record. They are selected unless the selection has `skipSuperseded`.
     pub superseded: Superseded,
-    /// For an automatic replay, all messages that its policy selects, and its `maxAttempts`.
-    pub attempts: Option<(Attempts, u32)>,
+    /// For an automatic replay, all messages that its policy selects, and that policy.
+    pub attempts: Option<(Attempts, Arc<api::AutoReplay>)>,
     /// The topics that dead letters name, and the target.
     pub topics: BTreeMap<String, TopicInfo>,
     /// The source topics of embedded payloads whose records cannot be read without their headers.
@@ -286,12 +286,12 @@ async fn attempts(
     backlogs: &Backlogs,
     queue: &Queue,
     is_automatic: bool,
-) -> Result<Option<(Attempts, u32)>, ScanError> {
+) -> Result<Option<(Attempts, Arc<api::AutoReplay>)>, ScanError> {
     if !is_automatic {
         return Ok(None);
     }
     let open = Box::pin(backlogs.count(queue)).await?;
-    Ok(Some((open.attempts.clone(), queue.max_attempts)))
+    Ok(queue.auto_replay.clone().map(|policy| (open.attempts.clone(), policy)))
 }
 
 fn other_messages(open: &OpenMessages, scan: &ScanResult) -> OtherMessages {

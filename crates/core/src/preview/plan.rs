@@ -126,6 +126,7 @@ pub fn policy(spec: &api::DLQReplaySpec, configs: Option<&Configs>, is_applicati
     let size = |size: i32| u64::from(size.unsigned_abs());
     Policy {
         initial_step: size(spec.canary.initial_step_size),
+        recent_successes: 0,
         max_step: size(spec.canary.max_step_size),
         step_timeout: i64::from(spec.canary.step_timeout_seconds) * 1000,
         redelivery_time: if is_application { 0 } else { redelivery },

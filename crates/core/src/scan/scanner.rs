@@ -140,11 +140,15 @@ impl<'a> Scanner<'a> {
 
     pub async fn scan(&mut self, spans: Vec<Span>) -> Result<(), ScanError> {
         self.scan_excluded(&spans).await?;
-        let skipped = self.skippable(&spans);
-        self.select(&spans, &skipped).await?;
-        if !self.count_skipped(&skipped) {
-            self.start_over();
-            self.select(&spans, &PartitionSets::new()).await?;
+        if self.matcher.reads_only_addressed() {
+            self.select(&self.matcher.addressed(&spans), &PartitionSets::new()).await?;
+        } else {
+            let skipped = self.skippable(&spans);
+            self.select(&spans, &skipped).await?;
+            if !self.count_skipped(&skipped) {
+                self.start_over();
+                self.select(&spans, &PartitionSets::new()).await?;
+            }
         }
         self.result.matching.misses.similar_header = self.content.similar_header();
         self.result.matching.filters = self.content.report(&self.result.matching.misses, Audience::Public);

@@ -13,7 +13,7 @@ use crate::kafka::{Coordinates, Span};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::dead_letter::Source;
 use crate::ledger::{Lineage, PositionSet, dead_letter};
-use crate::message::{Message, State};
+use crate::message::{Message, Retry, State};
 use redrive_payload::{RawSearch, Search};
 
 /// A part of a selection that can reject a dead letter.
@@ -57,6 +57,8 @@ pub struct Matcher {
     excluded: Addresses,
     in_error: Option<RawSearch>,
     content: ContentMatcher,
+    is_automatic: bool,
+    retries_unconfirmed: bool,
 }
 
 impl Matcher {
@@ -71,7 +73,23 @@ impl Matcher {
             in_error: search("errorContains", selection.error_contains.as_deref())?,
             content: ContentMatcher::new(&selection)?,
             selection,
+            is_automatic: false,
+            retries_unconfirmed: false,
         })
+    }
+
+    pub fn for_automatic_run(self, retries_unconfirmed: bool) -> Self {
+        Self { is_automatic: true, retries_unconfirmed, ..self }
+    }
+
+    /// Whether the selection names its dead letters, and nobody needs to learn why the others were left out.
+    pub fn reads_only_addressed(&self) -> bool {
+        self.is_automatic && !self.selection.offsets.is_empty()
+    }
+
+    /// Whether the queue's policy selects this message although it is unconfirmed.
+    pub fn accepts_duplicate(&self, message: &Message) -> bool {
+        self.retries_unconfirmed && Retry::of(message) == Retry::MayDuplicate
     }
 
     /// The compiled `selection.where`.

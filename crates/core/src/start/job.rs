@@ -220,6 +220,13 @@ fn job(
         partitions: TargetPartitions::new(inputs.partitions),
         replaced: start.replaced.clone(),
     };
+    let tracker = env.backlogs.tracker(queue, queue_handle.dead_letter_topic_id);
+    let mut policy = inputs.policy;
+    if start.automatic {
+        // Nobody watches an automatic run, so it sends nothing while any of its messages is unsettled.
+        policy.needs_whole_step = true;
+        policy.recent_successes = tracker.traffic.measure(queue).map_or(0, |traffic| traffic.recent_successes());
+    }
     Job {
         prior_progress: recorded_progress(history, &start),
         editor: edit::for_job(env, queue, queue_handle.dead_letter_topic_id, spec, &start),
@@ -227,7 +234,7 @@ fn job(
         directory: queue.services().directory.clone(),
         memory: queue.memory(),
         origins: inputs.origins,
-        tracker: env.backlogs.tracker(queue, queue_handle.dead_letter_topic_id),
+        tracker,
         declared_queue: queue.clone(),
         trusted_sources: spec.trust_sources.clone(),
         queue: queue_handle,
@@ -239,8 +246,7 @@ fn job(
         group: queue.group.clone(),
         settling_group: inputs.settling_group,
         route,
-        // Nobody watches an automatic run, so it sends nothing while any of its messages is unsettled.
-        policy: Policy { needs_whole_step: inputs.policy.needs_whole_step || start.automatic, ..inputs.policy },
+        policy,
         consumer_wait: ConsumerWait::from_spec(&spec.canary),
         lineage: inputs.lineage,
         start,

@@ -106,9 +106,10 @@ impl PreviewScan<'_> {
             forwards_error_headers: spec.target.as_ref().is_some_and(|target| target.keeps_error_headers()),
         };
         let span = |bounds: &api::Bounds| Span { partition: bounds.partition, from: bounds.from, until: bounds.until };
+        let matcher = Matcher::new(spec.selection.as_ref()).map_err(ScanError::from)?;
         let request = observe::Request {
             scope: Scope { trusted_sources: &spec.trust_sources, send: Some(send), skipped, ..Scope::new(queue) },
-            matcher: Matcher::new(spec.selection.as_ref()).map_err(ScanError::from)?,
+            matcher: if self.is_automatic { matcher.for_automatic_run(queue.retries_unconfirmed()) } else { matcher },
             bounds: earlier.map(|preview| preview.bounds.iter().map(span).collect()),
             settling_group: spec.target.as_ref().and_then(|target| target.settling_group()),
             is_automatic: self.is_automatic,

@@ -60,6 +60,9 @@ impl AutoReplaySummary {
         if waiting > 0 {
             summary.counts.push(format!("Waiting for an attempt: {}.", number(waiting)));
         }
+        if status.unconfirmed.min(waiting) > 0 {
+            summary.counts.push(format!("Unconfirmed among those: {}.", number(status.unconfirmed.min(waiting))));
+        }
         if outside > 0 {
             summary
                 .counts
@@ -123,14 +126,17 @@ fn brief(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String, S
 fn next_run(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String, String) {
     let value = match &status.next_run_time {
         Some(time) if time.0 > now => format!("next run in {}", duration(time.0.duration_since(now))),
+        None if status.state == State::StillFailing => {
+            return ("waiting".into(), "most traffic fails, and last attempts are kept for the recovery".into());
+        }
         _ => "next run is due".into(),
     };
-    let cause = match status.state {
-        State::StillFailing => ", unless more messages fail",
-        State::BackingOff => "; the last run stopped early",
-        _ => "",
+    let note = match status.state {
+        State::StillFailing => "only a probe, while most traffic fails".into(),
+        State::BackingOff => "only a probe, because the last messages returned".into(),
+        _ => format!("attempt {} of {attempts}", status.next_attempt.unwrap_or(1)),
     };
-    (value, format!("attempt {} of {attempts}{cause}", status.next_attempt.unwrap_or(1)))
+    (value, note)
 }
 
 fn blocked(status: &AutoReplayStatus) -> Option<String> {
@@ -172,6 +178,8 @@ fn held(hold: &Hold) -> ParkedMessages {
         "Reopened" => "<it was|they were> dismissed and reopened, and may have been handled already",
         "PredatesQueue" => "<it|they> failed before the queue was declared, and may have been handled already",
         "HeadersLost" => "<it|they> would be sent without <its|their> headers",
+        "InexactCopy" => "only the application's <copy is|copies are> left, which may differ from the original",
+        "NoCoordinates" => "<its dead letter does|their dead letters do> not say which record failed",
         "AbortedOriginal" => "<its|their> transaction was aborted",
         "EditUnfinished" => "a replay was to send <it|them> with an edit",
         _ => "a preview of <its|their> replay shows why",
@@ -244,7 +252,7 @@ mod tests {
     fn states_are_worded() {
         let backing_off = json!({"state": "BackingOff", "nextRunTime": "1970-01-01T00:00:40Z", "nextAttempt": 2});
         for (status, expected, is_blocked) in [
-            (backing_off, "next run in 40 s: attempt 2 of 5; the last run stopped early", false),
+            (backing_off, "next run in 40 s: only a probe, because the last messages returned", false),
             (json!({"state": "Idle", "parked": 19}), "19 parked: after 5 attempts", false),
             (json!({"state": "NoConsumer"}), "blocked: the group has no consumer", true),
             (json!({"state": "Blocked", "blockedBy": "TooLarge", "replay": "a"}), "blocked: TooLarge", true),

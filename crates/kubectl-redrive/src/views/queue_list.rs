@@ -151,6 +151,7 @@ impl Health {
             .zip(open)
             .is_some_and(|(status, open)| auto_replay::is_recovering(status, open.messages));
         let uncounted = open.map(|open| open.uncounted).unwrap_or_default();
+        let retried = queue.auto_replay_status().map_or(0, |status| status.unconfirmed);
         let rules = [
             (is_running && is_stuck, Self::ReplayStalled),
             (is_running && !is_automatic, Self::Replaying),
@@ -158,7 +159,7 @@ impl Health {
             (summary.auto_replay.problem.is_some(), Self::AutoReplayBlocked),
             (is_recovering, Self::Recovering),
             (is_open && is_stuck && !is_automatic, Self::ReplayFailed),
-            (open.is_some_and(|open| open.unconfirmed > 0), Self::Unconfirmed),
+            (open.is_some_and(|open| open.unconfirmed > retried), Self::Unconfirmed),
             (open.is_some_and(|open| open.lost > 0), Self::Lost),
             (summary.auto_replay.parked.is_some() || !summary.auto_replay.held.is_empty(), Self::Parked),
             (is_open && quiet_time < FAILING_NOW, Self::FailingNow),

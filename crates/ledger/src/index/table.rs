@@ -48,7 +48,7 @@ impl Actions {
     fn add(&mut self, offsets: &OffsetSet, action: &Action) {
         self.all.union_with(offsets);
         match self.list.last_mut() {
-            Some((earlier, last)) if (last.order, last.returns) == (action.order, action.returns) => {
+            Some((earlier, last)) if (last.order, last.attempt) == (action.order, action.attempt) => {
                 earlier.union_with(offsets)
             }
             _ => self.list.push((offsets.clone(), action.clone())),
@@ -89,8 +89,9 @@ impl ActionTable {
             replay: replay_ref.clone(),
             at,
             order: (replay.start_position, kind as u8),
-            returns: 0,
+            attempt: 0,
         };
+        let attempt = |sent: &Move, kind| Action { attempt: sent.attempt, ..action(kind) };
         // A dead letter without coordinates is its own source, and its message is replayed once any topic of the group has it.
         let reaches_group = start.destination.topic.is_some() && !start.destination.is_elsewhere;
         let counts = |sent: &Move| {
@@ -108,7 +109,7 @@ impl ActionTable {
         }
         let interrupted = self.without_sent(replay.uncertain_offsets(), replay, archived);
         for (aborted, ..) in replay.uncertain_moves().filter(|(aborted, ..)| counts(aborted)) {
-            self.add_part(aborted, &interrupted, &action(ActionKind::Interrupted));
+            self.add_part(aborted, &interrupted, &attempt(aborted, ActionKind::Interrupted));
         }
         if may_have_sent_to(start, target) {
             for entry in &replay.uncertain {
@@ -117,12 +118,11 @@ impl ActionTable {
             }
         }
         if let Some(unconfirmed) = &replay.unconfirmed {
-            sent().for_each(|sent| self.add_part(sent, &unconfirmed.expired, &action(ActionKind::Expired)));
+            sent().for_each(|sent| self.add_part(sent, &unconfirmed.expired, &attempt(sent, ActionKind::Expired)));
             sent().for_each(|sent| self.add_part(sent, &unconfirmed.skipped, &action(ActionKind::Skipped)));
             sent().for_each(|sent| self.add_part(sent, &unconfirmed.ambiguous, &action(ActionKind::Ambiguous)));
             for (sent, ..) in replay.sent_moves().chain(replay.uncertain_moves()).filter(|(sent, ..)| counts(sent)) {
-                let taken_back = Action { returns: sent.attempt, ..action(ActionKind::TakenBack) };
-                self.add_part(sent, &unconfirmed.taken_back, &taken_back);
+                self.add_part(sent, &unconfirmed.taken_back, &attempt(sent, ActionKind::TakenBack));
             }
         }
     }

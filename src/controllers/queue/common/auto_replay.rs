@@ -2,11 +2,13 @@
 //!
 //! This is the last stage of a reconcile before the status is written. This file observes and applies; `decision` is pure.
 
+mod counts;
 mod decision;
 pub mod events;
 pub mod ledger_loss;
 mod manifest;
 mod message;
+mod pace;
 mod runs;
 mod schedule;
 #[cfg(test)]
@@ -131,9 +133,11 @@ async fn apply(
     let Some(replay) = decision.create else { return Some(status) };
     let params = PostParams { field_manager: Some(FIELD_MANAGER.into()), ..PostParams::default() };
     match api.create(&params, &replay).await {
-        Ok(_) => Some(decision::after_creation(status, &replay)),
+        Ok(_) => Some(decision::after_creation(status, &replay, now())),
         // An earlier reconcile created it. The numbered name keeps a stale cache from starting two runs.
-        Err(kube::Error::Api(response)) if response.code == 409 => Some(decision::after_creation(status, &replay)),
+        Err(kube::Error::Api(response)) if response.code == 409 => {
+            Some(decision::after_creation(status, &replay, now()))
+        }
         Err(error) => {
             log_error(context, kind, "create an automatic replay", &error);
             Some(decision::after_failed_creation(status, &error.to_string()))

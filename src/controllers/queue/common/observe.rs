@@ -119,12 +119,13 @@ impl CountService {
                 return OpenCount::Counting;
             };
             queue.cluster_id = kafka.cluster_id.into();
-            context.backlogs.tracker(&queue, topic.id).set_sources(kafka.source_ids.keys().cloned().collect());
+            let tracker = context.backlogs.tracker(&queue, topic.id);
+            tracker.set_sources(kafka.source_ids.keys().cloned().collect());
             let inputs = CountInputs {
                 spans: stats.spans.clone(),
                 ledger_id: view.ledger_id,
                 ledger_revision: view.revision,
-                auto_replay: queue.auto_replay.clone(),
+                auto_replay: queue.auto_replay_selection(),
                 format: queue.format.clone(),
                 retention: Retention::new(kafka.topic_configs),
                 recorded_sources: queue.sources.clone(),
@@ -132,7 +133,11 @@ impl CountService {
                 needed_sources: BTreeMap::new(),
                 other_queues: other_queues(context, object),
             };
-            let count = self.open_counts.get(context, name.clone(), queue.clone(), topic.id, inputs, last_count).await;
+            let mut count =
+                self.open_counts.get(context, name.clone(), queue.clone(), topic.id, inputs, last_count).await;
+            if let OpenCount::Counted { summary, .. } = &mut count {
+                summary.traffic = tracker.traffic.measure(&queue);
+            }
             let has_open = !matches!(&count, OpenCount::Counted { summary, .. } if summary.count == 0);
             self.open_counts.set_sampled(&name, topic.id, has_open.then(|| Arc::new(queue)));
             count

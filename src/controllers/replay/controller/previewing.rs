@@ -74,7 +74,7 @@ impl Controller {
             };
         }
         self.write(object, status, reason, &message).await?;
-        if let Some(description) = description {
+        if let Some(description) = description.filter(|_| object.auto_replay_run().is_none()) {
             self.context.events.normal(
                 &object.object_ref(&()),
                 "Previewed",

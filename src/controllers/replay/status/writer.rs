@@ -22,6 +22,8 @@ use tokio::time::Instant;
 
 /// The minimum interval between writes that only update counts.
 const MIN_WRITE_INTERVAL: Duration = Duration::from_secs(1);
+/// The same for an automatic run, which nobody follows. It also covers the changes between sending and settling.
+const AUTOMATIC_WRITE_INTERVAL: Duration = Duration::from_secs(10);
 /// The delay after a failed write.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// The cap on the backoff after repeated rejections.
@@ -63,24 +65,26 @@ pub enum WriterExit {
 impl StatusWriter {
     /// Writes snapshots until the last one is written, the object is deleted or this process loses the lease.
     pub async fn run(mut self, mut snapshots: Receiver<Option<Snapshot>>) -> WriterExit {
-        let mut next_write = Instant::now();
+        let is_automatic = self.object.auto_replay_run().is_some();
+        let interval = if is_automatic { AUTOMATIC_WRITE_INTERVAL } else { MIN_WRITE_INTERVAL };
+        let mut next_write = Instant::now() + if is_automatic { interval } else { Duration::ZERO };
         loop {
             let run_ended = snapshots.changed().await.is_err();
             let Some(snapshot) = snapshots.borrow_and_update().clone() else {
                 if run_ended { return WriterExit::Finished } else { continue }
             };
-            let has_new_reason = self.reason() != Some(snapshot.reason);
-            if !has_new_reason
+            if !self.is_urgent(snapshot.reason)
                 && !run_ended
                 && tokio::time::timeout_at(next_write, self.reason_changed(&mut snapshots)).await.is_ok()
             {
                 continue;
             }
+            let snapshot = snapshots.borrow_and_update().clone().unwrap_or(snapshot);
             if !self.write_with_retry(&snapshot).await {
                 let is_leader = self.context.leadership.is_held();
                 return if is_leader { WriterExit::ObjectDeleted } else { WriterExit::Finished };
             }
-            next_write = Instant::now() + MIN_WRITE_INTERVAL;
+            next_write = Instant::now() + interval;
             if run_ended {
                 return WriterExit::Finished;
             }
@@ -90,11 +94,18 @@ impl StatusWriter {
     /// Returns when the reason changes or the run ends, which makes the pending snapshot obsolete.
     async fn reason_changed(&self, snapshots: &mut Receiver<Option<Snapshot>>) {
         let has_new_reason =
-            |snapshot: &Option<Snapshot>| snapshot.as_ref().map(|snapshot| snapshot.reason) != self.reason();
+            |snapshot: &Option<Snapshot>| snapshot.as_ref().is_none_or(|snapshot| self.is_urgent(snapshot.reason));
         if snapshots.wait_for(has_new_reason).await.is_err() {
             return;
         }
         snapshots.mark_changed();
+    }
+
+    fn is_urgent(&self, reason: Reason) -> bool {
+        let reasons = [self.reason(), Some(reason)];
+        let is_routine = self.object.auto_replay_run().is_some()
+            && reasons.iter().all(|reason| matches!(reason, Some(Reason::Sending | Reason::Settling)));
+        self.reason() != Some(reason) && !is_routine
     }
 
     fn reason(&self) -> Option<Reason> {
@@ -249,19 +260,19 @@ pub fn emit_transition(context: &Context, object: &DLQReplay, reason: Reason, me
     let reference = object.object_ref(&());
     let event_reason = reason.to_string();
     let action = "Replay";
+    // Automatic runs are routine, and so are their returns. The queue reports each run, and the messages that it gives up on.
+    let is_automatic = object.auto_replay_run().is_some();
     match (reason, reason.stage()) {
         (Reason::Settling | Reason::Previewing | Reason::Recovering, _) => {}
         // These messages contain times and counts, so they differ on every retry.
         (Reason::KafkaUnreachable | Reason::DLQNotReady, _) => {
             context.events.recurring_warning(&reference, &event_reason, action, message)
         }
-        // Automatic replay expects returns during an outage. The queue reports the messages that it gives up on.
-        (Reason::MessagesReturned, _) if object.auto_replay_run().is_some() => {
-            context.events.normal(&reference, &event_reason, action, message)
-        }
+        (Reason::MessagesReturned, _) if is_automatic => {}
         (Reason::WaitingForDLQ, _) | (_, Stage::Failed) => {
             context.events.warning(&reference, &event_reason, action, message)
         }
+        _ if is_automatic => {}
         _ => context.events.normal(&reference, &event_reason, action, message),
     }
 }

@@ -1,69 +1,55 @@
-//! Keeps the messages of a key in order across automatic replays. Only a message that will be retried holds its key, so a parked
-//! one lets the next go. Pure.
+//! Finds the messages that will be retried, in the order of their keys. Only such a message holds its key, so a parked one lets
+//! the next go. Pure.
 
-use super::{AttemptGroup, Attempts};
-use crate::api::PartitionRanges;
+use super::{Attempts, Failure, Overflow};
+use crate::api::{AutoReplay, PartitionRanges};
 use crate::backlog::chunk::keep_oldest;
-use crate::kafka::offset_set::{PartitionSets, parse_ranges};
-use crate::message::Message;
-use crate::message::resolve::KeyDigest;
+use crate::kafka::offset_set::{OffsetSet, PartitionSets, parse_ranges};
+use crate::scan::newer_records::MAX_MESSAGES;
 use crate::time::Millis;
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// One dead letter that automatic replay selects. The fields are in the order of sorting.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Failure {
-    /// A hash of the source partition and the key. A message without a key has its own.
-    key: u64,
-    /// The position of the message in its source partition.
-    sequence: i64,
-    attempts: Reverse<u32>,
-    failed_at: Millis,
-    first_failed_at: Millis,
-    partition: i32,
-    offset: i64,
+/// A message that will get another attempt.
+#[derive(Clone, Copy, Debug)]
+pub struct WaitingMessage<'a> {
+    pub failure: Failure,
+    /// How many earlier messages with its key are waiting too.
+    pub place: usize,
+    /// When the last of the earlier ones that are not waiting failed. Until then, this one had to wait behind it.
+    pub released_at: Millis,
+    duplicates: &'a [Failure],
 }
 
-/// The messages that will get another attempt.
+/// The selected messages, by who has to act.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Waiting {
-    pub messages: u64,
-    /// When the one that has waited longest last failed.
-    pub since: Option<Millis>,
-    /// The groups that a run can start with, each waiting since its oldest message that is the first of its key.
-    pub groups: Vec<AttemptGroup>,
-    /// When the oldest held message first failed.
-    pub oldest_held: Option<Millis>,
+pub struct Split {
+    pub waiting: u64,
+    /// The waiting ones that are unconfirmed.
+    pub unconfirmed: u64,
+    pub parked: u64,
+    /// The waiting and the parked ones that are not unconfirmed.
+    pub pending: u64,
+    /// When the oldest open message that is not waiting first failed, selected or not.
+    pub oldest_manual: Option<Millis>,
 }
 
-impl Failure {
-    pub(super) fn new(message: &Message, key: Option<KeyDigest>, attempts: u32) -> Self {
-        let origin = message.origin();
-        let mut hasher = DefaultHasher::new();
-        (origin.topic, origin.partition, key.ok_or(origin.offset)).hash(&mut hasher);
-        Self {
-            key: hasher.finish(),
-            sequence: origin.sequence(),
-            attempts: Reverse(attempts),
-            failed_at: message.last_failed_at().max(0),
-            first_failed_at: message.first_failed_at(),
-            partition: message.dead_letter.partition,
-            offset: message.dead_letter.offset,
-        }
-    }
-
-    fn is_in(&self, dead_letters: &PartitionSets) -> bool {
-        dead_letters.contains(self.partition, self.offset)
+impl WaitingMessage<'_> {
+    /// Yields partitions and offsets, which may repeat.
+    pub fn dead_letters(&self) -> impl Iterator<Item = (i32, i64)> {
+        self.duplicates.iter().chain([&self.failure]).map(|failure| (failure.partition, failure.offset))
     }
 }
 
 impl Attempts {
     /// Returns the listed dead letters that are open and have attempts left.
-    pub fn waiting_among(&self, list: &[PartitionRanges], max_attempts: u32) -> PartitionSets {
-        let mut waiting = PartitionSets::new();
-        self.dead_letters.range(..max_attempts).for_each(|(_, dead_letters)| waiting.add(dead_letters));
+    pub fn waiting_among(&self, policy: &AutoReplay, list: &[PartitionRanges]) -> PartitionSets {
+        let retried = self.failures.iter().filter(|failure| failure.is_retried_by(policy));
+        let mut waiting = PartitionSets::from_pairs(retried.map(|failure| (failure.partition, failure.offset)));
+        for Overflow { shared, offsets } in
+            self.overflow.iter().filter(|overflow| overflow.shared.is_retried_by(policy))
+        {
+            waiting.partition_mut(shared.partition).union_with(offsets);
+        }
+
         let mut listed = PartitionSets::new();
         for entry in list {
             let Some((first, last)) = waiting.get(&entry.partition).and_then(|set| set.first().zip(set.last())) else {
@@ -74,96 +60,113 @@ impl Attempts {
                 listed.partition_mut(entry.partition).insert_range(first.max(*range.start())..=last.min(*range.end()));
             }
         }
-        let mut others = waiting.clone();
-        others.subtract(&listed);
-        waiting.subtract(&others);
-        waiting
+        waiting.intersection(&listed)
     }
 
-    pub fn waiting(&self, held: &PartitionSets, max_attempts: u32) -> Waiting {
-        let mut waiting = Waiting::default();
-        let mut ordered = BTreeMap::<u32, (u64, Option<Millis>)>::new();
-        let mut previous_key = None;
-        for failures in self.retried(held, max_attempts) {
-            let Failure { key, attempts, failed_at, .. } = failures[0];
-            let (count, since) = ordered.entry(attempts.0).or_default();
-            *count += 1;
-            keep_oldest(&mut waiting.since, failed_at);
-            if previous_key.replace(key) != Some(key) {
-                keep_oldest(since, failed_at);
-            }
+    pub fn split(&self, policy: &AutoReplay, held: &PartitionSets) -> Split {
+        let mut split = Split { oldest_manual: self.oldest_other, ..Split::default() };
+        for (failure, duplicates) in messages(&self.failures) {
+            split.add(policy, &failure, is_held(duplicates, held), 1);
         }
-        for failure in self.failures.iter().filter(|failure| failure.is_in(held)) {
-            keep_oldest(&mut waiting.oldest_held, failure.first_failed_at);
+        for Overflow { shared, offsets } in self.overflow.iter() {
+            let free = offsets.len_without(held.get(&shared.partition).unwrap_or(&OffsetSet::new()));
+            split.add(policy, shared, false, free);
+            split.add(policy, shared, true, offsets.len() - free);
         }
-        for group in self.groups.iter().filter(|group| group.attempts < max_attempts) {
-            let mut held_elsewhere = held.clone();
-            held_elsewhere.subtract(self.dead_letters.get(&group.attempts).unwrap_or(&PartitionSets::new()));
-            let messages = group.messages.saturating_sub(held.count() - held_elsewhere.count());
-            let (count, mut since) = ordered.get(&group.attempts).copied().unwrap_or_default();
-            // The messages beyond the limit of `failures` are in no order.
-            if messages > count {
-                since = Some(group.waiting_since);
-                keep_oldest(&mut waiting.since, group.waiting_since);
-            }
-            waiting.messages += messages;
-            waiting.groups.extend(since.map(|waiting_since| AttemptGroup { messages, waiting_since, ..*group }));
-        }
-        waiting
+        split
+    }
+
+    /// Yields up to [`MAX_MESSAGES`], which is as many keys as a run can check. Those of a key come together, oldest first.
+    pub fn waiting<'a>(
+        &'a self,
+        policy: &'a AutoReplay,
+        held: &'a PartitionSets,
+    ) -> impl Iterator<Item = WaitingMessage<'a>> {
+        let keys = self.failures.chunk_by(|a, b| a.key == b.key);
+        let ordered = keys.flat_map(|failures| waiting_of_key(failures, policy, held));
+
+        let overflow = self.overflow.iter().filter(|overflow| overflow.shared.is_retried_by(policy));
+        let unordered = overflow
+            .flat_map(|overflow| overflow.offsets.iter().map(|offset| Failure { offset, ..overflow.shared }))
+            .filter(|failure| !held.contains(failure.partition, failure.offset))
+            .map(|failure| WaitingMessage { failure, place: 0, released_at: 0, duplicates: &[] });
+        ordered.chain(unordered).take(MAX_MESSAGES)
     }
 
     /// Returns the dead letters in `sending` whose key has an earlier message that a later run will send.
-    pub fn overtaking(&self, sending: &PartitionSets, held: &PartitionSets, max_attempts: u32) -> PartitionSets {
+    pub fn overtaking(&self, policy: &AutoReplay, held: &PartitionSets, sending: &PartitionSets) -> PartitionSets {
         let mut overtaking = PartitionSets::new();
-        let mut waiting_key = None;
-        for failures in self.retried(held, max_attempts) {
-            let key = Some(failures[0].key);
-            if waiting_key == key {
-                for failure in failures.iter().filter(|failure| failure.is_in(sending)) {
-                    overtaking.insert(failure.partition, failure.offset);
+        let mut is_key_waiting = false;
+        for message in self.waiting(policy, held) {
+            let mut sent = message.dead_letters().filter(|(partition, offset)| sending.contains(*partition, *offset));
+            if is_key_waiting && message.place > 0 {
+                for (partition, offset) in sent {
+                    overtaking.insert(partition, offset);
                 }
-            } else if !failures.iter().any(|failure| failure.is_in(sending)) {
-                waiting_key = key;
+            } else {
+                is_key_waiting = sent.next().is_none();
             }
         }
         overtaking
     }
+}
 
-    /// Yields the dead letters of each message that will get another attempt, by key and then oldest first.
-    fn retried<'a>(&'a self, held: &'a PartitionSets, max_attempts: u32) -> impl Iterator<Item = &'a [Failure]> {
-        let messages = self.failures.chunk_by(|a, b| (a.key, a.sequence) == (b.key, b.sequence));
-        messages.filter(move |failures| {
-            failures.iter().all(|failure| failure.attempts.0 < max_attempts && !failure.is_in(held))
-        })
+impl Split {
+    fn add(&mut self, policy: &AutoReplay, failure: &Failure, is_held: bool, count: u64) {
+        let unconfirmed = if failure.is_unconfirmed { count } else { 0 };
+        self.pending += count - unconfirmed;
+        if failure.is_retried_by(policy) && !is_held {
+            self.waiting += count;
+            self.unconfirmed += unconfirmed;
+        } else if count > 0 {
+            // An unconfirmed message that gets no attempt is already reported as unconfirmed.
+            self.parked += if is_held { count } else { count - unconfirmed };
+            keep_oldest(&mut self.oldest_manual, failure.first_failed_at);
+        }
     }
+}
+
+fn waiting_of_key<'a>(
+    failures: &'a [Failure],
+    policy: &'a AutoReplay,
+    held: &'a PartitionSets,
+) -> impl Iterator<Item = WaitingMessage<'a>> {
+    let (mut places, mut released_at) = (0.., 0);
+    messages(failures).filter_map(move |(failure, duplicates)| {
+        if !failure.is_retried_by(policy) || is_held(duplicates, held) {
+            released_at = failure.failed_at.max(released_at);
+            return None;
+        }
+        Some(WaitingMessage { failure, place: places.next()?, released_at, duplicates })
+    })
+}
+
+/// Yields the dead letters of each message, and the one that speaks for it: a pending one, with the most attempts.
+fn messages(failures: &[Failure]) -> impl Iterator<Item = (Failure, &[Failure])> {
+    failures.chunk_by(|a, b| (a.key, a.sequence) == (b.key, b.sequence)).filter_map(|duplicates| {
+        let failure = duplicates.iter().max_by_key(|failure| (!failure.is_unconfirmed, failure.attempts))?;
+        Some((*failure, duplicates))
+    })
+}
+
+fn is_held(duplicates: &[Failure], held: &PartitionSets) -> bool {
+    duplicates.iter().any(|failure| held.contains(failure.partition, failure.offset))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
 
-    /// Each row is a key, a position and attempts. Its index is its dead letter's offset and time.
+    /// Each row is a key, a position and attempts. Its index is its dead letter's offset.
     fn attempts(rows: &[(u64, i64, u32)]) -> Attempts {
-        let mut all = Attempts::default();
-        let mut failures = Vec::new();
-        for (offset, &(key, sequence, attempts)) in (0..).zip(rows) {
-            all.dead_letters.entry(attempts).or_default().insert(0, offset);
-            let attempts = Reverse(attempts);
-            failures.push(Failure {
-                key,
-                sequence,
-                attempts,
-                failed_at: offset,
-                first_failed_at: 0,
-                partition: 0,
-                offset,
-            });
-        }
-        for (&attempts, set) in &all.dead_letters {
-            all.groups.push(AttemptGroup { attempts, messages: set.count(), waiting_since: 0, oldest_failure: None });
-        }
-        failures.sort();
-        Attempts { failures: failures.into(), ..all }
+        let failure =
+            |(offset, &(key, sequence, attempts))| Failure { key, sequence, attempts, offset, ..Failure::default() };
+        Attempts::new((0..).zip(rows).map(failure).collect())
+    }
+
+    fn policy(max_attempts: u32) -> AutoReplay {
+        serde_json::from_value(json!({"maxAttempts": max_attempts})).expect("a policy")
     }
 
     fn set(offsets: &[i64]) -> PartitionSets {
@@ -173,23 +176,23 @@ mod tests {
     #[test]
     fn only_a_message_that_will_be_retried_holds_its_key() {
         let attempts = attempts(&[(1, 11, 0), (1, 12, 0), (2, 13, 0), (1, 10, 1)]);
-        for (held, max_attempts, overtaking, starts) in [
-            (set(&[]), 5, set(&[0, 1]), vec![(0, 2), (1, 3)]),
-            (set(&[2]), 5, set(&[0, 1]), vec![(1, 3)]),
-            (set(&[3]), 5, set(&[]), vec![(0, 0)]),
-            (set(&[]), 1, set(&[]), vec![(0, 0)]),
+        for (held, policy, overtaking, firsts) in [
+            (set(&[]), policy(5), set(&[0, 1]), vec![3, 2]),
+            (set(&[2]), policy(5), set(&[0, 1]), vec![3]),
+            (set(&[3]), policy(5), set(&[]), vec![0, 2]),
+            (set(&[]), policy(1), set(&[]), vec![0, 2]),
         ] {
-            assert_eq!(attempts.overtaking(&set(&[0, 1, 2]), &held, max_attempts), overtaking);
-            let groups = attempts.waiting(&held, max_attempts).groups;
-            assert_eq!(groups.iter().map(|group| (group.attempts, group.waiting_since)).collect::<Vec<_>>(), starts);
+            assert_eq!(attempts.overtaking(&policy, &held, &set(&[0, 1, 2])), overtaking);
+            let found = attempts.waiting(&policy, &held).filter(|message| message.place == 0);
+            assert_eq!(found.map(|message| message.failure.offset).collect::<Vec<_>>(), firsts);
         }
     }
 
     #[test]
     fn duplicate_of_a_sent_or_held_message_holds_nothing() {
         let attempts = attempts(&[(1, 10, 0), (1, 10, 0), (1, 11, 0)]);
-        assert_eq!(attempts.overtaking(&set(&[1, 2]), &set(&[]), 5), set(&[]));
-        assert_eq!(attempts.overtaking(&set(&[2]), &set(&[1]), 5), set(&[]));
-        assert_eq!(attempts.overtaking(&set(&[2]), &set(&[]), 5), set(&[2]));
+        assert_eq!(attempts.overtaking(&policy(5), &set(&[]), &set(&[1, 2])), set(&[]));
+        assert_eq!(attempts.overtaking(&policy(5), &set(&[1]), &set(&[2])), set(&[]));
+        assert_eq!(attempts.overtaking(&policy(5), &set(&[]), &set(&[2])), set(&[2]));
     }
 }

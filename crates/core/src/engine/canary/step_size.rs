@@ -1,5 +1,7 @@
 //! Computes the size of the next canary step. The defaults of `spec.canary` are in `crates/api`.
 
+use super::Policy;
+
 /// Each step is this many times as large as the previous one.
 const GROWTH_FACTOR: u64 = 2;
 
@@ -10,12 +12,16 @@ pub struct PreviousStep {
     pub group_was_empty: bool,
 }
 
-pub fn next(previous: Option<PreviousStep>, initial: u64, max: u64) -> u64 {
-    let size = match previous {
-        None => initial,
-        // Such a step did not show that the consumers work.
-        Some(step) if step.group_was_empty || step.settled == 0 => step.size,
-        Some(step) => step.size.saturating_mul(GROWTH_FACTOR),
+pub fn next(previous: Option<PreviousStep>, policy: &Policy) -> u64 {
+    let Some(step) = previous else { return policy.initial_step.min(policy.max_step) };
+    let grown = step.size.saturating_mul(GROWTH_FACTOR);
+    let size = if step.group_was_empty {
+        step.size
+    } else if step.settled == 0 {
+        // Only live traffic shows that the consumers work.
+        grown.min(policy.recent_successes).max(step.size)
+    } else {
+        grown.max(policy.recent_successes)
     };
-    size.min(max)
+    size.min(policy.max_step)
 }

@@ -2,6 +2,7 @@ use super::*;
 use proptest::prelude::*;
 
 const POLICY: Policy = Policy {
+    recent_successes: 0,
     needs_whole_step: false,
     initial_step: 10,
     max_step: 40,

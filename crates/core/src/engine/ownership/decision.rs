@@ -19,7 +19,8 @@ pub struct RunState<'a> {
     pub cancel: bool,
     pub resume_on_interruption: bool,
     pub has_preview_token: bool,
-    pub include_replayed: bool,
+    /// The selected dead letters that no other replay may have handled.
+    pub exclusive: PartitionSets,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -100,9 +101,7 @@ fn decide_new(history: &History, run: &RunState<'_>) -> Decision {
             return Decision::Reject { reason, message };
         }
     }
-    if !run.include_replayed
-        && let Some(other) = handlers(history, run.start, &run.start.selected).next()
-    {
+    if let Some(other) = handlers(history, run.start, &run.exclusive).next() {
         let start = other.start();
         let message = format!(
             "{}/{} has replayed or dismissed some of the messages since the preview; nothing is sent",

@@ -84,7 +84,7 @@ impl Run {
             cancel,
             resume_on_interruption: self.job.resume_on_interruption,
             has_preview_token: self.job.has_preview_token,
-            include_replayed: self.job.include_replayed,
+            exclusive: self.job.exclusive(),
         };
         match decide(history, state) {
             Decision::Start => self.freeze_selection().await?,

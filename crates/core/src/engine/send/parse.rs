@@ -7,6 +7,7 @@ use crate::engine::Job;
 use crate::error::ScanError;
 use crate::format::broker::MAX_CONTEXT_BYTES;
 use crate::kafka::record::{Header, HeadersWriter, Record};
+use crate::ledger::dead_letter::DeadLetterId;
 use crate::ledger::{Lineage, Position, ReplayIndex};
 use crate::message::original::PositionClaim;
 use crate::message::resolve::fingerprint;
@@ -20,6 +21,7 @@ pub struct Parser {
     route: Route,
     lineage: Arc<Lineage>,
     earlier: Arc<ReplayIndex>,
+    is_automatic: bool,
     tracer: Tracer,
     /// `None` unless context headers are forwarded.
     error_headers: Option<HeadersWriter>,
@@ -32,6 +34,7 @@ impl Parser {
             route: job.route.clone(),
             lineage: job.lineage.clone(),
             earlier: job.earlier.clone(),
+            is_automatic: job.start.automatic,
             tracer: Tracer::new(
                 &job.queue.admin,
                 &job.queue.settings,
@@ -48,7 +51,7 @@ impl Parser {
         let mut links = Vec::new();
         for parsed in &mut parsed {
             let Ok((dead_letter, _)) = parsed else { continue };
-            dead_letter.attempt = self.earlier.returns_of_taken_back(dead_letter.partition, dead_letter.offset) + 1;
+            dead_letter.attempt = self.earlier_attempts(dead_letter.id()) + 1;
             let record = Position::new(dead_letter.source.record(), dead_letter.source_id);
             let Some(link) = self.lineage.load(&[record]).await?.of(record) else { continue };
             if link.replay.group == self.group {
@@ -77,6 +80,14 @@ impl Parser {
             }
         });
         Ok(pending.collect())
+    }
+
+    /// An automatic run also counts the unconfirmed sends, so that `maxAttempts` limits them.
+    fn earlier_attempts(&self, DeadLetterId { partition, offset }: DeadLetterId) -> u32 {
+        if !self.is_automatic {
+            return self.earlier.returns_of_taken_back(partition, offset);
+        }
+        self.earlier.of_dead_letter(partition, offset).map_or(0, |action| action.attempt)
     }
 
     fn parse_headers(&mut self, record: &Record) -> Result<(SelectedDeadLetter, PositionClaim), UnsendableReason> {

@@ -83,7 +83,7 @@ impl Scanner<'_> {
             self.result.skipped.add_unsearchable(source, self.classifier.sources().may_hide(source));
             return false;
         }
-        if !self.matcher.matches_state(&message.state) {
+        if !self.matcher.matches_state(&message.state) && !self.matcher.accepts_duplicate(message) {
             self.skip_handled(message);
             return false;
         }

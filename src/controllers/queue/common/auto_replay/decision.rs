@@ -1,17 +1,16 @@
 //! Decides what automatic replay does in one reconcile, and what it reports. Pure.
 
 use super::manifest::{self, Run};
+use super::pace::Pace;
 use super::runs::{self, ReplaySummary};
-use super::schedule::{self, History, NextRun, Wait};
-use super::{message, previous_status};
+use super::schedule::{Health, NextRun, Schedule};
+use super::{counts, message, previous_status};
 use crate::api::{
     AutoReplay, AutoReplayRun, AutoReplayState as State, AutoReplayStatus, DLQReplay, QueueResource, Time,
 };
 use crate::controllers::queue::common::observe::snapshot::{OpenCount, OpenSummary};
 use crate::controllers::queue::common::plan::to_time;
 use kube::ResourceExt;
-use redrive_core::backlog::{Holds, Waiting};
-use redrive_core::signed;
 use redrive_core::time::Millis;
 
 pub struct Inputs<'a> {
@@ -40,10 +39,8 @@ pub struct Decision {
 pub fn has_work(object: &dyn QueueResource, count: Option<&OpenCount>) -> bool {
     let has_waiting = match (&object.auto_replay(), count) {
         (Some(policy), Some(OpenCount::Counted { summary, .. })) => {
-            let groups = summary.attempts.groups.iter().filter(|group| group.attempts < policy.max_attempts);
-            let held =
-                previous_status(object).map_or(0, |status| open_holds(status, policy, summary).dead_letters().count());
-            groups.map(|group| group.messages).sum::<u64>() > held
+            let holds = previous_status(object).map(|status| counts::open_holds(status, policy, summary));
+            summary.attempts.split(policy, holds.unwrap_or_default().dead_letters()).waiting > 0
         }
         _ => false,
     };
@@ -64,43 +61,60 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
         }
         return decision;
     };
-    let mut next = None;
-    if let Some(OpenCount::Counted { summary, is_provisional }) = inputs.count {
-        let mut waiting = set_counts(&mut status, policy, summary);
-        status.overdue_time = overdue_time(inputs, policy, &status, summary, &waiting);
-        if status.waiting == 0 && !is_provisional && runs::unfinished(&status).is_none() {
-            reset_backoff(&mut status);
+    match inputs.count {
+        Some(OpenCount::Counted { summary, is_provisional }) => {
+            decision.create = plan_run(inputs, policy, summary, &mut status);
+            if status.waiting == 0 && !is_provisional && runs::unfinished(&status).is_none() {
+                reset_backoff(&mut status);
+            }
         }
-        // The groups take turns, so that messages that block their own run do not starve those with more attempts.
-        if status.blocked_by.is_some()
-            && let Some(turn) = (status.stopped_runs as usize).checked_rem(waiting.groups.len())
-        {
-            waiting.groups.rotate_left(turn);
-        }
-        next = schedule::next_run(policy, history(&status, summary, &waiting), now).map(|run| (run, summary));
-    }
-    (status.state, status.replay) = state(inputs, &status, next.map(|(run, _)| run));
-    if let Some((run, summary)) = next
-        && matches!(status.state, State::Scheduled | State::StillFailing | State::BackingOff | State::Blocked)
-    {
-        status.next_attempt = Some(run.attempts + 1);
-        if run.at > now {
-            status.next_run_time = to_time(run.at);
-        } else {
-            let number = status.last_run.as_ref().map_or(1, |last| last.number + 1);
-            let excluded = status.holds.iter().flat_map(|hold| &hold.offsets).chain(&summary.attempts.lost).collect();
-            let run = Run { number, attempts: run.attempts, messages: status.waiting.unsigned_abs(), excluded };
-            decision.create = Some(manifest::build(object, policy, &run, now));
-        }
+        _ => (status.state, status.replay) = state(inputs, &status, Health::Doubtful, None),
     }
     status.message = message::describe(&status);
     decision.status = Some(status);
     decision
 }
 
-pub fn after_creation(status: AutoReplayStatus, replay: &DLQReplay) -> AutoReplayStatus {
+/// Sets the counts, the state and the times. Returns the next run if it starts now.
+fn plan_run(
+    inputs: &Inputs<'_>,
+    policy: &AutoReplay,
+    summary: &OpenSummary,
+    status: &mut AutoReplayStatus,
+) -> Option<DLQReplay> {
+    let now = inputs.now;
+    let holds = counts::open_holds(status, policy, summary);
+    counts::set(status, policy, summary, &holds);
+
+    let pace = Pace::new(policy, status, inputs.replays, summary.traffic, now);
+    let held = holds.dead_letters();
+    let schedule = Schedule { policy, attempts: &summary.attempts, held, health: pace.health, now };
+    let next = schedule.next_run(pace.not_before);
+    status.overdue_time = overdue_time(inputs, policy, status, summary, schedule.due_since());
+    (status.state, status.replay) = state(inputs, status, pace.health, next);
+    if !matches!(status.state, State::Scheduled | State::StillFailing | State::BackingOff | State::Blocked) {
+        return None;
+    }
+
+    let next = next?;
+    status.next_attempt = Some(next.attempts + 1);
+    if next.at > now {
+        status.next_run_time = to_time(next.at);
+        return None;
+    }
+    let run = Run {
+        number: status.last_run.as_ref().map_or(1, |last| last.number + 1),
+        dead_letters: schedule.select(pace.probe_size),
+        held,
+        pace,
+    };
+    Some(manifest::build(inputs.object, policy, &run))
+}
+
+pub fn after_creation(status: AutoReplayStatus, replay: &DLQReplay, now: Millis) -> AutoReplayStatus {
     let name = replay.name_any();
-    let last_run = replay.auto_replay_run().map(|number| AutoReplayRun { name: name.clone(), number, end_time: None });
+    let run = |number| AutoReplayRun { name: name.clone(), number, start_time: to_time(now), end_time: None };
+    let last_run = replay.auto_replay_run().map(run);
     let status = AutoReplayStatus { state: State::Running, replay: Some(name), next_attempt: None, last_run, ..status };
     AutoReplayStatus { message: message::describe(&status), ..status }
 }
@@ -135,44 +149,18 @@ fn to_cancel(object: &dyn QueueResource, replays: &[ReplaySummary]) -> Vec<Strin
     running.map(|replay| replay.name.clone()).collect()
 }
 
-/// Returns the holds of the status without the messages that have been closed since.
-fn open_holds(status: &AutoReplayStatus, policy: &AutoReplay, summary: &OpenSummary) -> Holds {
-    let mut holds = Holds::default();
-    for hold in &status.holds {
-        holds.add(&hold.problem, summary.attempts.waiting_among(&hold.offsets, policy.max_attempts));
-    }
-    holds
-}
-
-fn set_counts(status: &mut AutoReplayStatus, policy: &AutoReplay, summary: &OpenSummary) -> Waiting {
-    let attempts = &summary.attempts;
-    let holds = open_holds(status, policy, summary);
-    let waiting = attempts.waiting(holds.dead_letters(), policy.max_attempts);
-    let selected: u64 = attempts.groups.iter().map(|group| group.messages).sum();
-    status.waiting = signed(waiting.messages);
-    status.parked = signed(selected - waiting.messages);
-    status.held = signed(holds.dead_letters().count()).min(status.parked);
-    status.holds = holds.to_status();
-    status.outside_selection = signed(summary.pending.saturating_sub(selected));
-    let exhausted = attempts.groups.iter().filter(|group| group.attempts >= policy.max_attempts);
-    let manual =
-        exhausted.filter_map(|group| group.oldest_failure).chain(attempts.oldest_other).chain(waiting.oldest_held);
-    status.oldest_manual_time = manual.min().and_then(to_time);
-    waiting
-}
-
 /// A wait for the consumer counts from when it was first seen, because a user's replay may have begun it.
 fn overdue_time(
     inputs: &Inputs<'_>,
     policy: &AutoReplay,
     status: &AutoReplayStatus,
     summary: &OpenSummary,
-    waiting: &Waiting,
+    due_since: Option<Millis>,
 ) -> Option<Time> {
     if inputs.object.is_suspended() {
         return None;
     }
-    match waiting.since {
+    match due_since {
         Some(since) => to_time(since.saturating_add(policy.max_delay.as_millis())),
         None if summary.unsettled > 0 => {
             status.overdue_time.clone().or(to_time(inputs.now + policy.max_delay.as_millis()))
@@ -181,17 +169,13 @@ fn overdue_time(
     }
 }
 
-fn history<'a>(status: &AutoReplayStatus, summary: &OpenSummary, waiting: &'a Waiting) -> History<'a> {
-    History {
-        groups: &waiting.groups,
-        newest_failure: summary.newest_failure,
-        last_run_end: status.last_run.as_ref().and_then(|run| run.end_time.as_ref()).map(|end| end.0.as_millisecond()),
-        stopped_runs: status.stopped_runs,
-    }
-}
-
 /// Returns the state, and the DLQReplay that it is about. The checks are in order of precedence.
-fn state(inputs: &Inputs<'_>, status: &AutoReplayStatus, next: Option<NextRun>) -> (State, Option<String>) {
+fn state(
+    inputs: &Inputs<'_>,
+    status: &AutoReplayStatus,
+    health: Health,
+    next: Option<NextRun>,
+) -> (State, Option<String>) {
     if inputs.object.is_suspended() {
         return (State::Suspended, None);
     }
@@ -216,17 +200,19 @@ fn state(inputs: &Inputs<'_>, status: &AutoReplayStatus, next: Option<NextRun>) 
         Some(OpenCount::Counting) if inputs.is_ready => return (State::Counting, None),
         _ => return (State::QueueNotReady, None),
     };
-    let Some(next) = next else { return (State::Idle, None) };
-    let state = match (inputs.has_consumer, next.wait) {
+    if status.waiting == 0 {
+        return (State::Idle, None);
+    }
+    let state = match (inputs.has_consumer, health) {
         (None, _) => State::QueueNotReady,
         (Some(false), _) => State::NoConsumer,
-        _ if is_provisional && next.at <= inputs.now => State::Counting,
+        _ if is_provisional && next.is_some_and(|next| next.at <= inputs.now) => State::Counting,
         _ if status.blocked_by.is_some() => {
             return (State::Blocked, status.last_run.as_ref().map(|run| run.name.clone()));
         }
-        (_, Wait::Delay) => State::Scheduled,
-        (_, Wait::NewFailures) => State::StillFailing,
-        (_, Wait::Backoff) => State::BackingOff,
+        (_, Health::Normal | Health::Doubtful) => State::Scheduled,
+        (_, Health::Failing) => State::StillFailing,
+        (_, Health::Returning) => State::BackingOff,
     };
     (state, None)
 }

@@ -1,4 +1,4 @@
-//! Publishes Events for changes to `status.autoReplay`.
+//! Logs the changes to `status.autoReplay`, and publishes Events for them.
 
 use crate::api::text::pluralize;
 use crate::api::{AutoReplayState as State, AutoReplayStatus, QueueResource};
@@ -13,8 +13,14 @@ pub fn publish(
     after: &AutoReplayStatus,
 ) {
     let before = before.cloned().unwrap_or_default();
+    let (namespace, queue) = (object.queue_namespace(), object.queue_name());
     let object = object.object_reference();
     let events = &context.events;
+    let warn = |reason: &str, note: &str| {
+        tracing::warn!(namespace, queue, reason, "{note}");
+        events.warning(&object, reason, ACTION, note);
+    };
+
     if let Some(run) = &after.last_run
         && before.last_run.as_ref().is_none_or(|last| last.name != run.name)
     {
@@ -22,10 +28,14 @@ pub fn publish(
     }
     if after.state != before.state {
         match after.state {
-            State::Blocked | State::NoConsumer | State::ReplayPaused => {
-                events.warning(&object, "AutoReplayBlocked", ACTION, &after.message);
+            State::Blocked | State::NoConsumer | State::ReplayPaused => warn("AutoReplayBlocked", &after.message),
+            State::BackingOff | State::StillFailing => {
+                tracing::info!(namespace, queue, after.waiting, "backing off: {}", after.message);
+                events.normal(&object, "AutoReplayBackingOff", ACTION, &after.message);
             }
-            State::BackingOff => events.normal(&object, "AutoReplayBackingOff", ACTION, &after.message),
+            State::WaitingForConsumer | State::WaitingForReplay | State::QueueNotReady | State::Suspended => {
+                tracing::info!(namespace, queue, after.waiting, "postponing automatic replay: {}", after.message);
+            }
             _ => {}
         }
     }
@@ -34,7 +44,7 @@ pub fn publish(
         let problems = after.holds.iter().map(|hold| hold.problem.as_str()).collect::<Vec<_>>().join(", ");
         let note =
             format!("{count} <message is|messages are> held by {problems}. Check, then replay or dismiss <it|them>");
-        events.warning(&object, "MessagesParked", ACTION, pluralize(count, &note));
+        warn("MessagesParked", &pluralize(count, &note));
     }
     let count = after.parked - after.held;
     if count > before.parked - before.held {
@@ -42,6 +52,6 @@ pub fn publish(
             "{count} <message has|messages have> reached spec.autoReplay.maxAttempts and <is|are> parked. Fix the cause and \
              replay <it|them>, or dismiss <it|them>"
         );
-        events.warning(&object, "MessagesParked", ACTION, pluralize(count, &note));
+        warn("MessagesParked", &pluralize(count, &note));
     }
 }

@@ -1,51 +1,51 @@
 //! Builds the DLQReplay of one run. Pure.
 
-use super::schedule;
+use super::pace::Pace;
+use super::schedule::Health;
 use crate::api::{
-    AUTO_REPLAY_RUN, Action, AutoReplay, DLQReplay, DLQReplaySpec, OnInterruption, PartitionRanges, Period, QueueKind,
+    AUTO_REPLAY_RUN, Action, AutoReplay, Canary, DLQReplay, DLQReplaySpec, OnInterruption, OnUnsendable, QueueKind,
     QueueResource, Selection,
 };
-use crate::controllers::queue::common::plan::to_time;
+use crate::kafka::offset_set::PartitionSets;
 use kube::ResourceExt;
-use redrive_core::scan::newer_records::MAX_MESSAGES;
+use redrive_core::backlog::ranges_within;
 use redrive_core::time::Millis;
-use std::collections::BTreeMap;
 
 /// Leaves room for the suffix within the 253 characters of a name.
 const MAX_QUEUE_NAME_CHARS: usize = 220;
 
-/// The API's limit for the partitions of a selection.
-const MAX_PARTITIONS: usize = 1000;
+/// Limits a list of offsets. The messages that do not fit go with the next run.
+const MAX_RANGES_BYTES: usize = 60_000;
+/// The API's limit for a step timeout.
+const MAX_TIMEOUT_SECONDS: i64 = 86_400;
 
 pub struct Run<'a> {
     pub number: u32,
-    /// The run takes the messages that have returned this many times.
-    pub attempts: u32,
-    /// How many such messages are waiting.
-    pub messages: u64,
-    /// The lost and the held messages, which wait for a user.
-    pub excluded: Vec<&'a PartitionRanges>,
+    pub dead_letters: PartitionSets,
+    /// They wait for a user, and so do not hold their keys.
+    pub held: &'a PartitionSets,
+    pub pace: Pace,
 }
 
-/// The selection names no messages. The replay applies it to the ledger itself, so a stale count can't cause an early or an
-/// extra attempt.
-pub fn build(queue: &dyn QueueResource, policy: &AutoReplay, run: &Run<'_>, now: Millis) -> DLQReplay {
-    let attempts = run.attempts.cast_signed();
+/// The replay checks each dead letter against the ledger, so a stale count cannot have one sent twice.
+pub fn build(queue: &dyn QueueResource, policy: &AutoReplay, run: &Run<'_>) -> DLQReplay {
     let selection = Selection {
-        min_attempts: (attempts > 0).then_some(attempts),
-        max_attempts: Some(attempts + 1),
-        dead_lettered: Some(Period { from: None, until: to_time(schedule::due_before(policy, run.attempts, now)) }),
-        exclude_offsets: by_partition(&run.excluded),
-        // A run can check only this many keys. A limit costs another scan, so it is set only if it is needed.
-        limit: (run.messages > MAX_MESSAGES as u64).then_some(MAX_MESSAGES as i32),
+        offsets: ranges_within(&run.dead_letters, MAX_RANGES_BYTES),
+        exclude_offsets: ranges_within(run.held, MAX_RANGES_BYTES),
+        max_attempts: Some(policy.max_attempts.cast_signed()),
         ..policy.selection.to_selection()
+    };
+    let reason = match run.pace.health {
+        Health::Normal | Health::Doubtful => "Automatic retry",
+        Health::Returning | Health::Failing => "Automatic probe",
     };
     let spec = DLQReplaySpec {
         action: Action::Replay,
-        reason: Some(format!("Automatic attempt {} of {}", attempts + 1, policy.max_attempts)),
+        reason: Some(reason.into()),
         selection: Some(selection),
         allow_other_readers: policy.allow_other_readers.clone(),
-        canary: policy.canary.clone(),
+        canary: canary(policy, run.pace.settling_time),
+        on_unsendable: OnUnsendable::Skip,
         messages_per_second: policy.messages_per_second,
         on_interruption: OnInterruption::Resume,
         ..DLQReplaySpec::preview_of(queue.dlq_ref())
@@ -56,16 +56,10 @@ pub fn build(queue: &dyn QueueResource, policy: &AutoReplay, run: &Run<'_>, now:
     replay
 }
 
-fn by_partition(list: &[&PartitionRanges]) -> Vec<PartitionRanges> {
-    let mut merged = BTreeMap::<i32, Vec<&str>>::new();
-    for entry in list {
-        merged.entry(entry.partition).or_default().push(&entry.ranges);
-    }
-    merged
-        .into_iter()
-        .take(MAX_PARTITIONS)
-        .map(|(partition, ranges)| PartitionRanges { partition, ranges: ranges.join(",") })
-        .collect()
+/// A slow group gets twice the time that it last needed, up to `maxDelay`.
+fn canary(policy: &AutoReplay, settling_time: Millis) -> Canary {
+    let seconds = ((2 * settling_time).min(policy.max_delay.as_millis()) / 1000).clamp(0, MAX_TIMEOUT_SECONDS);
+    Canary { step_timeout_seconds: policy.canary.step_timeout_seconds.max(seconds as i32), ..policy.canary.clone() }
 }
 
 /// Queues of both kinds may have the same name.

@@ -12,11 +12,9 @@ pub fn describe(status: &AutoReplayStatus) -> String {
             "the parked messages get no further attempts. Fix the cause and replay them, or dismiss them".into()
         }
         State::Idle | State::Unknown => "no message is waiting for an automatic attempt".into(),
-        State::Scheduled => "the next replay starts when the delay of its messages has passed".into(),
-        State::StillFailing => "other messages have failed since. The next replay starts once none has for \
-             spec.autoReplay.delay, or once a message has waited for spec.autoReplay.maxDelay"
-            .into(),
-        State::BackingOff => "the last replay stopped early, so the next one waits until nextRunTime".into(),
+        State::Scheduled => "the next replay takes every message whose backoff has passed".into(),
+        State::StillFailing => "the group fails most of its traffic, so only probes are sent until it recovers".into(),
+        State::BackingOff => "the last replay's messages returned, so only probes are sent until one succeeds".into(),
         State::Running => format!("DLQReplay {replay} is running"),
         State::WaitingForReplay => format!("DLQReplay {replay} was started by a user, and goes first"),
         State::WaitingForConsumer => {

@@ -1,7 +1,7 @@
 //! Follows a queue's automatic replays: how the last one ended, and which old ones can go. Pure.
 
 use crate::api::outcome::{self, Reason, Stage};
-use crate::api::{Action, AutoReplayRun, AutoReplayStatus, DLQReplay, DLQReplayStatus, Hold, Time};
+use crate::api::{Action, AutoReplayRun, AutoReplayStatus, DLQReplay, DLQReplayStatus, Hold, StepVerdict, Time};
 use kube::ResourceExt;
 use redrive_core::backlog::Holds;
 
@@ -30,6 +30,9 @@ pub struct End {
     pub at: Time,
     pub reason: Reason,
     pub settled: i64,
+    pub returned: i64,
+    /// Whether it stopped waiting for its last step, which may have settled since.
+    pub has_timed_out: bool,
     /// The first problem that blocked it.
     pub problem: Option<String>,
     pub holds: Vec<Hold>,
@@ -65,10 +68,13 @@ impl ReplaySummary {
 impl End {
     fn new(status: &DLQReplayStatus) -> Option<Self> {
         let mut problems = status.problems.iter().chain(status.preview.iter().flat_map(|preview| &preview.problems));
+        let verdict = status.step.as_ref().or(status.steps.last()).and_then(|step| step.verdict);
         Some(Self {
             at: status.completion_time.clone()?,
             reason: outcome::reason_of(&status.conditions).unwrap_or(Reason::Failed),
             settled: status.progress.as_ref().map_or(0, |progress| progress.settled),
+            returned: status.progress.as_ref().map_or(0, |progress| progress.returned),
+            has_timed_out: matches!(verdict, Some(StepVerdict::NoneSettled | StepVerdict::PartlySettled)),
             problem: problems.find(|problem| problem.blocking).map(|problem| problem.type_.to_string()),
             holds: status.preview.as_ref().map(|preview| preview.holds.clone()).unwrap_or_default(),
         })
@@ -87,19 +93,37 @@ pub fn record(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now: &Ti
         if let Some(number) = replay.run
             && status.last_run.as_ref().is_none_or(|last| last.number < number)
         {
-            status.last_run = Some(AutoReplayRun { name: replay.name.clone(), number, end_time: None });
+            status.last_run = Some(AutoReplayRun {
+                name: replay.name.clone(),
+                number,
+                start_time: Some(now.clone()),
+                end_time: None,
+            });
             record_last_run(status, replays, now);
         }
     }
-    // An end that a leader with a fast clock has recorded must not extend the backoff.
-    if let Some(end) = status.last_run.as_mut().and_then(|run| run.end_time.as_mut()) {
-        end.0 = end.0.min(now.0);
+    let Some(run) = &mut status.last_run else { return };
+    // A time that a leader with a fast clock has recorded must not postpone the next run.
+    for time in run.start_time.iter_mut().chain(&mut run.end_time) {
+        time.0 = time.0.min(now.0);
+    }
+    let end = replays.iter().find(|replay| replay.name == run.name).and_then(|replay| replay.end.as_ref());
+    if end.is_some_and(|end| end.reason == Reason::SettledLate) {
+        status.stopped_runs = 0;
     }
 }
 
 fn record_last_run(status: &mut AutoReplayStatus, replays: &[ReplaySummary], now: &Time) {
     let Some(run) = status.last_run.as_mut().filter(|run| run.end_time.is_none()) else { return };
-    let deleted = End { at: now.clone(), reason: Reason::Cancelled, settled: 0, problem: None, holds: Vec::new() };
+    let deleted = End {
+        at: now.clone(),
+        reason: Reason::Cancelled,
+        settled: 0,
+        returned: 0,
+        has_timed_out: false,
+        problem: None,
+        holds: Vec::new(),
+    };
     let end = match replays.iter().find(|replay| replay.name == run.name && replay.run.is_some()) {
         None => &deleted,
         Some(ReplaySummary { end: Some(end), .. }) => end,

@@ -1,172 +1,130 @@
 //! Decides when the next automatic replay starts, and which messages it takes. Pure.
+//!
+//! Each message has its own clock, and a run takes all that are due. The group's health only limits the size of the run, and
+//! postpones last attempts.
+
+#[cfg(test)]
+mod tests;
 
 use crate::api::AutoReplay;
-use redrive_core::backlog::AttemptGroup;
+use crate::kafka::offset_set::PartitionSets;
+use redrive_core::backlog::{Attempts, Failure, WaitingMessage};
 use redrive_core::time::Millis;
 
-/// The pause after any run, in which its last ledger entries reach the open count.
-const MIN_PAUSE: Millis = 3000;
+/// A failure that is further in the future has a wrong time, which must not postpone it.
+const MAX_CLOCK_SKEW: Millis = 60_000;
 
-/// What the next run depends on, besides the policy and the time.
-#[derive(Clone, Copy, Debug)]
-pub struct History<'a> {
-    /// Fewest attempts first.
-    pub groups: &'a [AttemptGroup],
-    /// When the group's newest dead letter was written.
-    pub newest_failure: Option<Millis>,
-    pub last_run_end: Option<Millis>,
-    pub stopped_runs: u32,
+/// A run lists its dead letters, which must fit in its spec.
+const MAX_RANGES: usize = 5000;
+
+/// What the group's traffic, or else the last run, shows about its consumers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Health {
+    /// Nothing shows more than the usual failures.
+    Normal,
+    /// More of the traffic fails than usual, or it has not been measured yet.
+    Doubtful,
+    /// There is too little traffic to judge by, and retries keep returning.
+    Returning,
+    /// Most of the traffic fails.
+    Failing,
+}
+
+pub struct Schedule<'a> {
+    pub policy: &'a AutoReplay,
+    pub attempts: &'a Attempts,
+    pub held: &'a PartitionSets,
+    pub health: Health,
+    pub now: Millis,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NextRun {
-    /// A whole second, which may have passed.
     pub at: Millis,
-    /// The run takes the messages that have returned this many times.
+    /// The fewest attempts that any of its messages has had.
     pub attempts: u32,
-    pub wait: Wait,
 }
 
-/// What keeps a run from starting sooner.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wait {
-    Delay,
-    NewFailures,
-    Backoff,
-}
+impl Schedule<'_> {
+    /// Returns `None` if no message can be sent with this health.
+    pub fn next_run(&self, not_before: Millis) -> Option<NextRun> {
+        let firsts = self.waiting().filter(|message| message.place == 0 && self.may_send(&message.failure));
+        let starts =
+            firsts.map(|first| (self.due_at(&first.failure).max(not_before).max(self.now), first.failure.attempts));
+        starts.min().map(|(at, attempts)| NextRun { at, attempts })
+    }
 
-/// Returns `None` if every message is parked.
-pub fn next_run(policy: &AutoReplay, history: History<'_>, now: Millis) -> Option<NextRun> {
-    let waiting = history.groups.iter().filter(|group| group.attempts < policy.max_attempts);
-    let runs: Vec<_> = waiting.map(|group| run_for(policy, group, history)).collect();
-    let start = runs.iter().map(|run| run.at).min()?.max(now);
-    runs.into_iter().find(|run| run.at <= start)
-}
-
-/// Each group has its own `maxDelay`, so that a steady trickle of new failures can't starve the messages that have returned.
-fn run_for(policy: &AutoReplay, group: &AttemptGroup, history: History<'_>) -> NextRun {
-    let since = next_second(group.waiting_since);
-    let due_at = since + policy.delay_after(group.attempts).as_millis();
-    let quiet_at = history.newest_failure.map_or(0, |newest| next_second(newest) + policy.delay.as_millis());
-    let overdue_at = since + policy.max_delay.as_millis();
-    let (pause, cause) = match history.stopped_runs {
-        0 => (MIN_PAUSE, Wait::Delay),
-        stopped => (policy.delay_after(stopped).as_millis().max(MIN_PAUSE), Wait::Backoff),
-    };
-    let backoff_until = history.last_run_end.map_or(0, |end| next_second(end) + pause);
-    let mut run = NextRun { at: due_at, attempts: group.attempts, wait: Wait::Delay };
-    for (at, wait) in [(quiet_at.min(overdue_at), Wait::NewFailures), (backoff_until, cause)] {
-        if at > run.at {
-            run = NextRun { at, wait, ..run };
+    /// Returns the dead letters of a run that starts now.
+    pub fn select(&self, probe_size: usize) -> PartitionSets {
+        if matches!(self.health, Health::Returning | Health::Failing) {
+            return self.first_due(probe_size.min(MAX_RANGES));
         }
-    }
-    run
-}
-
-/// Returns the time before which a message with this many attempts must have failed to be due `now`. It is a whole second,
-/// because a selection holds nothing finer.
-pub fn due_before(policy: &AutoReplay, attempts: u32, now: Millis) -> Millis {
-    now - now.rem_euclid(1000) - policy.delay_after(attempts).as_millis()
-}
-
-/// Anyone who can write a dead letter chooses its timestamp, so this also keeps later sums from overflowing.
-fn next_second(time: Millis) -> Millis {
-    (time.clamp(0, Millis::MAX / 2) / 1000 + 1) * 1000
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::api::Delay;
-    use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
-    use serde_json::json;
-
-    const MINUTE: Millis = 60_000;
-
-    fn defaults() -> AutoReplay {
-        serde_json::from_value(json!({})).expect("a policy")
+        let all = dead_letters(self.due());
+        let ranges: usize = all.values().map(|offsets| offsets.ranges().count()).sum();
+        if ranges <= MAX_RANGES { all } else { self.first_due(MAX_RANGES) }
     }
 
-    fn group(attempts: u32, waiting_since: Millis) -> AttemptGroup {
-        AttemptGroup { attempts, messages: 1, waiting_since, oldest_failure: None }
+    /// Prefers the first messages of their keys, and among those the ones with the fewest attempts.
+    fn first_due(&self, count: usize) -> PartitionSets {
+        let mut due: Vec<_> = self.due().collect();
+        due.sort_unstable_by_key(|WaitingMessage { failure, place, .. }| (*place, failure.attempts, failure.failed_at));
+        dead_letters(due.into_iter().take(count))
     }
 
-    /// All times are in minutes. Groups are attempts and the time of the oldest dead letter.
-    fn next(groups: &[(u32, i64)], newest: i64, stopped: Option<(u32, i64)>, now: i64) -> Option<(i64, u32, Wait)> {
-        let groups: Vec<_> = groups.iter().map(|(attempts, since)| group(*attempts, since * MINUTE)).collect();
-        let history = History {
-            groups: &groups,
-            newest_failure: Some(newest * MINUTE),
-            last_run_end: stopped.map(|(_, end)| end * MINUTE),
-            stopped_runs: stopped.map_or(0, |(runs, _)| runs),
+    /// Since when a message has been due and the first of its key, which may be in the future.
+    pub fn due_since(&self) -> Option<Millis> {
+        let firsts = self.waiting().filter(|message| message.place == 0);
+        firsts.map(|first| self.due_at(&first.failure).max(first.released_at.min(self.now))).min()
+    }
+
+    /// A message goes with the earlier ones of its key, unless one of those has failed more often. That one is likely to return
+    /// again, and would be overtaken within the step.
+    fn due(&self) -> impl Iterator<Item = WaitingMessage<'_>> {
+        let mut attempts_ahead = None;
+        self.waiting().filter(move |WaitingMessage { failure, place, .. }| {
+            let is_its_turn = *place == 0 || attempts_ahead.is_some_and(|ahead| ahead <= failure.attempts);
+            let is_due = is_its_turn && self.may_send(failure) && self.due_at(failure) <= self.now;
+            attempts_ahead = is_due.then_some(failure.attempts);
+            is_due
+        })
+    }
+
+    fn waiting(&self) -> impl Iterator<Item = WaitingMessage<'_>> {
+        self.attempts.waiting(self.policy, self.held)
+    }
+
+    /// An outage parks nothing, however long it lasts.
+    fn may_send(&self, failure: &Failure) -> bool {
+        self.health != Health::Failing || !self.is_last_attempt(failure)
+    }
+
+    fn is_last_attempt(&self, failure: &Failure) -> bool {
+        failure.attempts + 1 >= self.policy.max_attempts
+    }
+
+    /// Returns a whole second, because a status holds nothing finer.
+    fn due_at(&self, failure: &Failure) -> Millis {
+        if failure.failed_at > self.now + MAX_CLOCK_SKEW {
+            return self.now - self.now.rem_euclid(1000);
+        }
+        let backoff = if self.is_last_attempt(failure) && self.health != Health::Normal {
+            self.policy.max_delay
+        } else {
+            self.policy.delay_after(failure.attempts)
         };
-        next_run(&defaults(), history, now * MINUTE).map(|run| (run.at / MINUTE, run.attempts, run.wait))
+        // The other half of the time that is left is for the run, and for the one before it.
+        let until_deadline = failure.expires_at.map_or(Millis::MAX, |at| at.saturating_sub(failure.failed_at) / 2);
+        let wait = backoff.as_millis().min(until_deadline).max(self.policy.delay.as_millis());
+        ((failure.failed_at + wait) / 1000 + 1) * 1000
     }
+}
 
-    #[test]
-    fn delay_doubles_until_the_message_is_parked() {
-        let due = |attempts| next(&[(attempts, 10)], 10, None, 10).map(|(at, ..)| at - 10);
-        assert_eq!([0, 1, 2, 3, 4, 5].map(due), [Some(1), Some(2), Some(4), Some(8), Some(16), None]);
-    }
-
-    #[test]
-    fn new_failures_postpone_a_run_until_max_delay() {
-        assert_eq!(next(&[(0, 0)], 30, None, 30), Some((31, 0, Wait::NewFailures)));
-        assert_eq!(next(&[(0, 0)], 90, None, 90), Some((60, 0, Wait::NewFailures)));
-    }
-
-    #[test]
-    fn fewest_attempts_go_first_among_the_due() {
-        assert_eq!(next(&[(0, 20), (3, 0)], 20, None, 25), Some((21, 0, Wait::Delay)));
-        assert_eq!(next(&[(2, 20), (3, 0)], 20, None, 21), Some((21, 3, Wait::NewFailures)));
-    }
-
-    #[test]
-    fn trickle_does_not_starve_returned_messages() {
-        assert_eq!(next(&[(0, 55), (1, 0)], 61, None, 61).map(|(_, attempts, _)| attempts), Some(1));
-    }
-
-    #[test]
-    fn stopped_runs_back_the_queue_off() {
-        assert_eq!(next(&[(0, 0)], 10, Some((1, 10)), 10), Some((12, 0, Wait::Backoff)));
-        assert_eq!(next(&[(0, 0)], 10, Some((40, 10)), 10), Some((70, 0, Wait::Backoff)));
-    }
-
-    #[test]
-    fn forged_timestamps_do_not_overflow() {
-        let groups = [group(0, 0), group(1, Millis::MAX)];
-        let history =
-            History { groups: &groups, newest_failure: Some(Millis::MAX), last_run_end: None, stopped_runs: 0 };
-        assert_eq!(next_run(&defaults(), history, 0).map(|run| run.at / MINUTE), Some(60));
-    }
-
-    proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(29), ..ProptestConfig::default() })]
-
-        #[test]
-        fn run_respects_every_bound(
-            (delay, extra, max_attempts) in (1_u32..300, 0_u32..3000, 1_u32..8),
-            groups in prop::collection::btree_map(0_u32..9, 0..100 * MINUTE, 0..5),
-            (newest, end, now) in (0..100 * MINUTE, 0..100 * MINUTE, 0..200 * MINUTE),
-            stopped_runs in 0_u32..12,
-        ) {
-            let [delay, max_delay] = [delay, delay + extra].map(Delay::from_secs);
-            let policy = AutoReplay { delay, max_delay, max_attempts, ..defaults() };
-            let groups: Vec<_> = groups.into_iter().map(|(attempts, since)| group(attempts, since)).collect();
-            let history = History { groups: &groups, newest_failure: Some(newest), last_run_end: Some(end), stopped_runs };
-            let Some(run) = next_run(&policy, history, now) else {
-                prop_assert!(groups.iter().all(|group| group.attempts >= max_attempts));
-                return Ok(());
-            };
-            let start = run.at.max(now);
-            let since = groups.iter().find(|group| group.attempts == run.attempts).expect("a group").waiting_since;
-            prop_assert!(run.attempts < max_attempts);
-            prop_assert!(since < due_before(&policy, run.attempts, start), "the run selects a message");
-            prop_assert!(start >= newest + delay.as_millis() || start >= since + max_delay.as_millis());
-            prop_assert!(stopped_runs == 0 || start >= end + policy.delay_after(stopped_runs).as_millis());
-            prop_assert!(run.at <= since.max(end) + max_delay.as_millis() + MIN_PAUSE + 1000, "no wait exceeds maxDelay");
-            prop_assert_eq!(next_run(&policy, history, start), Some(run), "the announced run is the one that starts");
+fn dead_letters<'a>(messages: impl Iterator<Item = WaitingMessage<'a>>) -> PartitionSets {
+    let mut dead_letters = PartitionSets::new();
+    for message in messages {
+        for (partition, offset) in message.dead_letters() {
+            dead_letters.insert(partition, offset);
         }
     }
+    dead_letters
 }

@@ -1,11 +1,14 @@
 use super::decision::{Decision, Inputs, after_creation, decide, has_work};
 use super::runs::{End, ReplaySummary};
 use crate::api::outcome::Reason;
-use crate::api::{AutoReplayState as State, AutoReplayStatus, Hold, OnUnsendable, PartitionRanges, ShareGroupDLQ};
+use crate::api::{
+    AutoReplayState as State, AutoReplayStatus, DLQReplaySpec, Hold, OnUnsendable, PartitionRanges, ShareGroupDLQ,
+};
 use crate::controllers::queue::common::observe::snapshot::{OpenCount, OpenSummary};
 use crate::controllers::queue::common::plan::to_time;
 use kube::ResourceExt;
-use redrive_core::backlog::{AttemptGroup, Attempts};
+use redrive_core::backlog::{Attempts, Failure};
+use redrive_core::past::traffic::{Rate, Traffic};
 use redrive_core::time::Millis;
 use serde_json::json;
 
@@ -32,13 +35,13 @@ impl Case {
             "spec": {"kafka": {"bootstrapServers": "kafka:9092"}, "groupId": "orders", "autoReplay": {}},
             "status": {"observedGeneration": 1},
         });
-        let group =
-            |&(attempts, messages)| AttemptGroup { attempts, messages, waiting_since: 0, oldest_failure: Some(0) };
-        let attempts = Attempts { groups: groups.iter().map(group).collect(), ..Attempts::default() };
+        let attempts = groups.iter().flat_map(|&(attempts, messages)| (0..messages).map(move |_| attempts));
+        let failures = (0..).zip(attempts).map(|(offset, attempts)| Failure { attempts, ..failure(offset) });
+        let attempts = Attempts::new(failures.collect());
         let count = groups.iter().map(|(_, messages)| messages).sum();
         Self {
             object: serde_json::from_value(object).expect("a queue"),
-            summary: OpenSummary { count, attempts, newest_failure: Some(0), ..OpenSummary::default() },
+            summary: OpenSummary { count, attempts, traffic: Some(Traffic::default()), ..OpenSummary::default() },
             is_provisional: false,
             replays: Vec::new(),
             holds: Vec::new(),
@@ -60,7 +63,7 @@ impl Case {
             decide(&Inputs { object: &self.object, count, replays: &self.replays, is_ready, has_consumer, now });
         let mut status = decision.status.clone();
         if let Some(replay) = &decision.create {
-            status = status.map(|status| after_creation(status, replay));
+            status = status.map(|status| after_creation(status, replay, now));
             self.replays.extend(ReplaySummary::new(replay));
         }
         let stored = self.object.status.get_or_insert_default();
@@ -80,12 +83,28 @@ impl Case {
             at: to_time(self.now).expect("a time"),
             reason,
             settled,
+            returned: if reason == Reason::MessagesReturned { 10 } else { 0 },
+            has_timed_out: reason == Reason::SettledLate,
             problem,
             holds: std::mem::take(&mut self.holds),
         };
         assert!(self.replays.last_mut().expect("a run").end.replace(end).is_none(), "a run was started");
         self.reconcile().0
     }
+
+    fn next_spec(&mut self, after: Millis) -> DLQReplaySpec {
+        self.now += after;
+        self.reconcile().1.create.expect("a run").spec
+    }
+}
+
+fn failure(offset: i64) -> Failure {
+    Failure { key: offset.unsigned_abs(), failed_at: offset, offset, ..Failure::default() }
+}
+
+fn traffic(percent_failing: u64) -> Option<Traffic> {
+    let rate = Rate { records: 100, failed: percent_failing };
+    Some(Traffic { recent: rate, sustained: rate })
 }
 
 fn ranges(ranges: &str) -> Vec<PartitionRanges> {
@@ -97,18 +116,16 @@ fn user_replay() -> ReplaySummary {
 }
 
 #[test]
-fn run_selects_one_attempt_and_overrides_nothing() {
-    let mut case = Case::new(&[(2, 7), (3, 1)]);
-    case.summary.attempts.lost = ranges("4-6");
+fn run_names_the_due_messages() {
+    let mut case = Case::new(&[(2, 7), (3, 1), (5, 1)]);
     let replay = case.reconcile().1.create.expect("a run");
     let expected = json!({
-        "causes": ["DeliveryLimit"], "minAttempts": 2, "maxAttempts": 3, "deadLettered": {"until": "1970-01-01T00:26:00Z"},
-        "excludeOffsets": [{"partition": 0, "ranges": "4-6"}], "includeReplayed": false,
+        "causes": ["DeliveryLimit"], "maxAttempts": 5, "offsets": ranges("0-7"), "includeReplayed": false,
     });
     assert_eq!((replay.name_any().as_str(), json!(replay.spec.selection)), ("orders-auto-1", expected));
     assert_eq!(
         (replay.spec.on_unsendable, replay.spec.canary.max_returned.to_string()),
-        (OnUnsendable::Fail, "100%".into())
+        (OnUnsendable::Skip, "100%".into())
     );
     let (status, decision) = case.reconcile();
     assert_eq!((status.state, decision.create), (State::Running, None), "one run at a time");
@@ -117,7 +134,7 @@ fn run_selects_one_attempt_and_overrides_nothing() {
 #[test]
 fn each_obstacle_prevents_a_run() {
     type Obstacle = fn(&mut Case);
-    let obstacles: [(Obstacle, State); 10] = [
+    let obstacles: [(Obstacle, State); 9] = [
         (|case| case.summary.unsettled = 1, State::WaitingForConsumer),
         (|case| case.object.spec.suspend = true, State::Suspended),
         (|case| case.is_ready = false, State::QueueNotReady),
@@ -125,7 +142,6 @@ fn each_obstacle_prevents_a_run() {
         (|case| case.has_consumer = Some(false), State::NoConsumer),
         (|case| case.is_provisional = true, State::Counting),
         (|case| case.now = MINUTE / 2, State::Scheduled),
-        (|case| case.summary.newest_failure = Some(case.now), State::StillFailing),
         (|case| case.replays.push(user_replay()), State::WaitingForReplay),
         (
             |case| case.replays.push(ReplaySummary { is_paused: true, has_started: true, ..user_replay() }),
@@ -155,20 +171,43 @@ fn open_messages_are_split_by_who_must_act() {
 }
 
 #[test]
-fn backoff_grows_until_a_message_is_delivered() {
-    let mut case = Case::new(&[(0, 100)]);
-    let mut wait_after = |reason, settled| {
-        let status = case.run(reason, settled);
-        (status.next_run_time.expect("a next run").0.as_millisecond() - case.now) / MINUTE
-    };
-    let stopped: Vec<_> = (0..7).map(|_| wait_after(Reason::MessagesReturned, 0)).collect();
-    assert_eq!(stopped, [2, 4, 8, 16, 32, 60, 60]);
-    assert_eq!(wait_after(Reason::WithinTolerance, 0), 60);
-    assert_eq!(wait_after(Reason::WithinTolerance, 1), 0);
+fn traffic_decides_between_a_probe_and_a_full_run() {
+    for (traffic, reason, state, offsets) in [
+        (traffic(1), Reason::MessagesReturned, State::Scheduled, "0-99"),
+        (traffic(90), Reason::AllSettled, State::StillFailing, "0-9"),
+        (None, Reason::MessagesReturned, State::BackingOff, "0-9"),
+        (None, Reason::AllSettled, State::Scheduled, "0-99"),
+    ] {
+        let mut case = Case::new(&[(0, 100)]);
+        case.summary.traffic = traffic;
+        for _ in 0..7 {
+            let status = case.run(reason, 1);
+            assert_eq!((status.state, status.next_run_time), (state, to_time(case.now + MINUTE)));
+        }
+        assert_eq!(case.next_spec(MINUTE).selection.expect("a selection").offsets, ranges(offsets));
+    }
 }
 
 #[test]
-fn block_outlasts_a_retry_and_a_new_spec_retries_at_once() {
+fn run_that_settles_late_has_succeeded_and_the_next_waits_longer() {
+    let mut case = Case::new(&[(0, 100)]);
+    assert_eq!(case.run(Reason::SettledLate, 1).stopped_runs, 0);
+    assert_eq!(case.next_spec(5 * MINUTE).canary.step_timeout_seconds, 600);
+}
+
+#[test]
+fn unconfirmed_message_is_retried_only_on_request_and_within_its_attempts() {
+    for (retry_unconfirmed, attempts, expected) in [(false, 0, 0), (true, 0, 1), (true, 5, 0)] {
+        let mut case = Case::new(&[]);
+        case.object.spec.auto_replay.as_mut().expect("a policy").retry_unconfirmed = retry_unconfirmed;
+        case.summary.attempts = Attempts::new(vec![Failure { is_unconfirmed: true, attempts, ..failure(0) }]);
+        let (status, decision) = case.reconcile();
+        assert_eq!([status.waiting, status.unconfirmed, decision.create.is_some().into()], [expected; 3]);
+    }
+}
+
+#[test]
+fn block_outlasts_a_retry_and_a_new_spec_clears_it() {
     let mut case = Case::new(&[(0, 10)]);
     let status = case.run(Reason::Blocked, 0);
     assert_eq!((status.state, status.blocked_by.as_deref()), (State::Blocked, Some("OtherReaders")));
@@ -176,7 +215,7 @@ fn block_outlasts_a_retry_and_a_new_spec_retries_at_once() {
     let (status, _) = case.reconcile();
     assert!(status.state == State::Running && status.is_blocked());
     case.run(Reason::Blocked, 0);
-    case.now += 5000;
+    case.now += MINUTE;
     case.object.metadata.generation = Some(2);
     let (status, decision) = case.reconcile();
     assert!(decision.create.is_some() && !status.is_blocked());
@@ -199,14 +238,14 @@ fn running_replay_yields() {
 }
 
 #[test]
-fn deleted_run_backs_off_and_unrecorded_run_is_adopted() {
+fn deleted_run_has_ended_and_unrecorded_run_is_adopted() {
     let mut case = Case::new(&[(0, 10)]);
     case.reconcile();
     case.object.status.get_or_insert_default().auto_replay = None;
     let (status, decision) = case.reconcile();
     assert_eq!((status.last_run.map(|run| run.number), decision.create), (Some(1), None));
     case.replays.clear();
-    assert_eq!(case.reconcile().0.state, State::BackingOff);
+    assert_eq!(case.reconcile().0.state, State::Scheduled);
 }
 
 #[test]
@@ -222,17 +261,14 @@ fn old_runs_are_deleted_unless_watched() {
 #[test]
 fn held_messages_are_parked_and_excluded_until_they_are_closed() {
     let mut case = Case::new(&[(0, 3)]);
-    case.summary.attempts.dead_letters.insert(0, [(0, (0..3).collect())].into());
-    case.summary.attempts.lost = ranges("7");
     case.holds = vec![Hold { problem: "TooLarge".into(), messages: 2, offsets: ranges("0-1") }];
     let status = case.run(Reason::NothingSelected, 0);
     assert_eq!((status.waiting, status.parked, status.held, status.stopped_runs), (1, 2, 2, 0));
     case.now += MINUTE;
     let selection = case.reconcile().1.create.and_then(|run| run.spec.selection).expect("a run");
-    assert_eq!(selection.exclude_offsets, ranges("0-1,7"));
+    assert_eq!((selection.offsets, selection.exclude_offsets), (ranges("2"), ranges("0-1")));
 
-    case.summary.attempts.dead_letters.insert(0, [(0, (1..2).collect())].into());
-    case.summary.attempts.groups[0].messages = 1;
+    case.summary.attempts = Attempts::new(vec![failure(1)]);
     let status = case.run(Reason::AllSettled, 1);
     assert_eq!((status.state, status.parked, &status.holds[0].offsets), (State::Idle, 1, &ranges("1")));
     assert!(!has_work(&case.object, Some(&case.count())));
@@ -240,7 +276,7 @@ fn held_messages_are_parked_and_excluded_until_they_are_closed() {
 
 #[test]
 fn any_wait_becomes_overdue_after_max_delay() {
-    assert_eq!(Case::new(&[(0, 1)]).reconcile().0.overdue_time, to_time(60 * MINUTE));
+    assert_eq!(Case::new(&[(0, 1)]).reconcile().0.overdue_time, to_time(61 * MINUTE + 1000));
     let mut case = Case::new(&[(5, 1)]);
     assert_eq!(case.reconcile().0.overdue_time, None);
     case.summary.unsettled = 1;
@@ -252,6 +288,6 @@ fn any_wait_becomes_overdue_after_max_delay() {
 #[test]
 fn blocked_messages_do_not_starve_those_with_more_attempts() {
     let mut case = Case::new(&[(0, 1), (1, 10)]);
-    assert_eq!(case.run(Reason::Blocked, 0).next_attempt, Some(2));
-    assert_eq!(case.run(Reason::Blocked, 0).next_attempt, Some(1));
+    case.run(Reason::Blocked, 0);
+    assert_eq!(case.next_spec(MINUTE).selection.expect("a selection").offsets, ranges("0-10"));
 }

@@ -4,6 +4,7 @@ use crate::api::OpenRange;
 use crate::kafka::admin::{Configs, TopicLookup};
 use crate::kafka::{Span, TopicId};
 use redrive_core::backlog::{Attempts, Deadline, Expired, OpenMessages, OtherOwners, open_ranges};
+use redrive_core::past::traffic::Traffic;
 use redrive_core::queue::replayable::Prerequisites;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -101,7 +102,8 @@ pub struct OpenSummary {
     pub expired: Option<Expired>,
     pub ranges: Vec<OpenRange>,
     pub oldest_failure: Option<i64>,
-    pub newest_failure: Option<i64>,
+    /// Set once it has been measured, if the queue has automatic replay.
+    pub traffic: Option<Traffic>,
     pub attempts: Attempts,
     pub deadline: Option<Deadline>,
     pub size_limited_topic: Option<String>,
@@ -123,7 +125,7 @@ impl OpenSummary {
             expired,
             ranges: open_ranges(open),
             oldest_failure: open.oldest_failure,
-            newest_failure: open.newest_failure,
+            traffic: None,
             attempts: open.attempts.clone(),
             deadline: open.deadline.clone(),
             size_limited_topic: open.size_limited_topic.clone(),

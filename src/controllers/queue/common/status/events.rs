@@ -62,6 +62,7 @@ pub fn publish_deleted_messages(
         after.backlog.as_ref().and_then(|backlog| backlog.expired).unwrap_or(0) - backlog.expired.unwrap_or(0);
     if expired > 0 {
         let note = format!("{} expired unhandled in {}", counted(expired, "open message"), topic.name);
+        tracing::warn!(namespace = object.queue_namespace(), queue = object.queue_name(), "{note}");
         context.events.warning(&object.object_reference(), "DeadLettersExpired", "Count", note);
     }
     // A ShareGroupDLQ reports the loss of its topic when it recreates it.

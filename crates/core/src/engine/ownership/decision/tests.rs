@@ -30,7 +30,7 @@ fn summary(start: &Start, ledger: &[&[LedgerEntry]], adjust: fn(&mut RunState<'_
         cancel: false,
         resume_on_interruption: false,
         has_preview_token: false,
-        include_replayed: false,
+        exclusive: start.selected.clone(),
     };
     adjust(&mut run);
     match decide(&history, run) {
@@ -61,7 +61,7 @@ fn takeover_decisions() {
         [LedgerEntry::Start(Start { token: token.into(), ..start("first", "replay") }), dismissed("first", 0, 0..10)]
     };
     let unchanged = |_: &mut RunState<'_>| {};
-    let with_token = |run: &mut RunState<'_>| (run.has_preview_token, run.include_replayed) = (true, true);
+    let with_token = |run: &mut RunState<'_>| (run.has_preview_token, run.exclusive) = (true, PartitionSets::new());
     let still_running = |run: &mut RunState<'_>| (run.is_same_owner, run.has_steps) = (true, true);
     let cases: &[Case<'_>] = &[
         ("empty ledger", &[], unchanged, "start"),
@@ -70,7 +70,7 @@ fn takeover_decisions() {
         ("unrelated replay", &[&other(10..20)], unchanged, "start"),
         ("overlapping replay", &[&other(0..1)], unchanged, "reject SelectionChanged"),
         ("overlap precedes cancel", &[&other(0..1)], |run| run.cancel = true, "reject SelectionChanged"),
-        ("overlap allowed", &[&other(0..1)], |run| run.include_replayed = true, "start"),
+        ("overlap allowed", &[&other(0..1)], |run| run.exclusive = PartitionSets::new(), "start"),
         ("manifest reapplied", &[&first_run("old")], unchanged, "reject AlreadyReplayed"),
         ("manifest reapplied with its token", &[&first_run("")], with_token, "reject AlreadyReplayed"),
         ("token of a new preview", &[&first_run("old")], with_token, "start"),

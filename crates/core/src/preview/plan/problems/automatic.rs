@@ -126,15 +126,15 @@ pub(super) fn evaluate(input: &RuleInput<'_>, of_messages: Vec<MessageProblem>, 
 }
 
 fn key_order(input: &RuleInput<'_>, skipped: &PartitionSets, holds: &Holds) -> Option<MessageProblem> {
-    let (attempts, max_attempts) = input.observed.attempts.as_ref()?;
+    let (attempts, policy) = input.observed.attempts.as_ref()?;
     let mut held = holds.dead_letters().clone();
     // A run excludes what earlier runs have held.
     if let Some(selection) = &input.request.spec.selection {
-        held.add(&attempts.waiting_among(&selection.exclude_offsets, *max_attempts));
+        held.add(&attempts.waiting_among(policy, &selection.exclude_offsets));
     }
     let mut sending = input.observed.scan.selected.clone();
     sending.subtract(skipped);
-    let overtaking = attempts.overtaking(&sending, &held, *max_attempts);
+    let overtaking = attempts.overtaking(policy, &held, &sending);
     let found = MessageProblem::new(Type::PartitionsDiffer, &overtaking, |count| {
         format!("{count} <message waits|messages wait> for a later run, behind an earlier message with the same key")
     });

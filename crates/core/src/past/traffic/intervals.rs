@@ -1,0 +1,188 @@
+//! Turns samples of a group's offsets into the failure rate between them. Pure.
+//!
+//! An interval is measured only once a count has read all its dead letters, so a failure never passes for a success.
+
+use super::{Rate, Traffic};
+use crate::kafka::TopicPartition;
+use crate::kafka::offset_set::OffsetSet;
+use crate::ledger::PositionSet;
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A sample that is older than this says nothing about the present.
+const MAX_SAMPLE_AGE: Duration = Duration::from_secs(120);
+const MIN_SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
+/// Limits the samples that wait for a count.
+const MAX_SAMPLES: usize = 64;
+const KEPT_FOR: Duration = Duration::from_secs(600);
+/// This many records measure a rate of a few percent well enough.
+const SUSTAINED_RECORDS: u64 = 1000;
+
+pub struct Sample {
+    pub at: Instant,
+    /// How long the dead letter of a passed record may take to appear.
+    pub grace_period: Duration,
+    pub passed: BTreeMap<TopicPartition, i64>,
+    pub retry_ends: BTreeMap<TopicPartition, i64>,
+    pub dead_letter_ends: BTreeMap<i32, i64>,
+}
+
+#[derive(Default)]
+pub struct Count {
+    pub dead_letter_ends: BTreeMap<i32, i64>,
+    pub failed: PositionSet,
+    pub replayed: BTreeMap<TopicPartition, OffsetSet>,
+}
+
+struct Interval {
+    from: Instant,
+    until: Instant,
+    rate: Rate,
+}
+
+#[derive(Default)]
+pub struct Intervals {
+    /// Oldest first, and without gaps.
+    measured: VecDeque<Interval>,
+    /// The first is the end of the last measured interval.
+    samples: VecDeque<Sample>,
+    count: Count,
+}
+
+impl Intervals {
+    pub fn add_sample(&mut self, sample: Sample) {
+        match self.samples.back().map(|last| sample.at - last.at) {
+            Some(gap) if gap < MIN_SAMPLE_INTERVAL => return,
+            Some(gap) if gap > MAX_SAMPLE_AGE || self.samples.len() == MAX_SAMPLES => {
+                self.samples.clear();
+                self.measured.clear();
+            }
+            _ => {}
+        }
+        self.samples.push_back(sample);
+        self.measure_counted();
+    }
+
+    pub fn add_count(&mut self, count: Count) {
+        self.count = count;
+        self.measure_counted();
+    }
+
+    /// Yields the offset in each partition from which the traffic has yet to be measured.
+    pub fn first_unmeasured(&self) -> impl Iterator<Item = (&TopicPartition, i64)> {
+        let partitions = self.samples.back().into_iter().flat_map(|last| last.passed.keys());
+        partitions.filter_map(|at| Some((at, *self.samples.iter().find_map(|sample| sample.passed.get(at))?)))
+    }
+
+    /// Returns `None` unless the intervals are up to date and cover the `recent` window.
+    pub fn measure(&self, recent: Duration, sustained: Duration, now: Instant) -> Option<Traffic> {
+        let end = self.measured.back()?.until;
+        if now - end > MAX_SAMPLE_AGE || end - self.measured.front()?.from < recent {
+            return None;
+        }
+        let mut traffic = Traffic::default();
+        for Interval { until, rate, .. } in self.measured.iter().rev() {
+            let age = end - *until;
+            if age >= recent && (age >= sustained || traffic.sustained.records >= SUSTAINED_RECORDS) {
+                break;
+            }
+            traffic.sustained.records += rate.records;
+            traffic.sustained.failed += rate.failed;
+            if age < recent {
+                traffic.recent = traffic.sustained;
+            }
+        }
+        Some(traffic)
+    }
+
+    fn measure_counted(&mut self) {
+        let Some(counted_at) = self.samples.iter().rfind(|sample| self.count.covers(sample)).map(|sample| sample.at)
+        else {
+            return;
+        };
+        while let Some((from, until)) = self.samples.front().zip(self.samples.get(1))
+            && until.at + until.grace_period <= counted_at
+        {
+            self.measured.push_back(Interval { from: from.at, until: until.at, rate: self.count.rate(from, until) });
+            self.samples.pop_front();
+        }
+        self.measured.retain(|interval| counted_at - interval.until < KEPT_FOR);
+    }
+}
+
+impl Count {
+    fn covers(&self, sample: &Sample) -> bool {
+        sample.dead_letter_ends.iter().all(|(partition, end)| self.dead_letter_ends.get(partition) >= Some(end))
+    }
+
+    fn rate(&self, from: &Sample, until: &Sample) -> Rate {
+        let mut rate = Rate::default();
+        let mut replays = 0;
+        let none = OffsetSet::new();
+        for (at, &end) in &until.passed {
+            let Some(&start) = from.passed.get(at).filter(|start| **start < end) else { continue };
+            let replayed = self.replayed.get(at).unwrap_or(&none);
+            let failed = self.failed.of_any_id(&at.topic, at.partition).next().map_or(&none, |(_, offsets)| offsets);
+            // A transaction marker follows each batch of a replay.
+            let markers = replayed.ranges().filter(|batch| (start..end).contains(&(batch.end() + 1))).count() as u64;
+
+            rate.records += start.abs_diff(end) - replayed.len_within(start, end) - markers;
+            rate.failed += failed.within(start, end).len_without(replayed);
+            replays += replayed.len_within(start, end);
+        }
+        rate.failed = rate.failed.max(retried(from, until).saturating_sub(replays)).min(rate.records);
+        rate
+    }
+}
+
+/// A failing record passes through every retry topic, so only the one that grew most counts.
+fn retried(from: &Sample, until: &Sample) -> u64 {
+    let mut by_topic = BTreeMap::<&str, i64>::new();
+    for (at, end) in &until.retry_ends {
+        *by_topic.entry(&at.topic).or_default() += end - from.retry_ends.get(at).unwrap_or(end);
+    }
+    by_topic.into_values().fold(0, i64::max).unsigned_abs()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kafka::{Coordinates, TopicId};
+    use crate::ledger::Position;
+    use std::ops::Range;
+
+    const WINDOW: Duration = Duration::from_secs(10);
+
+    /// The group passes 100 offsets, while the dead-letter topic grows to 20.
+    fn measure(counted: i64, failed: Range<i64>, replayed: Range<i64>, retried: i64) -> Option<(u64, u64)> {
+        let (start, source) = (Instant::now(), TopicPartition::new("orders", 0));
+        let mut intervals = Intervals::default();
+        for (at, passed, retried, dead_letters) in [(start, 0, 0, 0), (start + WINDOW, 100, retried, 20)] {
+            intervals.add_sample(Sample {
+                at,
+                grace_period: Duration::ZERO,
+                passed: [(source.clone(), passed)].into(),
+                retry_ends: [(TopicPartition::new("orders-retry", 0), retried)].into(),
+                dead_letter_ends: [(0, dead_letters)].into(),
+            });
+        }
+        let mut count = Count { dead_letter_ends: [(0, counted)].into(), ..Count::default() };
+        count.replayed.insert(source, replayed.collect());
+        for offset in failed {
+            count.failed.insert(Position::new(&Coordinates::new("orders", 0, offset), TopicId::nil()));
+        }
+        intervals.add_count(count);
+
+        assert_eq!(intervals.measure(WINDOW, WINDOW, start + KEPT_FOR), None, "the samples are stale");
+        intervals.measure(WINDOW, WINDOW, start + WINDOW).map(|traffic| (traffic.recent.records, traffic.recent.failed))
+    }
+
+    #[test]
+    fn only_live_and_counted_traffic_is_measured() {
+        assert_eq!(measure(20, 0..20, 0..0, 0), Some((100, 20)));
+        assert_eq!(measure(19, 0..19, 0..0, 0), None, "a dead letter has not been read");
+        assert_eq!(measure(20, 0..20, 0..15, 0), Some((84, 5)), "a replay and its marker");
+        assert_eq!(measure(20, 0..20, 0..0, 90), Some((100, 90)), "a record in a retry topic is no success");
+    }
+}

@@ -1,0 +1,161 @@
+//! Automatic replay with the default policy, on a service whose traffic and failures never stop. No user acts.
+
+mod alerts;
+mod outcome;
+mod service;
+
+use self::service::{Client, Service};
+use super::system::{Millis, now};
+use super::world::World;
+use serde_json::json;
+
+const MINUTE: Millis = 60_000;
+/// The default `autoReplay.delay`.
+const DELAY: Millis = MINUTE;
+
+/// Makes a test of the scenario for each client. Exactly these alerts must fire.
+macro_rules! scenario {
+    ($name:ident, $alerts:expr) => {
+        scenario!($name, $alerts, share_group: Share, consumer_group: PeriodicCommits);
+    };
+    ($name:ident, $alerts:expr, $($test:ident: $client:ident),+) => {
+        mod $name {
+            use super::*;
+            $(
+                #[tokio::test]
+                async fn $test() {
+                    alerts::simulate_and_expect(&$alerts, |rng| {
+                        let mut world = Service::deploy(Client::$client, rng);
+                        $name(&mut world);
+                        world
+                    })
+                    .await;
+                }
+            )+
+        }
+    };
+}
+
+scenario!(ordinary_day, ["MessagesParked"]);
+fn ordinary_day(world: &mut World<Service>) {
+    world.declare(json!({}));
+    world.workload.poison_per_mille = 2;
+    world.run_for(15 * MINUTE);
+    let judged = world.workload.messages.len();
+    world.run_until("the poison is parked", 120 * MINUTE, |world| world.outcome(judged).is_finished());
+
+    let outcome = world.outcome(judged);
+    assert!(outcome.recovered > 50 && outcome.parked > 10 && outcome.duplicates == 0, "{outcome:?}");
+    assert!(outcome.median_wait < 2 * DELAY, "{outcome:?}");
+    assert!(world.status().parked >= outcome.parked as i64);
+}
+
+// Poison and whatever waits behind it do outlive this retention.
+scenario!(short_retention, ["DeadLettersExpireSoon", "MessagesParked"]);
+fn short_retention(world: &mut World<Service>) {
+    world.set_retention(10 * MINUTE);
+    world.declare(json!({}));
+    world.workload.poison_per_mille = 2;
+    world.run_for(24 * MINUTE);
+    let judged = world.workload.messages.len();
+    world.run_for(3 * MINUTE);
+
+    let outcome = world.outcome(judged);
+    assert!(outcome.recovered > 100 && outcome.left == outcome.behind_poison && outcome.duplicates == 0, "{outcome:?}");
+}
+
+scenario!(short_outage, [], share_group: Share, consumer_group: PeriodicCommits, retry_topics: RetryTopics);
+fn short_outage(world: &mut World<Service>) {
+    world.declare(json!({}));
+    world.run_for(2 * MINUTE);
+    world.fail_for(1000, MINUTE);
+    world.expect_drained(5 * MINUTE);
+}
+
+scenario!(long_outage, ["AutoReplayOverdue"]);
+fn long_outage(world: &mut World<Service>) {
+    world.declare(json!({}));
+    world.workload.interval = 2000;
+    world.fail_for(1000, 180 * MINUTE);
+    let probes = world.kafka.messages().len();
+    assert!(probes <= 180 * 10, "{probes} messages were sent into the outage");
+    world.run_until("more than probes is sent", 2 * DELAY, |world| world.kafka.messages().len() > probes + 100);
+    world.expect_drained(30 * MINUTE);
+}
+
+scenario!(tenth_fails, []);
+fn tenth_fails(world: &mut World<Service>) {
+    world.declare(json!({}));
+    world.workload.interval = 500;
+    world.fail_for(100, 45 * MINUTE);
+    world.expect_drained(25 * MINUTE);
+}
+
+scenario!(lag, []);
+fn lag(world: &mut World<Service>) {
+    world.declare(json!({}));
+    world.fail_for(1000, MINUTE / 6);
+    drain_with_lag(world);
+}
+
+scenario!(lag_with_a_replay_topic, []);
+fn lag_with_a_replay_topic(world: &mut World<Service>) {
+    world.declare_with_replay_topic();
+    world.fail_for(1000, MINUTE / 6);
+    drain_with_lag(world);
+}
+
+scenario!(lag_without_traffic, []);
+fn lag_without_traffic(world: &mut World<Service>) {
+    world.declare(json!({}));
+    world.fail_for(1000, MINUTE / 6);
+    world.workload.interval = 1000 * MINUTE;
+    drain_with_lag(world);
+}
+
+/// The 100 messages would take too long in steps that do not grow.
+fn drain_with_lag(world: &mut World<Service>) {
+    world.kafka.lag = Some(3 * MINUTE / 2);
+    world.expect_drained(15 * MINUTE);
+}
+
+scenario!(restarts, []);
+fn restarts(world: &mut World<Service>) {
+    world.declare(json!({}));
+    let judged = restart_everything(world);
+    let outcome = world.outcome(judged);
+    assert!(outcome.left <= world.unconfirmed() && outcome.duplicates == 0, "{outcome:?}");
+    assert!(world.unconfirmed() <= world.workload.in_flight_at_restarts, "{} are unconfirmed", world.unconfirmed());
+}
+
+scenario!(restarts_with_retry_unconfirmed, []);
+fn restarts_with_retry_unconfirmed(world: &mut World<Service>) {
+    world.declare(json!({"autoReplay": {"retryUnconfirmed": true}}));
+    let judged = restart_everything(world);
+    assert_eq!((world.outcome(judged).left, world.unconfirmed()), (0, 0));
+}
+
+/// Each restart strikes while a run is sending. Returns the number of messages that have had the time to recover.
+fn restart_everything(world: &mut World<Service>) -> usize {
+    world.workload.transient_per_mille = 40;
+    let restarts: [fn(&mut World<Service>); 5] = [
+        |world| world.restart_consumer(1000),
+        |world| world.restart_consumer(45_000),
+        |world| world.restart_consumer(2 * MINUTE),
+        |world| world.operators.crash_leader(),
+        |world| world.crash_broker(20_000),
+    ];
+    for restart in restarts {
+        let deadline = now() + 5 * MINUTE;
+        while !world.is_sending() {
+            assert!(now() < deadline, "automatic replay has stalled");
+            world.step();
+        }
+        world.note_in_flight();
+        restart(world);
+        world.run_for(MINUTE / 2);
+    }
+    let judged = world.workload.messages.len();
+    world.run_for(4 * MINUTE);
+    judged
+}
