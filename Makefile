@@ -82,7 +82,7 @@ test-version: rust-tools kafka
 	@cargo test --test redrive -- install::versions:: install::manifests:: install::sensitive_data::
 
 # Each benchmark runs in its own process, so that its brokers stop before the next one starts. BENCH selects benchmarks
-# (docs/performance.md); the one-hour soak runs only when it is named. By default they measure the binaries that the image ships,
+# (docs/performance.md); `soak` and `busy` run only when they are named. By default they measure the binaries that the image ships,
 # which take ten minutes or more to build. REDRIVE_OPERATOR and REDRIVE_PLUGIN select other binaries.
 BENCH ?= sending transactions concurrent load age takeover previewing partitions applications reordering querying explaining filtering finding editing masking painting declaring regression
 RUNS ?= 1

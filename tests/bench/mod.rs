@@ -3,6 +3,7 @@
 
 mod age;
 mod applications;
+mod busy;
 mod concurrent;
 mod declaring;
 mod editing;

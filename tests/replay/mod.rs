@@ -2,6 +2,7 @@
 
 pub mod aborts;
 pub mod blockers;
+pub mod busy;
 pub mod canary;
 pub mod chaos;
 pub mod consumers;

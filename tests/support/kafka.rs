@@ -191,7 +191,17 @@ impl Kafka {
 
     /// Returns the size of the first partition's log on the first broker.
     pub fn log_bytes(&self, topic: &str) -> usize {
-        let files = std::fs::read_dir(self.nodes[0].dir.join(format!("data/{topic}-0"))).expect("the partition");
+        Self::segment_bytes(self.nodes[0].dir.join(format!("data/{topic}-0")))
+    }
+
+    /// Returns the size of all partitions on a single broker, which is 0 if the topic does not exist.
+    pub fn topic_bytes(&self, topic: &str) -> usize {
+        let partitions = (0..).map(|partition| self.nodes[0].dir.join(format!("data/{topic}-{partition}")));
+        partitions.take_while(|partition| partition.exists()).map(Self::segment_bytes).sum()
+    }
+
+    fn segment_bytes(partition: PathBuf) -> usize {
+        let files = std::fs::read_dir(partition).expect("the partition");
         let paths = files.map(|file| file.expect("a file").path());
         let segments = paths.filter(|path| path.extension().is_some_and(|extension| extension == "log"));
         segments.map(|path| path.metadata().expect("a segment").len() as usize).sum()

@@ -7,6 +7,7 @@ pub mod acls;
 mod api_gate;
 pub mod apply;
 mod backfill;
+pub mod busy;
 mod clients;
 mod cluster;
 mod forged;

@@ -97,9 +97,7 @@ impl Operator {
         let port = free_port();
         let kubeconfig_path = dir.path().join("kubeconfig");
         std::fs::write(&kubeconfig_path, kubeconfig).expect("the kubeconfig is written");
-        // Benchmarks and tests of memory set this variable, to run a binary with the image's allocator.
-        let program = std::env::var_os("REDRIVE_OPERATOR").unwrap_or(env!("CARGO_BIN_EXE_redrive").into());
-        let mut command = Command::new(program);
+        let mut command = Command::new(Self::program());
         command.args(["run", "--namespaces", namespace, "--lease-namespace", namespace]);
         if !arguments.contains(&"--lease-seconds") {
             command.args(["--lease-seconds", "15"]);
@@ -113,6 +111,11 @@ impl Operator {
         command.env("REDRIVE_IDENTITY", &identity).envs(extra_env.iter().copied());
         let process = SupervisedProcess::start(&command, &log);
         Self { namespace: namespace.into(), identity, process, log, port, api, _dir: dir }
+    }
+
+    /// Benchmarks and tests of memory set `REDRIVE_OPERATOR`, to run a binary with the image's allocator.
+    pub fn program() -> PathBuf {
+        std::env::var_os("REDRIVE_OPERATOR").unwrap_or(env!("CARGO_BIN_EXE_redrive").into()).into()
     }
 
     /// Returns everything that the operator has logged so far.

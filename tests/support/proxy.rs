@@ -111,6 +111,7 @@ pub struct KafkaProxy {
     gates: Gates,
     counts: Counts,
     meters: Meters,
+    response_bytes: Arc<AtomicUsize>,
     delays: Delays,
     /// While this is false, no traffic passes in either direction.
     open: Arc<watch::Sender<bool>>,
@@ -122,6 +123,7 @@ impl KafkaProxy {
         let gates = Gates::default();
         let counts = Counts::default();
         let meters = Meters::default();
+        let response_bytes = Arc::new(AtomicUsize::new(0));
         let delays = Delays::default();
         let open = Arc::new(watch::Sender::new(true));
         let mut ports = Vec::new();
@@ -130,6 +132,7 @@ impl KafkaProxy {
                 gates: gates.clone(),
                 counts: counts.clone(),
                 meters: meters.clone(),
+                response_bytes: response_bytes.clone(),
                 delays: delays.clone(),
                 open: open.subscribe(),
             };
@@ -139,12 +142,17 @@ impl KafkaProxy {
                 proxy_kafka(client, broker, Faults { open: open.subscribe(), ..faults.clone() })
             }));
         }
-        Self { ports, gates, counts, meters, delays, open }
+        Self { ports, gates, counts, meters, response_bytes, delays, open }
     }
 
     /// Returns the number of requests since the last call, by API key.
     pub fn take_request_counts(&self) -> BTreeMap<i16, usize> {
         std::mem::take(&mut self.counts.lock().expect("no panic while locked"))
+    }
+
+    /// Returns the size of all responses since the last call.
+    pub fn take_response_bytes(&self) -> usize {
+        self.response_bytes.swap(0, Ordering::Relaxed)
     }
 
     pub fn meter(&self, topic: TopicId) -> Meter {
@@ -260,6 +268,7 @@ struct Faults {
     gates: Gates,
     counts: Counts,
     meters: Meters,
+    response_bytes: Arc<AtomicUsize>,
     delays: Delays,
     open: watch::Receiver<bool>,
 }
@@ -362,6 +371,7 @@ async fn proxy_responses(
     loop {
         let frame = read_frame(&mut from).await?;
         let correlation_id = i32::from_be_bytes([frame[0], frame[1], frame[2], frame[3]]);
+        faults.response_bytes.fetch_add(frame.len(), Ordering::Relaxed);
         if let Some(meter) = in_flight.lock().expect("no panic while locked").meters.remove(&correlation_id) {
             meter.0.fetch_add(frame.len(), Ordering::Relaxed);
         }

@@ -19,11 +19,11 @@ impl Prometheus {
     }
 
     pub fn scraping(ports: &[u16], folder: TempDir) -> Self {
-        let targets: Vec<_> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
+        write_targets(folder.path(), ports);
         let config = json!({
             "global": {"scrape_interval": "2s", "evaluation_interval": "2s"},
             "rule_files": ["rules.json"],
-            "scrape_configs": [{"job_name": "redrive", "honor_labels": true, "static_configs": [{"targets": targets}]}],
+            "scrape_configs": [{"job_name": "redrive", "honor_labels": true, "file_sd_configs": [{"files": ["targets.json"]}]}],
         });
         let file = folder.path().join("config.json");
         let address = format!("127.0.0.1:{}", free_port());
@@ -38,6 +38,11 @@ impl Prometheus {
         }
     }
 
+    /// Scrapes these ports from now on.
+    pub fn set_targets(&self, ports: &[u16]) {
+        write_targets(self.folder.path(), ports);
+    }
+
     pub async fn query(&self, query: &str) -> Result<Vec<Value>, String> {
         let output = promtool(self.folder.path(), &["query", "instant", "-o", "json", &self.address, query]).await?;
         Ok(serde_json::from_str(&output).expect("a list of series"))
@@ -49,6 +54,13 @@ impl Prometheus {
         let result = until(query, poll, |result| result.as_ref().is_ok_and(|series| !series.is_empty())).await;
         result.expect("a query result");
     }
+}
+
+fn write_targets(folder: &Path, ports: &[u16]) {
+    let targets: Vec<_> = ports.iter().map(|port| format!("127.0.0.1:{port}")).collect();
+    let partial = folder.join("targets.partial");
+    std::fs::write(&partial, json!([{"targets": targets}]).to_string()).expect("write the targets");
+    std::fs::rename(partial, folder.join("targets.json")).expect("replace the targets");
 }
 
 /// Runs promtool and returns its stdout, or stdout and stderr if it fails.

@@ -16,6 +16,9 @@ final class Main {
     }
 
     private static AutoCloseable start(Deployment deployment) {
+        if (deployment.get("style", "").equals("busyShare")) {
+            return new BusyShare(deployment);
+        }
         Map<String, String> properties = new HashMap<>(Map.of(
             "topic", deployment.get("topic"),
             "group", deployment.get("group"),
@@ -25,6 +28,7 @@ final class Main {
             "spring.kafka.consumer.properties.group.protocol", deployment.get("protocol", "classic")));
         Class<?> configuration = switch (deployment.get("style", "recoverer")) {
             case "recoverer" -> Recoverer.configure(properties);
+            case "busy" -> Busy.configure(properties);
             case "skipping" -> Skipping.configure(properties);
             case "retryTopics" -> RetryTopics.configure(properties, deployment);
             case "cloudStream" -> CloudStream.configure(properties, deployment);
