@@ -11,12 +11,15 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
+use tokio::time::{Duration, Instant};
 
 /// The partitions with the most records are sampled.
 const MAX_PARTITIONS: usize = 8;
 const RECORDS_PER_END: i64 = 4;
 /// Limits the reads on one connection, because each can hold a megabyte for every partition.
 const MAX_READS: usize = 8;
+/// A busy topic whose samples all have the format is checked only this often.
+const TRUSTED_FOR: Duration = Duration::from_secs(300);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Sample {
@@ -57,13 +60,28 @@ impl Samples {
     }
 }
 
-/// What samples depend on: the generation of the spec, the topic and its offsets.
-type Version = (Option<i64>, TopicId, Vec<Span>);
+#[derive(Clone)]
+struct Cached {
+    /// The generation of the spec, and the topic.
+    version: (Option<i64>, TopicId),
+    spans: Vec<Span>,
+    read_at: Instant,
+    samples: Samples,
+}
+
+impl Cached {
+    fn is_trusted(&self) -> bool {
+        let Samples(samples) = &self.samples;
+        samples.len() >= 2 * RECORDS_PER_END as usize
+            && samples.iter().all(|sample| *sample == Sample::Own)
+            && self.read_at.elapsed() < TRUSTED_FOR
+    }
+}
 
 /// Keeps the samples of each object by UID, so that an idle topic is not read again.
 #[derive(Default)]
 pub struct SampleCache {
-    samples: IdleCache<String, (Version, Samples)>,
+    samples: IdleCache<String, Cached>,
     reads: IdleCache<Settings, Arc<Semaphore>>,
 }
 
@@ -76,14 +94,18 @@ impl SampleCache {
         spans: &[Span],
     ) -> Result<Samples, ReadError> {
         let uid = object.metadata.uid.clone().unwrap_or_default();
-        let version = (object.metadata.generation, topic, spans.to_vec());
-        if let Some((_, samples)) = self.samples.get(&uid).filter(|(cached, _)| *cached == version) {
-            return Ok(samples);
+        let version = (object.metadata.generation, topic);
+        if let Some(cached) = self.samples.get(&uid)
+            && cached.version == version
+            && (cached.spans == spans || cached.is_trusted())
+        {
+            return Ok(cached.samples);
         }
         let reads = self.reads.get_or_insert_with(settings.clone(), || Semaphore::new(MAX_READS).into());
         let _permit = reads.acquire().await;
         let samples = read(settings, &object.spec, spans).await?;
-        self.samples.insert(uid, (version, samples.clone()));
+        self.samples
+            .insert(uid, Cached { version, spans: spans.to_vec(), read_at: Instant::now(), samples: samples.clone() });
         Ok(samples)
     }
 }
