@@ -78,7 +78,8 @@ impl Rules<'_> {
         } else if current_id.is_some() && (record.is_some() || age == Age::Current) {
             current_id
         } else {
-            timeline.map(|timeline| timeline.latest_id_at(dead_letter.timestamp))
+            let by_time = timeline.map(|timeline| timeline.latest_id_at(dead_letter.timestamp));
+            by_time.filter(|id| !id.is_nil()).or_else(|| self.recorded_source_id(&dead_letter))
         };
         let source_id = source_id.unwrap_or_default();
         let position = Position::new(source, source_id);
@@ -98,6 +99,15 @@ impl Rules<'_> {
             action: None,
             possible_writers: Vec::new(),
         }
+    }
+
+    /// Returns the topic ID under which a replay has handled this dead letter. It outlasts the original that once proved it.
+    fn recorded_source_id(&self, dead_letter: &DeadLetter) -> Option<TopicId> {
+        let own = self.past.index.of_dead_letter(dead_letter.partition, dead_letter.offset)?;
+        let actions = self.loaded.actions.of_any_id(dead_letter.source.record());
+        let mut ids = actions.into_iter().filter(|(_, action)| action.replay.uid == own.replay.uid).map(|(id, _)| id);
+        let id = ids.next()?;
+        ids.all(|other| other == id).then_some(id)
     }
 
     /// Sets the state. The message's origin must be final.
