@@ -16,7 +16,7 @@ use redrive::api::{ConsumerGroupDLQ, DLQQuery, DLQReplay, PartitionRanges, Queue
 use redrive::kafka::TopicId;
 use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
-use redrive::ledger::{Follower, History, Ledger, LedgerSpec};
+use redrive::ledger::{Follower, History, Ledger, LedgerSpec, Rewinds};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
@@ -245,9 +245,10 @@ async fn entries_in_format_3_are_read_without_loss() {
             let read = match (kind, replay) {
                 ("loss", _) => json!(history.loss),
                 ("rewinds", _) => {
-                    let group = string_at(&record, "/entry/group");
-                    let rewinds = history.rewinds[group].missing_from(&Default::default());
-                    json!({"group": group, "rewinds": rewinds, "at": record["entry"]["at"]})
+                    // The history keeps only the union of the rewinds, so the other fields come from the parsed entry.
+                    let entry: Rewinds = serde_json::from_value(record["entry"].clone()).expect("a rewinds entry");
+                    let rewinds = history.rewinds[entry.group.as_str()].missing_from(&Default::default());
+                    json!(Rewinds { rewinds, ..entry })
                 }
                 ("start", Some(replay)) => json!(replay.start()),
                 ("reopened", Some(replay)) => json!(replay.reopened[0]),
