@@ -107,6 +107,11 @@ async fn restart_below_a_failure_makes_it_unconfirmed() {
     scenario.replay("later", json!({}), "AllSettled").await;
     assert_eq!(sent(&scenario).await, ["v0", "v1"]);
     assert_eq!(causes(&scenario).await, [Some(RedeliveryCause::Rewound)]);
+
+    let log = scenario.base.operator.log();
+    let rewinds: Vec<_> = log.lines().filter(|line| line.contains("the group went back")).collect();
+    assert_eq!(rewinds.len(), 1, "{rewinds:#?}");
+    assert_contains(rewinds[0], &[r#"topic="fw-restarted" failed_records=1 "#]);
 }
 
 #[tokio::test]

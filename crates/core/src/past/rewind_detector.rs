@@ -15,6 +15,7 @@ pub struct GroupSample {
     pub partitions: BTreeMap<(TopicId, i32), PartitionSample>,
     /// These are read after the group's offsets, so they include the failures below those.
     pub dead_letter_ends: BTreeMap<i32, i64>,
+    pub topic_names: BTreeMap<TopicId, String>,
 }
 
 #[derive(Clone, Debug, Default)]

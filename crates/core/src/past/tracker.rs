@@ -15,7 +15,7 @@ use crate::kafka::admin::AdminError;
 use crate::kafka::admin::share_groups::ShareOffsets;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{LogRange, TopicId};
-use crate::ledger::{Copied, Evidence, LedgerError, PositionSet, RewindSet};
+use crate::ledger::{Copied, Evidence, LedgerError, PositionSet, Rewind, RewindSet};
 use crate::message::redeliveries::Redeliveries;
 use crate::queue::Queue;
 use crate::time::{Millis, now};
@@ -100,8 +100,9 @@ impl RedeliveryTracker {
         }
 
         let commit_interval = queue.settlement.commits().map(|rule| Millis::from(rule.interval_seconds) * 1000);
+        let topic_names = sample.as_ref().map(|sample| sample.topic_names.clone()).unwrap_or_default();
         if let Some(rewind) = sample.and_then(|sample| detector.add(sample, commit_interval)) {
-            tracing::info!(queue.group, offsets = ?rewind.offsets, "the group went back, and may receive failed messages again");
+            log_rewind(&queue.group, &rewind, &topic_names, &self.latest());
             let mut state = self.state.lock();
             state.unindexed.rewinds.add(&rewind);
             state.unrecorded.rewinds.add(&rewind);
@@ -146,5 +147,24 @@ impl RedeliveryTracker {
             state.unrecorded = Found::default();
         }
         Ok(())
+    }
+}
+
+/// Logs a line for each topic, leaving out the partitions in which a `known` rewind covers the same dead letters.
+fn log_rewind(group: &str, rewind: &Rewind, topic_names: &BTreeMap<TopicId, String>, known: &Redeliveries) {
+    let mut found = RewindSet::default();
+    found.add(rewind);
+
+    for (id, offsets) in found.missing_from(known.rewinds()).into_iter().flat_map(|new| new.offsets) {
+        let topic = topic_names.get(&id).map_or("", String::as_str);
+        let failed_records: u64 =
+            offsets.iter().map(|(partition, first)| known.count_failures(topic, *partition, *first)).sum();
+        tracing::info!(
+            group,
+            topic,
+            failed_records,
+            ?offsets,
+            "the group went back, and may receive failed messages again"
+        );
     }
 }

@@ -37,7 +37,8 @@ pub async fn read(
         tokio::try_join!(ends(admin, &dlq), ends(admin, &behind), admin.topic_ids(&names))?;
 
     let dead_letter_ends = dlq_ends.iter().map(|(at, end)| (at.partition, *end)).collect();
-    let mut sample = GroupSample { at: now(), dead_letter_ends, partitions: BTreeMap::new() };
+    let topic_names = ids.iter().map(|(name, id)| (*id, name.clone())).collect();
+    let mut sample = GroupSample { at: now(), dead_letter_ends, topic_names, partitions: BTreeMap::new() };
     let mut passed = ShareOffsets::new();
     for (at, partition) in samples {
         passed
