@@ -1,12 +1,13 @@
 //! The admin client against a real broker, cross-checked with librdkafka's clients.
 
-use crate::support::Kafka;
+use crate::support::{Kafka, until};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::producer::{FutureProducer, FutureRecord, Producer};
 use redrive::kafka::admin::{Admin, AdminError, ConfigChange, ConfigSource, NewTopic, OffsetSpec, TopicLookup};
 use redrive::kafka::settings::Settings;
 use redrive::kafka::share_groups::{GroupKind, Reader};
 use redrive::kafka::{Isolation, TopicPartition};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 use uuid::Uuid;
@@ -240,4 +241,42 @@ async fn unreachable_error_names_the_address() {
 async fn invalid_bootstrap_servers_fail_the_first_call() {
     let error = Admin::connect(&Settings::plaintext("nowhere")).cluster().await.unwrap_err();
     assert!(error.to_string().contains("\"nowhere\" in the bootstrap servers is not host:port"), "{error}");
+}
+
+#[tokio::test]
+async fn group_type_is_remembered_and_follows_a_change() {
+    const DESCRIBE_GROUPS: i16 = 15;
+    const CONSUMER_GROUP_DESCRIBE: i16 = 69;
+    let name = "changing";
+    // The requests of other tests must not be counted.
+    let kafka = Kafka::dedicated(Default::default()).await;
+    let clients = kafka.clients();
+    clients.create_topic(name, 1, json!({})).await;
+    let direct = Admin::connect(&kafka.settings());
+    let admin = Admin::connect(&Settings::plaintext(kafka.proxied()));
+
+    let classic = ("classic", GroupKind::Classic, DESCRIBE_GROUPS);
+    for (protocol, kind, api) in [classic, ("consumer", GroupKind::Consumer, CONSUMER_GROUP_DESCRIBE), classic] {
+        clients
+            .request("startConsumer", json!({"name": name, "group": name, "topics": [name], "protocol": protocol}))
+            .await;
+        until(
+            "an owner",
+            || direct.partition_owners(name),
+            |owners| owners.as_ref().is_ok_and(|owners| owners.len() == 1),
+        )
+        .await
+        .unwrap();
+        let (found, owners) = admin.kind_and_owners(name).await.unwrap();
+        assert_eq!((found, owners.len()), (kind, 1));
+
+        kafka.proxy.take_request_counts();
+        assert_eq!(admin.partition_owners(name).await.unwrap(), owners);
+        assert_eq!(admin.group_kind(name).await.unwrap(), Some(kind));
+        assert_eq!(kafka.proxy.take_request_counts(), BTreeMap::from([(api, 2)]));
+
+        clients.request("stopConsumer", json!({"name": name})).await;
+        until("an empty group", async || direct.group_size(name, kind).await.unwrap(), |size| *size == Some(0)).await;
+    }
+    assert_eq!(admin.group_kind("missing").await.unwrap(), None);
 }

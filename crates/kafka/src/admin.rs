@@ -30,9 +30,13 @@ pub use transactions::LastTransaction;
 
 pub use super::connection::BrokerError;
 
+use parking_lot::Mutex;
+use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use self::batched::Batchers;
+use self::share_groups::GroupKind;
 use super::connection::{Connection, Deadline};
 use super::settings::Settings;
 
@@ -49,12 +53,19 @@ pub struct Admin {
     timeout: Duration,
     /// Combines concurrent calls for single topics or groups into bulk requests.
     batchers: Batchers,
+    /// The type that each classic or consumer group had when it was last described.
+    group_kinds: Arc<Mutex<HashMap<String, GroupKind>>>,
 }
 
 impl Admin {
     /// Connects lazily. The first call connects and must run within a tokio runtime.
     pub fn connect(settings: &Settings) -> Admin {
-        Admin { connection: Connection::new(settings), timeout: TIMEOUT, batchers: Batchers::default() }
+        Admin {
+            connection: Connection::new(settings),
+            timeout: TIMEOUT,
+            batchers: Batchers::default(),
+            group_kinds: Arc::default(),
+        }
     }
 
     /// Returns a client with the same connections and a different timeout. Its calls are batched separately.

@@ -58,9 +58,8 @@ impl SettlingGroup {
         // Only a share group's queue is known to be on a cluster that can describe share groups.
         let is_share =
             rule.is_none() && admin.share_groups(&BTreeSet::from([group.into()])).await?.values().any(Option::is_some);
-        let listed = if is_share { Vec::new() } else { admin.groups().await? };
         let default = if rule.is_some() { GroupKind::Classic } else { GroupKind::Share };
-        let protocol = listed.into_iter().find(|listed| listed.id == group).map_or(default, |listed| listed.kind);
+        let protocol = if is_share { default } else { admin.group_kind(group).await?.unwrap_or(default) };
         let (kind, commit_rule, retry_topics) = match rule {
             _ if protocol == GroupKind::Share => (SettlingKind::Share, None, Vec::new()),
             Some(rule) if group == queue.group => {

@@ -58,8 +58,7 @@ pub async fn read(
 async fn consumer_group(queue: &Queue, sources: &BTreeSet<TopicPartition>) -> Result<Samples, AdminError> {
     // The members come second, so that a new member's first commit is never attributed to its predecessor.
     let committed = queue.admin.consumer_group_offsets(&queue.group).await?;
-    let kind = queue.admin.group_kind(&queue.group).await?;
-    let mut owners = queue.admin.partition_owners_of(&queue.group, kind).await?;
+    let (kind, mut owners) = queue.admin.kind_and_owners(&queue.group).await?;
     let mut samples = Samples::new();
     for at in sources.iter().chain(committed.keys().filter(|at| !sources.contains(at))) {
         let progress = committed.get(at).copied().map(Progress::committed);

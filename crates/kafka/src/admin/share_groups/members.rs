@@ -2,6 +2,7 @@
 
 use crate::TopicPartition;
 use bytes::Bytes;
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup as Consumer;
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup as Classic, DescribedGroupMember};
 use kafka_protocol::messages::share_group_describe_response::DescribedGroup as Share;
@@ -16,6 +17,8 @@ use crate::connection::{CheckedBuf, Deadline, FieldError, FieldReader, group_id}
 
 /// The protocol type of classic consumer groups. Other types, such as Kafka Connect's, do not assign partitions.
 const CONSUMER_PROTOCOL: &str = "consumer";
+/// Before version 6, DescribeGroups reports this state instead of an error for a missing group, or one of another type.
+const DEAD: &str = "Dead";
 
 /// A summary of a group's members.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,44 +36,72 @@ type ByGroup = BTreeMap<String, Result<Members, AdminError>>;
 
 impl Admin {
     /// Counts a group's members, which is 0 if it does not exist. Returns `None` for unsupported types, such as streams
-    /// groups.
+    /// groups. A consumer group is found even if it has changed its protocol since `kind` was read.
     pub async fn group_size(&self, group: &str, kind: GroupKind) -> Result<Option<usize>, AdminError> {
-        Ok(self.members(group, kind).await?.map(|members| members.count))
+        let members = match kind {
+            GroupKind::Share => self.share_members(&[group.to_owned()].into(), self.deadline()).await?.remove(group),
+            GroupKind::Consumer | GroupKind::Classic => self.consumer_group(group).await?.map(|(_, members)| members),
+            GroupKind::Streams | GroupKind::Other => return Ok(None),
+        };
+        Ok(Some(members.transpose()?.map_or(0, |members| members.count)))
     }
 
     /// Returns the ID of the member that reads each partition. Kafka reports none during a rebalance, for a streams group,
     /// or if a member also reads a topic that ACLs hide.
     pub async fn partition_owners(&self, group: &str) -> Result<BTreeMap<TopicPartition, String>, AdminError> {
-        self.partition_owners_of(group, self.group_kind(group).await?).await
+        Ok(self.kind_and_owners(group).await?.1)
     }
 
-    pub async fn group_kind(&self, group: &str) -> Result<GroupKind, AdminError> {
-        let listed = self.groups().await?.into_iter().find(|listed| listed.id == group);
-        Ok(listed.map_or(GroupKind::Other, |listed| listed.kind))
-    }
-
-    /// Like [`Self::partition_owners`], for a group whose kind is known.
-    pub async fn partition_owners_of(
+    /// Like [`Self::partition_owners`], with the group's type. That is `Other` unless it is a classic or consumer group.
+    pub async fn kind_and_owners(
         &self,
         group: &str,
-        kind: GroupKind,
-    ) -> Result<BTreeMap<TopicPartition, String>, AdminError> {
-        match self.members(group, kind).await {
-            Err(error) if error.is_not_authorized() => Ok(BTreeMap::new()),
-            members => Ok(members?.unwrap_or_default().owners),
+    ) -> Result<(GroupKind, BTreeMap<TopicPartition, String>), AdminError> {
+        match self.consumer_group(group).await? {
+            None => Ok((GroupKind::Other, BTreeMap::new())),
+            Some((kind, Err(error))) if error.is_not_authorized() => Ok((kind, BTreeMap::new())),
+            Some((kind, members)) => Ok((kind, members?.owners)),
         }
     }
 
-    async fn members(&self, group: &str, kind: GroupKind) -> Result<Option<Members>, AdminError> {
+    /// Returns `None` if the group does not exist. It lists all groups only if this is no classic or consumer group.
+    pub async fn group_kind(&self, group: &str) -> Result<Option<GroupKind>, AdminError> {
+        if let Some((kind, Ok(_))) = self.consumer_group(group).await? {
+            return Ok(Some(kind));
+        }
+        Ok(self.groups().await?.into_iter().find(|listed| listed.id == group).map(|listed| listed.kind))
+    }
+
+    /// Describes a classic or consumer group, trying its last known type first. Each request finds only groups of its own
+    /// type, so an outdated type costs a request and never changes the result.
+    async fn consumer_group(
+        &self,
+        group: &str,
+    ) -> Result<Option<(GroupKind, Result<Members, AdminError>)>, AdminError> {
+        let mut kinds = [GroupKind::Classic, GroupKind::Consumer];
+        if self.group_kinds.lock().get(group) == Some(&GroupKind::Consumer) {
+            kinds.reverse();
+        }
+
         let groups = BTreeSet::from([group.to_owned()]);
         let deadline = self.deadline();
-        let mut members = match kind {
-            GroupKind::Share => self.share_members(&groups, deadline).await?,
-            GroupKind::Consumer => self.consumer_members(&groups, deadline).await?,
-            GroupKind::Classic => self.classic_members(&groups, deadline).await?,
-            GroupKind::Streams | GroupKind::Other => return Ok(None),
-        };
-        Ok(Some(members.remove(group).transpose()?.unwrap_or_default()))
+        for kind in kinds {
+            let described = match kind {
+                GroupKind::Consumer => self.consumer_members(&groups, deadline).await,
+                _ => self.classic_members(&groups, deadline).await,
+            };
+            match described.map(|mut described| described.remove(group)) {
+                Err(error) | Ok(Some(Err(error))) if kind == GroupKind::Consumer && lacks_protocol(&error) => {}
+                Err(error) => return Err(error),
+                Ok(None) => {}
+                Ok(Some(members)) => {
+                    self.group_kinds.lock().insert(group.to_owned(), kind);
+                    return Ok(Some((kind, members)));
+                }
+            }
+        }
+        self.group_kinds.lock().remove(group);
+        Ok(None)
     }
 
     pub(super) async fn share_members(
@@ -115,8 +146,16 @@ impl Admin {
         let split = |response: DescribeGroupsResponse| {
             by_group(response.groups, |group| (&group.group_id, group.error_code, group.error_message.as_deref()))
         };
-        Ok(existing_groups(self.request_groups(groups, deadline, request, split).await?, read_classic))
+        let mut described = self.request_groups(groups, deadline, request, split).await?;
+        described.retain(|_, group| !group.as_ref().is_ok_and(|group| group.group_state.as_str() == DEAD));
+        Ok(existing_groups(described, read_classic))
     }
+}
+
+/// Whether the brokers predate the consumer protocol (KIP-848), or have it turned off.
+fn lacks_protocol(error: &AdminError) -> bool {
+    error.is_unsupported()
+        || error.broker_error().is_some_and(|error| error.code == ResponseError::UnsupportedVersion.code())
 }
 
 fn existing_groups<G>(described: BTreeMap<String, Result<G, BrokerError>>, read: impl Fn(G) -> Members) -> ByGroup {
