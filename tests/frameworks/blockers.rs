@@ -4,7 +4,7 @@ use super::handmade::{
     RECOVERER, RETRY_TOPICS, commit, fail_records, replayed, spring_dead_letter, start_consumer, write_dead_letters,
 };
 use super::{assert_blockers, counts, problem, run_query};
-use crate::support::GroupScenario;
+use crate::support::{GroupScenario, until};
 use redrive::api::SettlementStrength;
 use redrive::api::dlq_query::{Content, MessagesQuestion};
 use serde_json::json;
@@ -28,6 +28,26 @@ async fn uncommitted_messages_and_short_timeouts_block() {
     assert!(message.contains("120"), "the message names the timeout to use: {message}");
     assert_blockers(&scenario.preview("long", json!({"canary": {"stepTimeoutSeconds": 120}})).await, &[]);
     assert_eq!(replayed(&scenario).await, []);
+}
+
+#[tokio::test]
+async fn preview_waits_for_a_pending_commit() {
+    let name = "fw-pending";
+    let scenario = GroupScenario::start(name).await;
+    fail_records(&scenario, RECOVERER, 3).await;
+    commit(&scenario, name, name, 2).await;
+    scenario.apply_queue(json!({"commitIntervalSeconds": 45})).await;
+    scenario.until_open(3).await;
+    scenario.create_replay("fresh", json!({})).await;
+    until("the wait", async || scenario.base.operator.log(), |log| log.contains("waits for a commit")).await;
+
+    // A failure during the wait is not committed either, and must not block in turn.
+    scenario.base.clients.produce(name, 1, 1).await;
+    write_dead_letters(&scenario, vec![spring_dead_letter(RECOVERER, name, 3, name)], "none").await;
+    commit(&scenario, name, name, 3).await;
+    let preview = scenario.base.until_previewed("fresh").await;
+    assert_blockers(&preview, &[]);
+    assert_eq!(preview.messages, 3);
 }
 
 #[tokio::test]

@@ -175,6 +175,8 @@ pub struct RecordChecks {
     pub context_too_large: PartitionSets,
     pub keyless: PartitionSets,
     pub not_committed: PartitionSets,
+    /// The highest offset of those messages in each partition that the group reads them from.
+    pub last_uncommitted: BTreeMap<TopicPartition, i64>,
     pub aborted: PartitionSets,
     pub implausible: u64,
     pub expires_soon: u64,
@@ -328,6 +330,12 @@ impl ScanResult {
                     insert(&mut self.payloads.possible_phantoms, dead_letter);
                 }
             }
+        }
+        if findings.not_committed {
+            let record =
+                message.state.redelivery().map_or(dead_letter.source.record(), |redelivery| &redelivery.record);
+            let last = self.records.last_uncommitted.entry(record.topic_partition()).or_default();
+            *last = record.offset.max(*last);
         }
         for (applies, dead_letters) in [
             (findings.context_too_large, &mut self.records.context_too_large),

@@ -17,6 +17,12 @@ use crate::queue::scope::{PreviewSkips, Scope, SendOptions};
 use crate::scan::select::Matcher;
 use crate::time::{now, to_second};
 use futures::FutureExt;
+use tokio::time::{Duration, Instant, sleep};
+
+/// A client commits in its first poll after the interval, which is a little later.
+const COMMIT_MARGIN: Duration = Duration::from_secs(2);
+const MAX_COMMIT_WAIT: Duration = Duration::from_secs(60);
+const COMMIT_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Why a scan is made. A scan that follows an earlier preview stays within its bounds.
 #[derive(Clone, Copy)]
@@ -43,7 +49,7 @@ pub struct PreviewScan<'a> {
 impl PreviewScan<'_> {
     /// Scans without changing anything in Kafka.
     pub async fn read_only(&self) -> Result<(PreviewObservation, PreviewPlan), StartError> {
-        self.scan(PreviewSkips::default()).await
+        self.scan_after_commit(PreviewSkips::default()).await
     }
 
     /// Scans, first resolving any batches that earlier owners left in doubt. That fences those owners, so it must not be
@@ -55,13 +61,13 @@ impl PreviewScan<'_> {
         };
         let recorded = expected.and_then(|preview| preview.left_out.as_ref()).and_then(left_out::restore);
         let skips = || recorded.clone().unwrap_or_default();
-        let (mut observed, mut planned) = self.scan(skips()).await?;
+        let (mut observed, mut planned) = self.scan_after_commit(skips()).await?;
         if observed.scan.skipped.needs_recovery
             && let Some(ledger) = &observed.ledger
         {
             let queue = self.queue.bind(ledger.clone(), observed.dead_letter_topic.id);
             Owner::acquire(&queue, &self.env.leadership, &self.env.ownerships, DEFAULT_MAX_MESSAGE_BYTES).await?;
-            (observed, planned) = self.scan(skips()).await?;
+            (observed, planned) = self.scan_after_commit(skips()).await?;
         }
         if let Some(expected) = expected
             && expected.token != planned.preview.token
@@ -82,7 +88,7 @@ impl PreviewScan<'_> {
     ) -> Result<Option<(PreviewObservation, PreviewPlan)>, StartError> {
         let unsent = observed.history.unsent(&self.queue.group);
         for skips in guess_skips(unsent, observed.scan.payloads.possible_phantoms.clone()) {
-            let (observed, planned) = self.scan(skips).await?;
+            let (observed, planned) = self.scan(skips, None).await?;
             if planned.preview.token == token {
                 return Ok(Some((observed, planned)));
             }
@@ -90,7 +96,44 @@ impl PreviewScan<'_> {
         Ok(None)
     }
 
-    async fn scan(&self, skipped: PreviewSkips) -> Result<(PreviewObservation, PreviewPlan), StartError> {
+    /// An application commits some time after it has written a dead letter. If that blocks a user's preview, this waits for
+    /// the commit and scans again. An automatic replay leaves such messages to its next run instead.
+    async fn scan_after_commit(&self, skipped: PreviewSkips) -> Result<(PreviewObservation, PreviewPlan), StartError> {
+        let (awaited, bounds, limit) = {
+            let (observed, planned) = self.scan(skipped.clone(), None).await?;
+            let Some(limit) = self.commit_wait(&planned.preview) else { return Ok((observed, planned)) };
+            (observed.scan.records.last_uncommitted, observed.bounds, limit)
+        };
+
+        tracing::info!(replay = self.replay, group = self.queue.group, ?limit, "the preview waits for a commit");
+        let deadline = Instant::now() + limit;
+        while Instant::now() < deadline {
+            let committed = self.queue.admin.consumer_group_offsets(&self.queue.group).await?;
+            if awaited.iter().all(|(partition, offset)| committed.get(partition) > Some(offset)) {
+                break;
+            }
+            sleep(COMMIT_POLL_INTERVAL).await;
+        }
+        // The bounds stay, because a busy service has new uncommitted failures by now.
+        self.scan(skipped, Some(bounds)).await
+    }
+
+    /// How long this preview may wait for a commit, if it needs one.
+    fn commit_wait(&self, preview: &Preview) -> Option<Duration> {
+        if self.is_automatic || self.spec.action == api::Action::Dismiss || matches!(self.purpose, Purpose::Verify(_)) {
+            return None;
+        }
+        let interval = Duration::from_secs(self.queue.settlement.commits()?.interval_seconds.unsigned_abs().into());
+        let not_committed = api::ProblemSubtype::NotCommitted.to_string();
+        let is_blocked = preview.problems.iter().any(|problem| problem.blocking && problem.name() == not_committed);
+        is_blocked.then(|| MAX_COMMIT_WAIT.min(interval + COMMIT_MARGIN))
+    }
+
+    async fn scan(
+        &self,
+        skipped: PreviewSkips,
+        bounds: Option<Vec<Span>>,
+    ) -> Result<(PreviewObservation, PreviewPlan), StartError> {
         let Self { env, queue, spec, .. } = *self;
         let earlier = match self.purpose {
             Purpose::FirstPreview => None,
@@ -110,7 +153,7 @@ impl PreviewScan<'_> {
         let request = observe::Request {
             scope: Scope { trusted_sources: &spec.trust_sources, send: Some(send), skipped, ..Scope::new(queue) },
             matcher: if self.is_automatic { matcher.for_automatic_run(queue.retries_unconfirmed()) } else { matcher },
-            bounds: earlier.map(|preview| preview.bounds.iter().map(span).collect()),
+            bounds: bounds.or_else(|| earlier.map(|preview| preview.bounds.iter().map(span).collect())),
             settling_group: spec.target.as_ref().and_then(|target| target.settling_group()),
             is_automatic: self.is_automatic,
             // A dismissal sends nothing, so it ignores the edit.
