@@ -1,6 +1,7 @@
 //! Tests ConsumerGroupDLQ with real frameworks, and with handmade dead letters for cases that a framework can't cheaply provoke.
 
 mod acls;
+mod assigning;
 mod blockers;
 mod connect;
 mod custom;

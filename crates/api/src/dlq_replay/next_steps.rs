@@ -20,6 +20,7 @@ use std::collections::BTreeSet;
 const STALLED: &str = "Check that the group's consumers are running. If one is running but receives nothing, restart it, and set share.isolation.level: read_committed in the queue's groupConfig so that it does not stall again. A group that already has this setting may be stuck on aborted records: see docs/reference/replay-states.md";
 const NOT_COMMITTING: &str = "Check the application's log. It may be stuck on a replayed message, which blocks the live traffic of that partition. It may also commit less often than the queue's commitIntervalSeconds says, or only once more records arrive";
 const GROUP_WAS_EMPTY: &str = "GroupWasEmpty: the group's start offset moved past some messages while it may have had no members, so they may have been skipped; check whether its offsets were reset";
+const NEVER_JOINS: &str = "A healthy consumer that uses assign() looks the same, because it commits without joining the group. Redrive cannot confirm what it processes, so a canary stops after its first step";
 /// Keeps a command that lists offsets short enough for a status.
 const MAX_ADDRESS_BYTES: usize = 600;
 
@@ -74,6 +75,8 @@ pub enum NextStepType {
     InspectNew,
     SendNew,
     DismissNew,
+    /// Replay the rest in one step, for a consumer that commits without joining its group.
+    SendAllAtOnce,
     /// A step that only a newer operator knows.
     #[serde(other)]
     Unknown,
@@ -156,6 +159,7 @@ impl Advice {
             adviser.step(NextStepType::Approve, "Ask another user to run", progress(replay).selected, command);
         } else if status::is_finished(replay) && replay.spec.action != Action::Preview {
             adviser.unsettled();
+            adviser.without_members();
             adviser.unconfirmed();
             adviser.returned_elsewhere();
             adviser.remainder();
@@ -219,6 +223,33 @@ impl Adviser<'_> {
         }
         if progress(self.replay).expired > 0 {
             self.note(1, "Increase the target topic's retention");
+        }
+    }
+
+    /// Whether the offsets of a consumer group moved although it had no members, not even at the preview.
+    fn may_commit_without_joining(&self) -> bool {
+        let is_ambiguous =
+            status::settlement_report(self.replay).is_some_and(|report| report.ambiguous_topic.is_some());
+        let had_no_members = status::preview(self.replay)
+            .is_some_and(|preview| preview.targets.iter().all(|target| target.live_consumers == 0));
+        reason(self.replay) == Some(Reason::Unconfirmed)
+            && !self.is_share_group()
+            && had_no_members
+            && !is_ambiguous
+            && self.watch().doubt.is_none()
+    }
+
+    fn without_members(&mut self) {
+        if self.may_commit_without_joining() {
+            self.note(1, NEVER_JOINS);
+        }
+    }
+
+    fn send_all_at_once(&mut self) {
+        let count = self.left.unsent + self.returned_here();
+        if self.left.unsent > 0 && self.may_commit_without_joining() {
+            let command = format!("rest {} --strategy all-at-once", self.name);
+            self.step(NextStepType::SendAllAtOnce, "If it uses assign()", count, command);
         }
     }
 
@@ -309,6 +340,7 @@ None => format!("New dead letters are in {topic}"), });
             self.after_returns(diagnosis);
         } else {
             self.send_others(None);
+            self.send_all_at_once();
             self.list_returned();
             self.edit_or_dismiss_returned();
         }

@@ -251,7 +251,9 @@ impl Canary {
         if observation.current.expired + observation.earlier.expired > 0 {
             return self.finish(Verdict::Expired, Some(StepVerdict::Expired));
         }
-        if observation.current.skipped + observation.earlier.skipped > 0 {
+        // A replay in one step needs no confirmation to keep sending. A consumer that uses assign() never gives one.
+        let needs_confirmation = !self.policy.all_at_once || !matches!(self.phase, Phase::Sending);
+        if needs_confirmation && observation.current.skipped + observation.earlier.skipped > 0 {
             return self.finish(Verdict::Unconfirmed, Some(StepVerdict::Stopped));
         }
         if observation.current.cause == Cause::MembersLeft {

@@ -82,6 +82,12 @@ fn card(step: &NextStep, replay: &DLQReplay) -> Option<(&'static str, &'static s
             format!("Once a working consumer is running, replay the {messages} that <is|are> left, in source order."),
             Control::Preview(verb, all),
         ),
+        NextStepType::SendAllAtOnce => (
+            "all-at-once",
+            "Send the rest at once",
+            format!("If the consumer uses assign(), replay the {messages} that <is|are> left in one step."),
+            Control::Preview(verb, all.with("strategy", "all-at-once")),
+        ),
         NextStepType::SendOthers => (
             "others",
             "Send the others",
