@@ -40,17 +40,19 @@ use self::share_groups::GroupKind;
 use super::connection::{Connection, Deadline};
 use super::settings::Settings;
 
-/// The timeout of one call, including reconnects and retries.
+/// How long one call reconnects and retries.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A cheaply cloned admin client. Clones share their connections and metadata cache.
 ///
-/// Every call completes within the timeout and may be dropped at any time. A change whose response is lost is retried,
-/// so every change is expressed in a way that is safe to repeat.
+/// A call retries until the timeout, outlasts it only to wait for responses, and may be dropped at any time. A change
+/// whose response is lost is retried, so every change is expressed in a way that is safe to repeat.
 #[derive(Clone, Debug)]
 pub struct Admin {
     pub(super) connection: Connection,
     timeout: Duration,
+    /// See [`Deadline::patient`].
+    is_patient: bool,
     /// Combines concurrent calls for single topics or groups into bulk requests.
     batchers: Batchers,
     /// The type that each classic or consumer group had when it was last described.
@@ -63,13 +65,19 @@ impl Admin {
         Admin {
             connection: Connection::new(settings),
             timeout: TIMEOUT,
+            is_patient: true,
             batchers: Batchers::default(),
             group_kinds: Arc::default(),
         }
     }
 
-    /// Returns a client with the same connections and a different timeout. Its calls are batched separately.
+    /// Like [`Self::with_retry_time`], but its calls end in time even if a slow broker is about to respond.
     pub fn with_timeout(&self, timeout: Duration) -> Admin {
+        Admin { is_patient: false, ..self.with_retry_time(timeout) }
+    }
+
+    /// Returns a client with the same connections that retries for this long. Its calls are batched separately.
+    pub fn with_retry_time(&self, timeout: Duration) -> Admin {
         Admin { timeout, batchers: Batchers::default(), ..self.clone() }
     }
 
@@ -79,6 +87,6 @@ impl Admin {
     }
 
     fn deadline(&self) -> Deadline {
-        Deadline::within(self.timeout)
+        if self.is_patient { Deadline::patient(self.timeout) } else { Deadline::within(self.timeout) }
     }
 }

@@ -49,7 +49,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::mem::discriminant;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::settings::{ClusterState, Settings};
 use crate::transport::Address;
@@ -194,12 +194,16 @@ impl Connection {
         let pool = &self.0.pool;
         // In an operation with several requests, the throttle times of earlier ones may have used up the deadline.
         let deadline = if self.is_throttled() { deadline.at_least(throttle::GRACE_PERIOD) } else { deadline };
-        let broker = pool.broker(address, class, deadline).await?;
+        let broker = pool.broker(address, class, deadline.for_response(Instant::now())).await?;
         // A mutation quota can throttle for minutes, so fail instead of blocking the caller.
         if class == TrafficClass::MUTATION && broker.throttle_time() > deadline.remaining() {
             return Err(ConnectionError::Throttled { api: C::name() });
         }
+        let sent_at = Instant::now();
         let outcome = broker.request(call, deadline).await;
+        if outcome.is_ok() && class == TrafficClass::GENERAL {
+            self.0.cluster_state.record_response(sent_at.elapsed());
+        }
         if let Err(error) = &outcome
             && !matches!(error, ConnectionError::UnsupportedVersion { .. } | ConnectionError::EncodeFailed { .. })
         {

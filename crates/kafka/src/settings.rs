@@ -37,9 +37,24 @@ pub struct ClusterState {
     pub throttles: Arc<Throttles>,
     /// Set while the latest login has failed.
     pub(crate) login_failure: Arc<Mutex<Option<(Instant, ConnectionError)>>>,
+    last_slow_response: Arc<Mutex<Option<tokio::time::Instant>>>,
 }
 
 impl ClusterState {
+    const SLOW_RESPONSE: Duration = Duration::from_secs(1);
+    const SLOW_PERIOD: Duration = Duration::from_secs(10);
+
+    /// Whether a broker has recently answered a request that should be quick, but took long.
+    pub fn is_slow(&self) -> bool {
+        self.last_slow_response.lock().is_some_and(|at| at.elapsed() < Self::SLOW_PERIOD)
+    }
+
+    pub(crate) fn record_response(&self, time: Duration) {
+        if time >= Self::SLOW_RESPONSE {
+            *self.last_slow_response.lock() = Some(tokio::time::Instant::now());
+        }
+    }
+
     pub fn login_failure_within(&self, period: Duration) -> Option<ConnectionError> {
         self.login_failure.lock().clone().filter(|(at, _)| at.elapsed() <= period).map(|(_, error)| error)
     }

@@ -190,7 +190,9 @@ pub async fn report_stalls(
         let suspend = requests.borrow().suspend;
         if let Some(operation) = progress.unreported_stall() {
             queue.refresh_connection();
-            let cause = if queue.throttle_reason().is_some() { None } else { diagnose(&queue.admin, topics).await };
+            // The diagnosis would time out on a slow broker, and call it unreachable.
+            let is_delayed = queue.throttle_reason().is_some() || queue.settings.cluster_state.is_slow();
+            let cause = if is_delayed { None } else { diagnose(&queue.admin, topics).await };
             // Kafka may have responded during the diagnosis.
             if progress.unreported_stall().is_some() {
                 let suspend = requests.borrow().suspend;

@@ -134,7 +134,7 @@ impl Admin {
             OffsetSpec::AtTime(_) | OffsetSpec::Newest => (&self.batchers.offset_searches, self.timeout),
         };
         self.batched(batcher, (partitions, spec), move |admin, requests| {
-            admin.with_timeout(timeout).bulk_positions(requests)
+            admin.with_retry_time(timeout).bulk_positions(requests)
         })
         .await
     }

@@ -12,6 +12,8 @@ const THROTTLING_QUOTA_EXCEEDED: i16 = 89;
 pub enum AdminError {
     #[error("Kafka is unreachable: broker {address}: {reason}")]
     Unreachable { address: String, reason: String },
+    #[error(transparent)]
+    Slow(ConnectionError),
     #[error("Kafka rejected the credentials: broker {address}: {reason}")]
     AuthenticationFailed { address: String, reason: String },
     #[error("the Kafka broker is not trusted: {address}: {reason}")]
@@ -82,6 +84,7 @@ impl AdminError {
         matches!(
             self,
             Self::Unreachable { .. }
+                | Self::Slow(_)
                 | Self::AuthenticationFailed { .. }
                 | Self::UntrustedBroker { .. }
                 | Self::Token(_)
@@ -119,6 +122,7 @@ impl From<ConnectionError> for AdminError {
             ConnectionError::Unreachable { address, reason } => Self::Unreachable { address, reason },
             ConnectionError::AuthenticationFailed { address, reason } => Self::AuthenticationFailed { address, reason },
             ConnectionError::UntrustedBroker { address, reason } => Self::UntrustedBroker { address, reason },
+            ConnectionError::Slow { .. } => Self::Slow(error),
             ConnectionError::Token(error) => Self::Token(error),
             ConnectionError::UnknownBroker { id } => Self::Unreachable {
                 address: id.to_string(),

@@ -31,6 +31,8 @@ const MAX_RESPONSE_BYTES: u64 = 32 << 20;
 const QUEUE_CAPACITY: usize = 64;
 /// How long connection setup may take, including version negotiation.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// A login takes up to three more requests.
+const PATIENT_LOGIN_TIMEOUT: Duration = Duration::from_secs(15);
 /// The error code of a broker that does not support the requested ApiVersions version.
 const UNSUPPORTED_VERSION: i16 = 35;
 
@@ -40,6 +42,8 @@ const CERTIFICATE_REQUIRED: &str = "this listener requires a client certificate:
 type ResponseSender = oneshot::Sender<Bytes>;
 /// The API, version and caller of each request in flight, by correlation ID.
 type InFlight = Mutex<HashMap<i32, (ApiKey, i16, ResponseSender)>>;
+/// When the connection last received a response.
+type LastResponse = Mutex<tokio::time::Instant>;
 
 struct Request {
     api: ApiKey,
@@ -56,6 +60,7 @@ pub struct BrokerConnection {
     requests: mpsc::Sender<Request>,
     /// Includes requests whose callers have been dropped.
     in_flight: Arc<InFlight>,
+    last_response: Arc<LastResponse>,
     /// The broker reads nothing from this connection while it is throttled.
     throttle: Arc<Throttle>,
     /// Set when the connection closes.
@@ -65,7 +70,8 @@ pub struct BrokerConnection {
 }
 
 impl BrokerConnection {
-    /// Connects, negotiates versions and authenticates, within both the connect timeout and the deadline.
+    /// Connects, negotiates versions and authenticates, within both the connect timeout and the deadline. A patient call
+    /// gets more time for the login once the broker has responded.
     pub async fn open(
         address: &Address,
         settings: &Settings,
@@ -97,6 +103,11 @@ impl BrokerConnection {
             let mut stream =
                 open(address, settings.tls.as_ref()).await.map_err(|error| open_failed(address, settings, error))?;
             let versions = negotiate_versions(&mut stream, address, settings).await?;
+            Ok::<_, ConnectionError>((stream, versions))
+        };
+        let login = async {
+            let (mut stream, versions) =
+                timeout_at(deadline.into(), opening).await.map_err(|_| connect_timed_out(address))??;
             let lifetime = match &credential {
                 Some(credential) => sasl::authenticate(&mut stream, address, &settings.client_id, credential).await?,
                 None => None,
@@ -104,7 +115,9 @@ impl BrokerConnection {
             let expires_at = lifetime.map(|lifetime| started + lifetime.mul_f64(0.8));
             Ok(Self { expires_at, ..Self::start(address, settings, stream, versions) })
         };
-        match timeout_at(deadline.into(), opening).await {
+        let login_deadline =
+            if deadline.is_patient() { deadline.at_least(CONNECT_TIMEOUT + PATIENT_LOGIN_TIMEOUT) } else { deadline };
+        match timeout_at(login_deadline.into(), login).await {
             Ok(Err(error @ ConnectionError::AuthenticationFailed { .. })) => {
                 invalidate_token(settings).await;
                 Err(error)
@@ -124,12 +137,22 @@ impl BrokerConnection {
         let close_reason = Arc::new(OnceLock::new());
         let in_flight = Arc::new(InFlight::default());
         let throttle = Arc::new(Throttle::default());
-        tokio::spawn(serve(stream, queue, settings.clone(), in_flight.clone(), throttle.clone(), close_reason.clone()));
+        let last_response = Arc::new(Mutex::new(tokio::time::Instant::now()));
+        tokio::spawn(serve(
+            stream,
+            queue,
+            settings.clone(),
+            in_flight.clone(),
+            last_response.clone(),
+            throttle.clone(),
+            close_reason.clone(),
+        ));
         BrokerConnection {
             address: address.clone(),
             versions,
             requests,
             in_flight,
+            last_response,
             throttle,
             close_reason,
             expires_at: None,
@@ -157,12 +180,16 @@ impl BrokerConnection {
         call.write(&mut body, version).map_err(|reason| ConnectionError::EncodeFailed { api: C::name(), reason })?;
         let started = Instant::now();
         let mut exchange = std::pin::pin!(self.exchange(C::API, version, body));
+        let mut deadline = deadline.for_response(tokio::time::Instant::now());
         let response = loop {
             let until = self.throttle.extend(deadline.into());
-            match timeout_at(until, &mut exchange).await {
-                Ok(response) => break response?,
-                Err(_) if self.throttle.extend(until) > until => {}
-                Err(_) => return Err(self.timed_out::<C>(started.elapsed())),
+            if let Ok(response) = timeout_at(until, &mut exchange).await {
+                break response?;
+            }
+            // A broker answers a connection's requests in turn, so the time for this one starts at the previous response.
+            deadline = deadline.for_response(*self.last_response.lock());
+            if self.throttle.extend(deadline.into()) <= until {
+                return Err(self.timed_out::<C>(deadline, started.elapsed()));
             }
         };
         read_response::<C>(response, version).map_err(|reason| self.malformed::<C>(reason))
@@ -190,7 +217,10 @@ impl BrokerConnection {
         ConnectionError::Disconnected { address: self.address.to_string(), reason }
     }
 
-    fn timed_out<C: Call>(&self, after: Duration) -> ConnectionError {
+    fn timed_out<C: Call>(&self, deadline: Deadline, after: Duration) -> ConnectionError {
+        if deadline.is_patient() {
+            return ConnectionError::Slow { address: self.address.to_string(), api: C::name() };
+        }
         ConnectionError::TimedOut { address: self.address.to_string(), api: C::name(), after }
     }
 
@@ -300,13 +330,14 @@ async fn serve(
     mut queue: mpsc::Receiver<Request>,
     settings: Settings,
     in_flight: Arc<InFlight>,
+    last_response: Arc<LastResponse>,
     throttle: Arc<Throttle>,
     close_reason: Arc<OnceLock<String>>,
 ) {
     let (read_half, write_half) = tokio::io::split(stream);
     let reason = tokio::select! {
         reason = write_requests(write_half, &mut queue, &settings.client_id, &in_flight, &throttle) => reason,
-        reason = read_responses(read_half, &in_flight, &throttle, &settings.cluster_state.throttles) => reason,
+        reason = read_responses(read_half, &in_flight, &last_response, &throttle, &settings.cluster_state.throttles) => reason,
     };
     // Set the reason first, because callers read it as soon as their channel closes.
     if let Err(unused) = close_reason.set(reason) {
@@ -352,6 +383,7 @@ async fn write_requests(
 async fn read_responses(
     mut stream: impl AsyncRead + Unpin,
     in_flight: &InFlight,
+    last_response: &LastResponse,
     connection_throttle: &Throttle,
     cluster_throttles: &Throttles,
 ) -> String {
@@ -367,6 +399,7 @@ async fn read_responses(
         let Some((api, version, respond_to)) = in_flight.lock().remove(&correlation_id) else {
             return format!("received a response with unknown correlation ID {correlation_id}");
         };
+        *last_response.lock() = tokio::time::Instant::now();
         let time = throttle_time_of(&response, api, version);
         connection_throttle.record(time);
         cluster_throttles.record(api, time);

@@ -1,5 +1,6 @@
 //! Errors in communicating with one broker.
 
+use super::deadline::RESPONSE_TIME;
 use crate::oauth::TokenError;
 use std::time::Duration;
 use thiserror::Error;
@@ -16,6 +17,9 @@ pub enum ConnectionError {
     Unreachable { address: String, reason: String },
     #[error("Kafka broker {address} did not respond to {api} within {}", seconds(.after))]
     TimedOut { address: String, api: String, after: Duration },
+    /// A patient call has timed out on an established connection.
+    #[error("Kafka is slow: broker {address} is connected, but did not respond to {api} within {} s", RESPONSE_TIME.as_secs())]
+    Slow { address: String, api: String },
     #[error("{api} is throttled by a quota: wait, or raise controller_mutation_rate of this user")]
     Throttled { api: String },
     #[error("the connection to Kafka broker {address} broke: {reason}")]
@@ -41,13 +45,20 @@ impl ConnectionError {
     pub fn is_retriable(&self) -> bool {
         matches!(
             self,
-            Self::UnknownBroker { .. } | Self::Unreachable { .. } | Self::TimedOut { .. } | Self::Disconnected { .. }
+            Self::UnknownBroker { .. }
+                | Self::Unreachable { .. }
+                | Self::TimedOut { .. }
+                | Self::Slow { .. }
+                | Self::Disconnected { .. }
         )
     }
 
     /// Whether the broker may have executed the request despite the error.
     pub fn may_have_executed(&self) -> bool {
-        matches!(self, Self::TimedOut { .. } | Self::Disconnected { .. } | Self::MalformedResponse { .. })
+        matches!(
+            self,
+            Self::TimedOut { .. } | Self::Slow { .. } | Self::Disconnected { .. } | Self::MalformedResponse { .. }
+        )
     }
 
     /// The broker's `host:port`, or an empty string if the error concerns no particular broker.
@@ -55,6 +66,7 @@ impl ConnectionError {
         match self {
             Self::Unreachable { address, .. }
             | Self::TimedOut { address, .. }
+            | Self::Slow { address, .. }
             | Self::Disconnected { address, .. }
             | Self::AuthenticationFailed { address, .. }
             | Self::UntrustedBroker { address, .. }

@@ -137,7 +137,7 @@ impl LogClient {
         request: &FetchRequest,
         at: &Coordinates,
     ) -> Result<PartitionData, FetchError> {
-        let deadline = Deadline::within(FETCH_TIMEOUT);
+        let deadline = Deadline::patient(FETCH_TIMEOUT);
         let response = self.admin.connection.attempt(Route::Broker(broker), request, deadline).await;
         partition_of(response.map_err(|error| FetchError::Transient(error.to_string()))?, at)
     }

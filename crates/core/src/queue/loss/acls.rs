@@ -32,7 +32,7 @@ pub struct BrokerAcls {
 impl BrokerAcls {
     /// Returns `None` if the cluster does not respond. Most clusters have no such ACLs, which takes one small request to see.
     pub async fn read(admin: &Admin) -> Option<Self> {
-        let acls = Self::try_read(&admin.with_timeout(ACL_TIMEOUT)).await;
+        let acls = Self::try_read(&admin.with_retry_time(ACL_TIMEOUT)).await;
         acls.inspect_err(
             |error| tracing::debug!(%error, "cannot check whether brokers are allowed to write dead letters"),
         )

@@ -18,7 +18,7 @@ use tokio::time::{Duration, Instant};
 const SHARED_TTL: Duration = Duration::from_secs(10);
 /// The check of one queue's transactional ID cannot be shared, so it is rare.
 const QUEUE_TTL: Duration = Duration::from_secs(600);
-/// Limits how long a check can block all queues. Unlike their other reads, it may need the Kafka controller.
+/// Limits the retries of a check, which blocks all queues. Unlike their other reads, it may need the Kafka controller.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// When a check last ran, and its last successful result.
@@ -60,7 +60,8 @@ impl AccessCache {
         let admin = context.clusters.admin(settings);
         let ledger = context.config.ledger();
         let slot = self.connections.get_or_insert_with(settings.clone(), Slot::default);
-        let read = async { Box::pin(Prerequisites::read(&admin.with_timeout(TIMEOUT), &ledger)).await.map(Arc::new) };
+        let read =
+            async { Box::pin(Prerequisites::read(&admin.with_retry_time(TIMEOUT), &ledger)).await.map(Arc::new) };
         let mut prerequisites = refresh(&slot, SHARED_TTL, read).await?;
         // An ACL may name the queue's own transactional ID instead of the prefix.
         if prerequisites.transactions == TransactionAccess::IdDenied

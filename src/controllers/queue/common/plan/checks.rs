@@ -14,7 +14,7 @@ pub fn is_pending(reason: Reason) -> bool {
 
 pub fn reason_for(error: &AdminError) -> Reason {
     match error {
-        AdminError::Unreachable { .. } | AdminError::Connection(_) => Reason::KafkaUnreachable,
+        AdminError::Unreachable { .. } | AdminError::Slow(_) | AdminError::Connection(_) => Reason::KafkaUnreachable,
         AdminError::AuthenticationFailed { .. }
         | AdminError::Token(TokenError::ClientRejected { .. } | TokenError::IdentityRejected(_)) => {
             Reason::KafkaAuthFailed
@@ -39,6 +39,7 @@ fn remedy(error: &AdminError) -> &'static str {
         AdminError::UntrustedBroker { .. } => {
             " To trust another CA, put its certificate in a Secret and reference it in spec.kafka.tls.caSecret."
         }
+        AdminError::Slow(_) => " If this lasts, check the load on the broker and the network to it.",
         AdminError::Token(error) => token_remedy(error),
         _ => "",
     }
