@@ -13,6 +13,7 @@ use crate::controllers::error::ReconcileError;
 use crate::controllers::policies;
 use crate::controllers::runner::{Reconciler, Runner};
 use crate::controllers::supervisor::Supervised;
+use crate::kafka::settings::ClusterState;
 use crate::runtime::apply_status;
 use futures::FutureExt;
 use kube::api::{ApiResource, DeleteParams, Object, Preconditions};
@@ -27,14 +28,17 @@ use serde_json::Value;
 use std::pin::pin;
 use std::sync::Arc;
 use tokio::sync::SemaphorePermit;
-use tokio::time::{Duration, Instant, sleep, timeout};
+use tokio::time::{Duration, Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 const QUERY_TYPES: [&str; 8] = ["messages", "message", "export", "groups", "why", "activity", "sent", "discover"];
 /// A shorter wait is not worth a status write.
 const SHORT_WAIT: Duration = Duration::from_millis(500);
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
-const READ_TIMEOUT: Duration = Duration::from_secs(20);
+const READ_TIMEOUT: Duration = Duration::from_secs(120);
+/// A query that cannot even connect ends sooner, because waiting is unlikely to help.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 const FIRST_STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 const FIRST_STATUS_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -126,14 +130,50 @@ impl Controller {
             return Ok(Err(QueryError::WaitTimeout(WAIT_TIMEOUT.as_secs())));
         };
         let superseded = self.superseded.get_or_insert_with((uid, spec.unmask.is_some()), Arc::default);
-        let page = timeout(READ_TIMEOUT, read(&self.context, &superseded, &*dlq, spec).boxed()).await;
-        let page = page.unwrap_or_else(|_| Err(timeout_error(&self.context, &*dlq)));
+        let page = self.read_with_progress(query, &superseded, &*dlq, spec).await?;
         if let Ok(page) = &page {
             limits.consume(page.answer.len());
             let read = Read { query: &query.metadata, spec, dlq: &*dlq, messages: page.messages };
             self.audit.record(&self.context, read).await;
         }
         Ok(page)
+    }
+
+    /// Reads until the time limit, and starts over if a slow broker fails the read. The status shows the requester that the
+    /// operator is at work. Writing it fails once the query is deleted, which ends the read.
+    async fn read_with_progress(
+        &self,
+        query: &Query,
+        superseded: &SupersededCache,
+        dlq: &dyn QueueResource,
+        spec: &DLQQuerySpec,
+    ) -> kube::Result<Result<Page, QueryError>> {
+        let context = &self.context;
+        let started = Instant::now();
+        let mut next_report = started + PROGRESS_INTERVAL;
+        let mut has_restarted = false;
+        let mut reading = read(context, superseded, dlq, spec).boxed();
+        loop {
+            match timeout_at(next_report, &mut reading).await {
+                Ok(Err(error)) if error.is_slow_broker() => {
+                    tracing::info!(%error, queue = dlq.queue_name(), "restarting a query");
+                    has_restarted = true;
+                    reading = read(context, superseded, dlq, spec).boxed();
+                }
+                Ok(page) => return Ok(page),
+                Err(_) => {}
+            }
+
+            let settings = context.connections.last_resolved(dlq.queue_namespace(), dlq.kafka());
+            let cluster = settings.as_ref().map(|settings| &settings.cluster_state);
+            let is_slow = has_restarted || cluster.is_some_and(ClusterState::is_slow);
+            if let Some(error) = timeout_error(dlq, cluster, started.elapsed(), is_slow) {
+                return Ok(Err(error));
+            }
+            next_report = (Instant::now() + PROGRESS_INTERVAL).min(started + READ_TIMEOUT);
+            apply_status(&context.client, query, None, &status::reading(started.elapsed(), READ_TIMEOUT, is_slow))
+                .await?;
+        }
     }
 
     /// Waits briefly for a new queue's first status, because users query a queue right after they declare it.
@@ -207,15 +247,28 @@ async fn resolve_queue(context: &Context, dlq: &dyn QueueResource) -> Result<Que
         .ok_or_else(|| not_ready(dlq, ready_message(dlq)))
 }
 
-/// Readers retry a failed login, so that is the cause if one failed during the query.
-fn timeout_error(context: &Context, dlq: &dyn QueueResource) -> QueryError {
-    let Some(settings) = context.connections.last_resolved(dlq.queue_namespace(), dlq.kafka()) else {
-        return not_ready(dlq, "the Kubernetes API server did not return its connection settings in time".into());
-    };
-    match settings.cluster_state.login_failure_within(READ_TIMEOUT) {
-        Some(error) => not_ready(dlq, error.to_string()),
-        None => QueryError::ReadTimeout(READ_TIMEOUT.as_secs()),
+/// Returns why a query that has run for this long must end, if it must.
+fn timeout_error(
+    dlq: &dyn QueueResource,
+    cluster: Option<&ClusterState>,
+    elapsed: Duration,
+    is_slow: bool,
+) -> Option<QueryError> {
+    if elapsed < CONNECT_TIMEOUT {
+        return None;
     }
+    let Some(cluster) = cluster else {
+        return Some(not_ready(dlq, "the Kubernetes API server did not return its connection settings in time".into()));
+    };
+    // Readers retry a failed login, so that is the cause if one failed during the query.
+    if let Some(error) = cluster.login_failure_within(elapsed) {
+        return Some(not_ready(dlq, error.to_string()));
+    }
+    if elapsed < READ_TIMEOUT {
+        return None;
+    }
+    let limit = READ_TIMEOUT.as_secs();
+    Some(if is_slow { QueryError::KafkaSlow(limit) } else { QueryError::ReadTimeout(limit) })
 }
 
 fn ready_message(dlq: &dyn QueueResource) -> String {

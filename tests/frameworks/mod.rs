@@ -15,6 +15,7 @@ mod replay_topic;
 mod returns;
 mod shapes;
 mod sharing;
+mod slow_broker;
 mod smallrye;
 mod spring;
 mod stalls;

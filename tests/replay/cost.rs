@@ -1,11 +1,11 @@
 //! What jobs cost in bytes and requests, which do not depend on the machine.
 
 use super::helpers::replay_spec;
-use crate::query::{new_pager, round_trip, run_query};
+use crate::query::run_query;
 use crate::queue::World;
 use crate::support::proxy::Meter;
 use crate::support::{ApiGate, Backfill, Cluster, Kafka, Operator, Scenario, accept, message, until};
-use redrive::api::dlq_query::{ActivityQuestion, MessagesQuestion};
+use redrive::api::dlq_query::{ActivityQuestion, MessagesQuestion, WhyQuestion};
 use serde_json::{Value, json};
 
 /// Compares what the operator reads of a topic with its size.
@@ -47,15 +47,9 @@ async fn warm_up(scenario: &Scenario, open: usize) {
     let sources =
         async || json!(scenario.dlqs().get(&scenario.name).await.expect("the queue"))["status"]["sources"].clone();
     until("the source topic", sources, |sources| sources[0].is_object()).await;
-    // On a busy machine, the first count takes longer than a query may.
-    let count = async || {
-        let mut pager = new_pager::<MessagesQuestion>(scenario, json!({"limit": 1}));
-        let query = pager.next_query().expect("a first query");
-        pager.take(&round_trip(scenario, &query).await).map(|_| pager.answer.and_then(|answer| answer.open))
-    };
-    until("a count", count, |count| matches!(count, Ok(Some(count)) if count.messages == open as u64))
-        .await
-        .expect("it matched");
+    assert_eq!(run_query::<MessagesQuestion>(scenario, json!({"limit": 1})).await.messages.len(), 1);
+    // A list omits a count that would hold it up, but this query waits for it.
+    assert_eq!(run_query::<WhyQuestion>(scenario, json!({})).await.messages, open as u64);
 }
 
 /// Previews a replay and then approves it, as the plugin does.

@@ -17,6 +17,7 @@ use tokio::sync::watch;
 // The API keys of the requests that tests hold or measure.
 pub const PRODUCE: i16 = 0;
 const FETCH: i16 = 1;
+pub const OFFSET_FETCH: i16 = 9;
 pub const CREATE_TOPICS: i16 = 19;
 pub const INIT_PRODUCER_ID: i16 = 22;
 pub const END_TXN: i16 = 26;
@@ -87,8 +88,14 @@ impl Drop for GateHandle {
 
 type Gates = Arc<Mutex<Vec<Arc<GateState>>>>;
 
-/// The generator and upper bound for random delays, or `None` if delays are off.
-type Delays = Arc<Mutex<Option<(SeededRng, Duration)>>>;
+enum Delay {
+    /// A third of the frames wait for up to this long.
+    Random(SeededRng, Duration),
+    /// Every response waits, one after the other on each connection.
+    Responses(Duration),
+}
+
+type Delays = Arc<Mutex<Option<Delay>>>;
 
 /// Request counts by API key.
 type Counts = Arc<Mutex<BTreeMap<i16, usize>>>;
@@ -161,7 +168,12 @@ impl KafkaProxy {
 
     /// Delays a random third of all requests and responses by up to `max_delay` each.
     pub fn start_delays(&self, rng: &mut SeededRng, max_delay: Duration) {
-        *self.delays.lock().expect("no panic while locked") = Some((rng.fork(), max_delay));
+        *self.delays.lock().expect("no panic while locked") = Some(Delay::Random(rng.fork(), max_delay));
+    }
+
+    /// Makes the brokers take this long for each response.
+    pub fn slow_down(&self, delay: Duration) {
+        *self.delays.lock().expect("no panic while locked") = Some(Delay::Responses(delay));
     }
 
     pub fn stop_delays(&self) {
@@ -274,9 +286,9 @@ struct Faults {
 }
 
 impl Faults {
-    /// Waits out any random delay and any freeze.
-    async fn delay_frame(&mut self) {
-        let delay = self.next_delay();
+    /// Waits out any delay and any freeze.
+    async fn delay_frame(&mut self, side: Side) {
+        let delay = self.next_delay(side);
         if !delay.is_zero() {
             tokio::time::sleep(delay).await;
         }
@@ -289,10 +301,19 @@ impl Faults {
         fetch.windows(16).find_map(|window| meters.get(&TopicId::from_slice(window).ok()?).cloned())
     }
 
-    fn next_delay(&self) -> Duration {
+    fn next_delay(&self, side: Side) -> Duration {
         let mut delays = self.delays.lock().expect("no panic while locked");
-        let Some((rng, max_delay)) = delays.as_mut() else { return Duration::ZERO };
-        if rng.below(3) == 0 { rng.up_to(*max_delay) } else { Duration::ZERO }
+        match delays.as_mut() {
+            Some(Delay::Random(rng, max_delay)) => {
+                if rng.below(3) == 0 {
+                    rng.up_to(*max_delay)
+                } else {
+                    Duration::ZERO
+                }
+            }
+            Some(Delay::Responses(delay)) if side == Side::Response => *delay,
+            _ => Duration::ZERO,
+        }
     }
 }
 
@@ -357,7 +378,7 @@ async fn proxy_requests(
                 }
             }
         }
-        faults.delay_frame().await;
+        faults.delay_frame(Side::Request).await;
         write_frame(&mut to, &frame).await?;
     }
 }
@@ -379,7 +400,7 @@ async fn proxy_responses(
         if let Some(gate) = gate {
             gate.hold().await;
         }
-        faults.delay_frame().await;
+        faults.delay_frame(Side::Response).await;
         write_frame(&mut to, &frame).await?;
     }
 }

@@ -22,6 +22,8 @@ pub enum FailureKind {
     NotInstalled,
     /// Queues of both kinds have the name.
     Ambiguous,
+    /// The operator and its connection work, but Kafka took too long.
+    KafkaSlow,
     /// The cluster or the operator is not responding. A retry may succeed.
     Unavailable,
 }

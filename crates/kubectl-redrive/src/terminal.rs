@@ -39,7 +39,7 @@ use crate::api::{Cluster, Control, Liveness, Scope, connect, status};
 use crate::args::{Cli, Command, ConnectionFlags, Output};
 use crate::dashboard;
 use crate::failure::Failure;
-use crate::views::text::number;
+use crate::views::text::{number, sentence};
 use output::Printer;
 use redrive_api::dlq_query::{QueryPager, Question, Unmask};
 use redrive_api::outcome::{Reason, Stage};
@@ -187,10 +187,10 @@ impl Session {
         let mut pager = QueryPager::new(queue.clone(), question);
         let mut live = LiveView::on(Stream::Err);
         // The result is still useful if stderr cannot be written.
-        let mut note = |text: &str| drop(live.show(Page::new().text(text)));
+        let mut note = |text: &str| drop(live.show(Page::new().text(sentence(text))));
         while self.cluster.query_page(&mut pager, &mut note).await? {
             if Stream::Err.can_redraw() && pager.remaining > 0 {
-                note(&format!("Scanned {} of {}.", number(pager.scanned), number(pager.scanned + pager.remaining)));
+                note(&format!("Scanned {} of {}", number(pager.scanned), number(pager.scanned + pager.remaining)));
             }
         }
         live.clear()?;

@@ -20,6 +20,12 @@ pub fn waiting(is_throttled: bool) -> DLQQueryStatus {
     status(ConditionStatus::Unknown, reason, message)
 }
 
+pub fn reading(elapsed: Duration, limit: Duration, is_kafka_slow: bool) -> DLQQueryStatus {
+    let activity = if is_kafka_slow { "Kafka is slow: still waiting" } else { "still reading from Kafka" };
+    let message = format!("{activity} after {} s, of at most {} s", elapsed.as_secs(), limit.as_secs());
+    status(ConditionStatus::Unknown, QueryReason::Reading, &message)
+}
+
 pub fn finished(result: Result<Page, QueryError>) -> DLQQueryStatus {
     let Page { answer, cursor, scanned, remaining, .. } = match result {
         Ok(page) => page,

@@ -69,6 +69,10 @@ pub enum QueryReason {
     ReadFailed,
     AnswerTooLarge,
     Expired,
+    /// The query has been running for a while.
+    Reading,
+    /// The query has reached its time limit while Kafka was responding slowly.
+    KafkaSlow,
 }
 
 impl DLQQuery {

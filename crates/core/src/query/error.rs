@@ -10,6 +10,7 @@ use crate::payload::edit::InvalidEdit;
 use crate::payload::schemas::PayloadError;
 use crate::scan::newer_records::MAX_MESSAGES;
 use redrive_payload::FilterError;
+use std::error::Error;
 
 #[derive(Debug, thiserror::Error)]
 pub enum QueryError {
@@ -57,8 +58,10 @@ pub enum QueryError {
     ReadFailed(#[source] ScanError),
     #[error("cannot load the schemas that this query needs: {0}")]
     SchemasUnavailable(PayloadError),
-    #[error("Kafka did not respond within {0} s. Check the conditions of the queue, and retry")]
+    #[error("the query did not finish within {0} s. Check the conditions of the queue, and retry")]
     ReadTimeout(u64),
+    #[error("Kafka is slow, and the query did not finish within {0} s. Check the load on the brokers, and retry")]
+    KafkaSlow(u64),
     #[error("cannot serialize the result as JSON: {0}")]
     SerializeFailed(#[from] serde_json::Error),
     #[error("even the smallest page of this result is over 250 KiB. Narrow the selection, or use a Kafka consumer")]
@@ -86,6 +89,14 @@ impl From<AdminError> for QueryError {
 }
 
 impl QueryError {
+    /// Whether a broker was connected, but did not respond in time.
+    pub fn is_slow_broker(&self) -> bool {
+        let Self::ReadFailed(error) = self else { return false };
+        let mut causes = std::iter::successors(Some(error as &(dyn Error + 'static)), |&error| error.source());
+        matches!(error, ScanError::Admin(AdminError::Slow(_)))
+            || causes.any(|cause| matches!(cause.downcast_ref::<AdminError>(), Some(AdminError::Slow(_))))
+    }
+
     pub fn reason(&self) -> QueryReason {
         match self {
             Self::InvalidSpec(_)
@@ -108,6 +119,7 @@ impl QueryError {
             | Self::SupersededTimeout(_)
             | Self::SerializeFailed(_) => QueryReason::ReadFailed,
             Self::PageTooLarge | Self::ColumnsTooLarge(_) => QueryReason::AnswerTooLarge,
+            Self::KafkaSlow(_) => QueryReason::KafkaSlow,
             Self::WaitTimeout(_) => QueryReason::Expired,
         }
     }

@@ -7,7 +7,6 @@ use crate::args::KafkaFlags;
 use crate::failure::{Failure, FailureKind};
 use kube::api::{ApiResource, DeleteParams, DynamicObject, PostParams};
 use kube::{Api, ResourceExt};
-use redrive_api::dlq_query::{DiscoverAnswer, DiscoverQuestion};
 use redrive_api::{ConsumerGroupDLQ, DeadLetterFormat, DlqReason, DlqRef, Kafka, QueueKind, ShareGroupDLQ, conditions};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -48,27 +47,6 @@ impl Cluster {
                 other.id()
             ))),
         }
-    }
-
-    /// Describes the group and, with `all`, the other groups in the Kafka cluster of `queue`.
-    pub async fn discover(
-        &self,
-        queue: &DlqRef,
-        named: &DiscoverQuestion,
-        all: bool,
-    ) -> Result<DiscoverAnswer, Failure> {
-        let query = async |question| match self.query(queue, question).await {
-            Err(failure) if failure.is_unknown_query() => {
-                Err(Failure::new("The installed Redrive is too old for this command. Upgrade its CRDs and operator."))
-            }
-            result => result,
-        };
-        let mut answer: DiscoverAnswer = query(named.clone()).await?;
-        if all && named.group_id.is_some() {
-            let others = query(DiscoverQuestion::default()).await?.groups;
-            answer.groups.extend(others.into_iter().filter(|group| Some(&group.id) != named.group_id.as_ref()));
-        }
-        Ok(answer)
     }
 
     /// Creates a suspended queue, through which a cluster that has none can be inspected. It is of the kind that the user is
@@ -114,7 +92,7 @@ impl Cluster {
         loop {
             let mut queues = self.queues(Scope::Namespace).await?;
             queues.retain(|queue| wanted.contains(queue.name()));
-            if queues.iter().all(|queue| queue.has_settled() && !awaits_replay_checks(queue))
+            if queues.iter().all(|queue| queue.has_settled() && !awaits_kafka(queue) && !awaits_replay_checks(queue))
                 || Instant::now() >= deadline
             {
                 return Ok(queues);
@@ -142,6 +120,11 @@ impl Cluster {
         };
         Api::namespaced_with(self.client.clone(), &encode_segment(&self.namespace), &resource)
     }
+}
+
+/// Kafka has just been inspected with the same settings, so it is probably only slow.
+fn awaits_kafka(queue: &QueueView) -> bool {
+    queue.condition(conditions::READY).is_some_and(|ready| ready.reason == DlqReason::KafkaUnreachable.to_string())
 }
 
 /// The first queue of a connection can be ready before Kafka has answered whether it permits replays.

@@ -5,13 +5,13 @@ use crate::args::{Address, Filters};
 use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::DeleteParams;
-use redrive_api::dlq_query::{MessagesQuestion, PagerError, QueryPager, Question, WhyAnswer, WhyQuestion};
+use redrive_api::dlq_query::{MessagesQuestion, PagerError, QueryPager, QueryReason, Question, WhyAnswer, WhyQuestion};
 use redrive_api::{DLQQuery, DlqRef, QUERIED_BY, QueueKind, Selection};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
-/// How long a query may stay queued after the operator has observed it.
-const QUEUED_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long the status of an unfinished query may stay the same. The operator enforces the query's own time limits.
+const STALLED_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// After this time a search fetches no more pages, unless at most [`FINISH_SEARCH_BELOW`] messages remain to scan.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(8);
@@ -41,7 +41,7 @@ impl Cluster {
     }
 
     /// Adds one page to `pager` and returns whether more follow. `on_wait` receives the reason while the query is
-    /// queued.
+    /// queued or takes long.
     pub async fn query_page<Q: Question>(
         &self,
         pager: &mut QueryPager<Q>,
@@ -108,16 +108,20 @@ impl Cluster {
     }
 
     async fn wait_for_result(&self, mut query: DLQQuery, mut on_wait: impl FnMut(&str)) -> Result<DLQQuery, Failure> {
-        let started = Instant::now();
+        let mut changed_at = Instant::now();
         while !query.is_finished() {
-            let timeout_after = if query.state().is_some() { QUEUED_TIMEOUT } else { OPERATOR_TIMEOUT };
-            if started.elapsed() > timeout_after {
+            let timeout_after = if query.state().is_some() { STALLED_TIMEOUT } else { OPERATOR_TIMEOUT };
+            if changed_at.elapsed() > timeout_after {
                 return Err(self.operator_timeout());
             }
             if let Some(state) = query.state() {
                 on_wait(&state.message);
             }
-            query = self.wait_for_change(&query).await?;
+            let current = self.wait_for_change(&query).await?;
+            if current.state() != query.state() {
+                changed_at = Instant::now();
+            }
+            query = current;
         }
         Ok(query)
     }
@@ -151,7 +155,15 @@ fn selection(query: &DLQQuery) -> Option<&Selection> {
 impl From<PagerError> for Failure {
     fn from(error: PagerError) -> Self {
         let is_missing = matches!(&error, PagerError::Refused { reason, .. } if reason.ends_with("NotFound"));
-        let kind = if is_missing { FailureKind::NotFound } else { FailureKind::Rejected };
+        let is_slow =
+            matches!(&error, PagerError::Refused { reason, .. } if *reason == QueryReason::KafkaSlow.to_string());
+        let kind = if is_missing {
+            FailureKind::NotFound
+        } else if is_slow {
+            FailureKind::KafkaSlow
+        } else {
+            FailureKind::Rejected
+        };
         kind.with_message(format!("{}: {error}", if is_missing { "Not found" } else { "Query failed" }))
     }
 }

@@ -68,7 +68,7 @@ fn status_and_title(kind: FailureKind) -> (StatusCode, &'static str) {
         FailureKind::Unauthenticated => (StatusCode::UNAUTHORIZED, "Sign in"),
         FailureKind::Forbidden => (StatusCode::FORBIDDEN, "Permission denied"),
         FailureKind::NotFound => (StatusCode::NOT_FOUND, "Not found"),
-        FailureKind::Unavailable => (StatusCode::SERVICE_UNAVAILABLE, "Unavailable"),
+        FailureKind::Unavailable | FailureKind::KafkaSlow => (StatusCode::SERVICE_UNAVAILABLE, "Unavailable"),
     }
 }
 

@@ -14,7 +14,7 @@ use crate::terminal::{self, Page, Stream, Tone};
 use crate::views::text::counted;
 use crate::views::yaml;
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoverQuestion, DiscoveredGroup, DiscoveredTopic, TopicContent};
-use redrive_api::{QueueKind, SaslMechanism};
+use redrive_api::{DlqRef, QueueKind, SaslMechanism};
 use serde_json::json;
 
 const DEFAULT_PREFIX: &str = "dlq.";
@@ -26,7 +26,7 @@ pub async fn create(session: &Session, args: &CreateArgs) -> Result<Exit, Failur
     let interrupt = Interrupt::listen_with_sigterm();
     let local = unless_interrupted(&interrupt, local_queues(cluster, args)).await?;
     let template = unless_interrupted(&interrupt, cluster.template(&args.kafka, &local)).await?;
-    let discovered = discover(cluster, args, &template, &local, &interrupt).await?;
+    let discovered = discover(session, args, &template, &local, &interrupt).await?;
     let plan = unless_interrupted(&interrupt, plan(cluster, args, &template, local, &discovered)).await?;
     printer.stream().show(&page::plan(cluster, args, &plan))?;
     if args.dry_run.is_some() || plan.queues.is_empty() {
@@ -89,12 +89,13 @@ async fn plan(
 }
 
 async fn discover(
-    cluster: &Cluster,
+    session: &Session,
     args: &CreateArgs,
     template: &Template,
     local: &[QueueView],
     interrupt: &Interrupt,
 ) -> Result<DiscoverAnswer, Failure> {
+    let cluster = &session.cluster;
     let question = DiscoverQuestion {
         group_id: args.group.clone(),
         dead_letter_topic: args.dead_letter_topic.clone(),
@@ -103,14 +104,14 @@ async fn discover(
     let connected = local.iter().filter(|queue| *queue.kafka() == template.kafka);
     let is_model = |queue: &&QueueView| args.kafka.like.as_ref().is_some_and(|like| like.name == queue.name());
     if let Some(queue) = connected.max_by_key(is_model) {
-        return unless_interrupted(interrupt, cluster.discover(queue.id(), &question, args.all)).await;
+        return unless_interrupted(interrupt, query_groups(session, queue.id(), &question, args.all)).await;
     }
     if args.dry_run.is_some() {
         return without_kafka(args);
     }
     Stream::Err.show(Page::new().text("Inspecting Kafka through a temporary queue, which changes nothing there."))?;
     let probe = cluster.create_probe(&template.kafka, args.dead_letter_topic.as_deref()).await?;
-    let discovered = unless_interrupted(interrupt, cluster.discover(&probe, &question, args.all)).await;
+    let discovered = unless_interrupted(interrupt, query_groups(session, &probe, &question, args.all)).await;
     cluster.delete_probe(&probe).await?;
     match discovered {
         Err(failure) if failure.kind == FailureKind::Rejected => {
@@ -123,6 +124,27 @@ async fn discover(
         }
         result => result,
     }
+}
+
+/// Describes the group and, with `all`, the other groups in the Kafka cluster of `queue`.
+async fn query_groups(
+    session: &Session,
+    queue: &DlqRef,
+    named: &DiscoverQuestion,
+    all: bool,
+) -> Result<DiscoverAnswer, Failure> {
+    let query = async |question| match session.query(queue, question).await {
+        Err(failure) if failure.is_unknown_query() => {
+            Err(Failure::new("The installed Redrive is too old for this command. Upgrade its CRDs and operator."))
+        }
+        result => result.map(|(answer, _)| answer),
+    };
+    let mut answer: DiscoverAnswer = query(named.clone()).await?;
+    if all && named.group_id.is_some() {
+        let others = query(DiscoverQuestion::default()).await?.groups;
+        answer.groups.extend(others.into_iter().filter(|group| Some(&group.id) != named.group_id.as_ref()));
+    }
+    Ok(answer)
 }
 
 /// Describes the named group as far as the flags do. It may be live, so it is not taken for a new one.

@@ -8,6 +8,7 @@ use crate::terminal::{Column::*, Page, Table, Tone};
 use crate::views::text::{exact_time, number, shell_quote};
 use crate::views::why::{FindingRow, OutageRow, WhyReport};
 use jiff::Timestamp;
+use redrive_api::dlq_query::WhyQuestion;
 use serde_json::json;
 
 const MAX_SUMMARY_FINDINGS: usize = 3;
@@ -26,7 +27,10 @@ pub async fn why(session: &Session, args: &WhyArgs) -> Result<Exit, Failure> {
     let queue = view.id();
     let selection = view.resolve(args.filters.selection(Timestamp::now())?)?;
     let too_old = || Failure::new("The installed Redrive is too old for why. Upgrade its CRDs and its operator.");
-    let answer = cluster.why(queue, selection).await?.ok_or_else(too_old)?;
+    let answer = match session.query(queue, WhyQuestion { selection }).await {
+        Err(failure) if failure.is_unknown_query() => return Err(too_old()),
+        result => result?.0,
+    };
     let command = |words: &str| cluster.command(&format!("{words}{}", cluster.unmask_flags()));
     let report = WhyReport::new(&answer, &view, !args.typed.flags_without(&[]).is_empty(), exact_time);
     let suggestions = Suggestions { queue, filters: &args.typed, command: &command };

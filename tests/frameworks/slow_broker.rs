@@ -1,0 +1,47 @@
+//! A broker that takes seconds to answer.
+
+use super::handmade::{RECOVERER, fail_records};
+use crate::plugin::user::User;
+use crate::support::proxy::{Gate, OFFSET_FETCH, Side};
+use crate::support::{GroupScenario, Kafka, KafkaOptions, until};
+use futures::future::try_join_all;
+use redrive::kafka::TopicPartition;
+use redrive::kafka::admin::{Admin, OffsetSpec};
+use redrive::kafka::settings::Settings;
+use std::time::Duration;
+
+const RESPONSE_TIME: Duration = Duration::from_secs(2);
+
+#[tokio::test]
+async fn commands_say_that_kafka_is_slow_and_keep_waiting() {
+    let name = "fw-slow";
+    let kafka = Kafka::dedicated(KafkaOptions::default()).await;
+    let scenario = GroupScenario::start_on(kafka, name).await;
+    fail_records(&scenario, RECOVERER, 3).await;
+    let user = User::in_namespace(name).await;
+
+    // Neither a short retry time nor the requests ahead on the connection fail a call.
+    kafka.proxy.slow_down(RESPONSE_TIME);
+    let admin = Admin::connect(&Settings::plaintext(kafka.proxied()));
+    let ends = admin.batched_positions([TopicPartition::new(name, 0)].into(), OffsetSpec::Latest);
+    let (ends, _) = tokio::try_join!(ends, try_join_all((0..5).map(|_| admin.cluster_id()))).expect("slow responses");
+    assert!(ends[&TopicPartition::new(name, 0)].is_ok());
+
+    let mut create = user.run_on_terminal(&format!("create {name} --bootstrap-server {} --yes", kafka.proxied()));
+    create.wait_for("Kafka is slow: still waiting after 3").await;
+    kafka.proxy.stop_delays();
+    create.wait_for_exit(0).await;
+    scenario.until_open(3).await;
+
+    // The broker now accepts connections, but never answers one kind of request.
+    let gate = |nth| Gate { api: OFFSET_FETCH, contains: vec![name.into()], nth, side: Side::Response };
+    let held: Vec<_> = (1..500).map(|nth| kafka.proxy.hold(gate(nth))).collect();
+    let mut why = user.run_on_terminal(&format!("why {name}"));
+    let error = admin.consumer_group_offsets(name).await.expect_err("no response").to_string();
+    assert!(error.starts_with("Kafka is slow"), "{error}");
+    until("a restart", async || scenario.base.operator.log(), |log| log.contains("restarting a query")).await;
+    why.wait_for("Kafka is slow").await;
+    why.wait_for("of at most 120 s").await;
+    drop(held);
+    why.wait_for_exit(0).await;
+}
