@@ -176,7 +176,8 @@ pub async fn rest(context: RequestContext, form: String) -> ActionResult {
         .remainder(&earlier)
         .await?
         .ok_or_else(|| Failure::new("This replay has no remaining messages."))?;
-    narrow_remainder(&mut spec, flags::selection(&context.params.without(&["remainder-of"]))?)?;
+    narrow_remainder(&mut spec, flags::selection(&context.params.without(&["remainder-of", "strategy"]))?)?;
+    flags::parse::<StepFlags>(&context.params)?.apply(&mut spec);
     flags::parse::<StepFlags>(&Params::parse(&form))?.apply(&mut spec);
     if context.params.text("do") == "edit" {
         return show_edit_form(&context, DLQReplaySpec { edit: None, ..spec }).await;
