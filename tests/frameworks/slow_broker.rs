@@ -8,6 +8,7 @@ use futures::future::try_join_all;
 use redrive::kafka::TopicPartition;
 use redrive::kafka::admin::{Admin, OffsetSpec};
 use redrive::kafka::settings::Settings;
+use serde_json::json;
 use std::time::Duration;
 
 const RESPONSE_TIME: Duration = Duration::from_secs(2);
@@ -28,12 +29,24 @@ async fn commands_say_that_kafka_is_slow_and_keep_waiting() {
     assert!(ends[&TopicPartition::new(name, 0)].is_ok());
 
     let mut create = user.run_on_terminal(&format!("create {name} --bootstrap-server {} --yes", kafka.proxied()));
-    create.wait_for("Kafka is slow: still waiting after 3").await;
-    kafka.proxy.stop_delays();
+    create.wait_for("Kafka is slow").await;
+    create.wait_for("Created 1 queue").await;
     create.wait_for_exit(0).await;
-    scenario.until_open(3).await;
+    user.expect_output(&format!("why {name}"), 0, &["Kafka is slow", "IllegalStateException"]).await;
+}
 
-    // The broker now accepts connections, but never answers one kind of request.
+#[tokio::test]
+async fn query_outlasts_requests_that_time_out() {
+    let name = "fw-silent";
+    let kafka = Kafka::dedicated(KafkaOptions::default()).await;
+    let scenario = GroupScenario::start_on(kafka, name).await;
+    fail_records(&scenario, RECOVERER, 3).await;
+    scenario.apply_queue(json!({})).await;
+    scenario.until_open(3).await;
+    let user = User::in_namespace(name).await;
+    let admin = Admin::connect(&Settings::plaintext(kafka.proxied()));
+
+    // The broker accepts connections, but never answers one kind of request.
     let gate = |nth| Gate { api: OFFSET_FETCH, contains: vec![name.into()], nth, side: Side::Response };
     let held: Vec<_> = (1..500).map(|nth| kafka.proxy.hold(gate(nth))).collect();
     let mut why = user.run_on_terminal(&format!("why {name}"));

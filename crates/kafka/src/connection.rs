@@ -42,7 +42,7 @@ pub(super) use field_reader::{FieldError, FieldReader};
 pub(super) use retry::{Attempt, all_failed, retry_pending, retry_pending_with};
 pub(super) use text::{group_id, text, topic_name};
 
-use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
+use kafka_protocol::messages::{ApiKey, MetadataRequest, MetadataResponse};
 use parking_lot::{Mutex, MutexGuard};
 use pool::{Pool, TrafficClass};
 use std::collections::{BTreeMap, HashMap};
@@ -201,7 +201,7 @@ impl Connection {
         }
         let sent_at = Instant::now();
         let outcome = broker.request(call, deadline).await;
-        if outcome.is_ok() && class == TrafficClass::GENERAL {
+        if outcome.is_ok() && class == TrafficClass::GENERAL && C::API != ApiKey::Fetch {
             self.0.cluster_state.record_response(sent_at.elapsed());
         }
         if let Err(error) = &outcome

@@ -190,7 +190,7 @@ impl Session {
         let mut note = |text: &str| drop(live.show(Page::new().text(sentence(text))));
         while self.cluster.query_page(&mut pager, &mut note).await? {
             if Stream::Err.can_redraw() && pager.remaining > 0 {
-                note(&format!("Scanned {} of {}", number(pager.scanned), number(pager.scanned + pager.remaining)));
+                note(&format!("Scanned {} of {}.", number(pager.scanned), number(pager.scanned + pager.remaining)));
             }
         }
         live.clear()?;

@@ -101,7 +101,7 @@ impl Redeliveries {
 
     /// Counts the records of a partition that have a dead letter, from offset `first` on.
     pub fn count_failures(&self, topic: &str, partition: i32, first: i64) -> u64 {
-        self.failed.of_any_id(topic, partition).map(|(_, offsets)| offsets.within(first, i64::MAX).len()).sum()
+        self.failed.of_any_id(topic, partition).map(|(_, offsets)| offsets.len_within(first, i64::MAX)).sum()
     }
 
     /// The dead letters after the rewind must then be added again.
