@@ -148,7 +148,7 @@ impl World<Service> {
     }
 
     pub fn declare_with_replay_topic(&mut self) {
-        self.declare(json!({"replayTopic": {"name": REPLAY_TOPIC}}));
+        self.declare(json!({"replayTopic": {"name": REPLAY_TOPIC, "create": true}}));
         self.run_until("the replay topic exists", 2 * MINUTE, |world| world.kafka.topics.contains_key(REPLAY_TOPIC));
         self.workload.consumer.subscribe_to_replay_topic(&mut self.kafka);
     }
