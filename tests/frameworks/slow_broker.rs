@@ -11,7 +11,8 @@ use redrive::kafka::settings::Settings;
 use serde_json::json;
 use std::time::Duration;
 
-const RESPONSE_TIME: Duration = Duration::from_secs(2);
+/// A command makes dozens of requests in a row, and must fit into its limit of two minutes.
+const RESPONSE_TIME: Duration = Duration::from_millis(1200);
 
 #[tokio::test]
 async fn commands_say_that_kafka_is_slow_and_keep_waiting() {

@@ -15,7 +15,7 @@ use tokio::time::sleep;
 
 /// The group of a temporary queue, and the start of its name.
 const PROBE: &str = "redrive-probe";
-const READY_TIMEOUT: Duration = Duration::from_secs(60);
+const READY_TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Cluster {
@@ -85,7 +85,7 @@ impl Cluster {
         self.post(&format!("create queue {}", queue.name), queue.kind(), &queue.manifest, true).await.map(drop)
     }
 
-    /// Returns the queues once each is stalled, or ready and checked for replays, or as they are after a minute.
+    /// Returns the queues once each is stalled, or ready and checked for replays, or as they are after two minutes.
     pub async fn await_queues(&self, new: &[NewQueue]) -> Result<Vec<QueueView>, Failure> {
         let wanted: BTreeSet<_> = new.iter().map(|queue| queue.name.as_str()).collect();
         let deadline = Instant::now() + READY_TIMEOUT;

@@ -186,7 +186,7 @@ async fn apply(session: &Session, args: &CreateArgs, plan: &Plan, interrupt: &In
     }
     print_manifests(*printer, &plan.queues)?;
     let created = counted(plan.queues.len() as i64, "queue");
-    let waiting = if args.no_wait { "" } else { " Waiting up to a minute for the operator." };
+    let waiting = if args.no_wait { "" } else { " Waiting up to two minutes for the operator." };
     printer.stream().show(Page::new().blank_line().text(format!("Created {created}.{waiting}")))?;
     if args.no_wait {
         return Ok(Exit::Success);
