@@ -13,6 +13,7 @@ use crate::controllers::error::ReconcileError;
 use crate::controllers::policies;
 use crate::controllers::runner::{Reconciler, Runner};
 use crate::controllers::supervisor::Supervised;
+use crate::kafka::admin::Admin;
 use crate::kafka::settings::ClusterState;
 use crate::runtime::apply_status;
 use futures::FutureExt;
@@ -231,7 +232,11 @@ async fn read(
         let admin = context.clusters.admin(&settings);
         return discover::answer(&admin, &settings, &context.config.required_prefix, request, recipient.as_ref()).await;
     }
-    let queue = resolve_queue(context, dlq).await?;
+    let mut queue = resolve_queue(context, dlq).await?;
+    // A broker answers a connection's requests in turn, and on a slow one the polls keep the shared connection busy.
+    if queue.settings.cluster_state.is_slow() {
+        queue.admin = Admin::connect(&queue.settings);
+    }
     let last_count = LastCount::of(dlq);
     query::answer(spec, recipient.as_ref(), &queue, &context.backlogs, &last_count, superseded, &context.edit_key).await
 }

@@ -3,7 +3,7 @@
 use super::handmade::{RECOVERER, fail_records};
 use crate::plugin::user::User;
 use crate::support::proxy::{Gate, OFFSET_FETCH, Side};
-use crate::support::{GroupScenario, Kafka, KafkaOptions, until};
+use crate::support::{Cluster, GroupScenario, Kafka, KafkaOptions, Operator, Scenario, until};
 use futures::future::try_join_all;
 use redrive::kafka::TopicPartition;
 use redrive::kafka::admin::{Admin, OffsetSpec};
@@ -18,7 +18,11 @@ const RESPONSE_TIME: Duration = Duration::from_millis(1200);
 async fn commands_say_that_kafka_is_slow_and_keep_waiting() {
     let name = "fw-slow";
     let kafka = Kafka::dedicated(KafkaOptions::default()).await;
-    let scenario = GroupScenario::start_on(kafka, name).await;
+    kafka.clients().create_topic(name, 2, json!({})).await;
+    Cluster::shared().await.create_namespace(name).await;
+    // The default interval, which the tests otherwise shorten.
+    let operator = Operator::start(name, &["--resync-seconds", "60"]).await;
+    let scenario = GroupScenario::extend(Scenario::start_with_operator(kafka, name, 2, operator).await).await;
     fail_records(&scenario, RECOVERER, 3).await;
     let user = User::in_namespace(name).await;
 
