@@ -1,13 +1,16 @@
 //! Automatic replay while traffic and failures never stop. `make bench BENCH=busy` is the long version.
 
 use crate::support::busy::{ClientKind, Load, Service};
-use crate::support::{Scenario, until};
+use crate::support::{Scenario, until, until_within};
 use serde_json::json;
 use std::path::Path;
+use std::time::Duration;
 
 /// Something fails about once a second, which is well within the delay, and yet the service is healthy.
 const LOAD: Load = Load { records_per_second: 40, flaky_per_thousand: 20, poison_per_thousand: 4 };
 const ORDERS: usize = 800;
+/// Parking poison takes several replays in a row.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(300);
 
 #[tokio::test]
 async fn failures_are_retried_while_others_keep_failing() {
@@ -30,7 +33,10 @@ async fn assert_keeps_up(scenario: &Scenario, kind: ClientKind, folder: &Path) {
         (recovery.remaining(), status)
     };
     let goal = format!("{kind:?} to recover its failures and park poison");
-    until(&goal, progress, |(remaining, status)| *remaining == 0 && status["parked"].as_i64() > Some(0)).await;
+    until_within(RECOVERY_TIMEOUT, &goal, progress, |(remaining, status)| {
+        *remaining == 0 && status["parked"].as_i64() > Some(0)
+    })
+    .await;
 
     let recovery = service.recovery(service.produced()).await;
     assert!(recovery.recoverable.len() >= 10, "{kind:?} had too few failures");

@@ -88,6 +88,7 @@ async fn updates_of_one_key_stay_in_order_across_runs() {
     let outage = Outage::start("auto-order", &values.map(|value| ("account", value))).await;
     outage.enable(60).await;
     outage.until("a run during the outage", |status| status.stopped_runs > 0).await;
+    outage.until("the others to wait behind the first", |status| status.behind_returned == 9).await;
     outage.application.set(Behavior::Works);
     outage.until_idle(0).await;
     assert_eq!(outage.application.processed(), values);
@@ -156,6 +157,19 @@ async fn oversized_message_is_parked_and_does_not_hold_its_key() {
     user.run(&format!("{} --yes", suggested_command(&shown, "replay cgdlq/auto-large --message")), 0).await;
     outage.until_idle(0).await;
     assert_eq!(outage.application.processed()[5..], [large]);
+}
+
+#[tokio::test]
+async fn message_with_only_an_inexact_copy_is_parked_with_the_cause() {
+    let name = "auto-inexact";
+    let outage = Outage::start(name, &[("a", "deleted"), ("a", "kept")]).await;
+    outage.scenario.base.clients.request("deleteRecords", json!({"topic": name, "partition": 0, "before": 1})).await;
+    outage.application.set(Behavior::Works);
+    outage.enable(60).await;
+    assert_eq!(outage.until_idle(1).await.outside_selection, 0);
+    assert_eq!(outage.application.processed(), ["kept"]);
+    let parked = "1 message is parked (InexactCopy): only the application's copy is left";
+    User::in_namespace(name).await.expect_output("show auto-inexact", 0, &[parked]).await;
 }
 
 #[tokio::test]

@@ -1763,6 +1763,14 @@ spec:
               autoReplay:
                 description: What automatic replay is doing or waiting for. Omitted without spec.autoReplay.
                 properties:
+                  behindReturned:
+                    description: >-
+                      The waiting messages whose key has an earlier one that has returned from a
+                      replay. Omitted if there are none.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
                   blockedBy:
                     description: >-
                       The preview problem or the reason that blocked the last replay. It stays set

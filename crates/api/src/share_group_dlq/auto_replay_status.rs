@@ -27,6 +27,11 @@ pub struct AutoReplayStatus {
     #[schemars(range(min = 0))]
     pub waiting: i64,
 
+    /// The waiting messages whose key has an earlier one that has returned from a replay. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    #[schemars(range(min = 0))]
+    pub behind_returned: i64,
+
     /// The waiting messages that are unconfirmed, with retryUnconfirmed. Omitted if there are none.
     #[serde(default, skip_serializing_if = "is_zero")]
     #[schemars(range(min = 0))]

@@ -60,8 +60,13 @@ impl AutoReplaySummary {
         if waiting > 0 {
             summary.counts.push(format!("Waiting for an attempt: {}.", number(waiting)));
         }
+        if let behind @ 1.. = status.behind_returned.min(waiting) {
+            let text =
+                "of those <waits|wait> until an earlier message with the same key succeeds, is parked or is dismissed.";
+            summary.counts.push(format!("{} {}", number(behind), pluralize(behind, text)));
+        }
         if status.unconfirmed.min(waiting) > 0 {
-            summary.counts.push(format!("Unconfirmed among those: {}.", number(status.unconfirmed.min(waiting))));
+            summary.counts.push(format!("Unconfirmed, and waiting too: {}.", number(status.unconfirmed.min(waiting))));
         }
         if outside > 0 {
             summary
@@ -173,12 +178,15 @@ fn held(hold: &Hold) -> ParkedMessages {
         "NewerRecordSameKey" | "Superseded" => {
             "a replay could undo a newer value or a deletion of <its key|their keys>"
         }
-        "TooLarge" => "<it exceeds|they exceed> the topic's max.message.bytes",
+        "TooLarge" => "<it exceeds|they exceed> the topic's max.message.bytes. Raise that before you send <it|them>",
         "LedgerWasLost" => "<it|they> failed before the ledger was lost, and may have been handled already",
         "Reopened" => "<it was|they were> dismissed and reopened, and may have been handled already",
         "PredatesQueue" => "<it|they> failed before the queue was declared, and may have been handled already",
         "HeadersLost" => "<it|they> would be sent without <its|their> headers",
         "InexactCopy" => "only the application's <copy is|copies are> left, which may differ from the original",
+        "PositionsSuspect" => {
+            "<its dead letter|their dead letters> may name the wrong record. Send <it|them> only if the preview lists what really failed"
+        }
         "NoCoordinates" => "<its dead letter does|their dead letters do> not say which record failed",
         "AbortedOriginal" => "<its|their> transaction was aborted",
         "EditUnfinished" => "a replay was to send <it|them> with an edit",

@@ -105,9 +105,9 @@ async fn has_members(admin: &Admin, kind: QueueKind, id: &str) -> Result<bool, A
     if kind == QueueKind::ShareGroupDLQ {
         return Ok(admin.share_group(id).await?.is_some_and(|group| !group.members.is_empty()));
     }
-    let Some(group) = admin.groups().await?.into_iter().find(|group| group.id == id) else { return Ok(false) };
+    let Some(group_kind) = admin.group_kind(id).await? else { return Ok(false) };
     // The members of a streams group cannot be counted. Without any, the first step stops the replay.
-    Ok(admin.group_size(id, group.kind).await? != Some(0))
+    Ok(admin.group_size(id, group_kind).await? != Some(0))
 }
 
 /// Returns the status to report. The next reconcile retries whatever fails.

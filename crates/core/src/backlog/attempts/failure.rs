@@ -35,10 +35,14 @@ pub struct Candidate {
     /// Whether it matches the selection of automatic replay.
     is_selected: bool,
     key: Option<KeyDigest>,
+    failed_at: Millis,
     expires_at: Option<Millis>,
 }
 
 impl Failure {
+    /// A failure that is further in the future has a wrong time, which must not postpone it.
+    pub const MAX_CLOCK_SKEW: Millis = 60_000;
+
     /// Returns `None` if no policy with this selection would retry the message.
     pub(super) fn new(message: &Message, candidate: Candidate) -> Option<Self> {
         let retry = Retry::of(message);
@@ -52,7 +56,7 @@ impl Failure {
         // A send without a known result leaves no new dead letter, but it counts like one that returned.
         let (attempts, failed_at) = match &message.action {
             Some(action) => (message.returns().max(action.attempt), action.at),
-            None => (message.returns(), message.dead_letter.timestamp),
+            None => (message.returns(), candidate.failed_at),
         };
         Some(Self {
             key: hasher.finish(),
@@ -98,7 +102,16 @@ impl Candidate {
             original.and_then(|original| original.key)
         };
         let produced_at = original.map_or(dead_letter.timestamp, |original| original.timestamp);
-        Self { is_selected, key, expires_at: expiry(classifier, dead_letter, produced_at) }
+        // An application chooses the timestamp, but a message cannot have returned before its replay or in the future.
+        let failed_at = match message.returned_from().map(|replay| replay.started_at) {
+            Some(sent_at)
+                if !(sent_at..=classifier.sources().now + Failure::MAX_CLOCK_SKEW).contains(&dead_letter.timestamp) =>
+            {
+                sent_at
+            }
+            _ => dead_letter.timestamp,
+        };
+        Self { is_selected, key, failed_at, expires_at: expiry(classifier, dead_letter, produced_at) }
     }
 }
 

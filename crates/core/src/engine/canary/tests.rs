@@ -304,6 +304,20 @@ fn failed_step_stops_a_percentage_and_halts_growth_with_a_count() {
 }
 
 #[test]
+fn live_successes_let_a_step_jump_and_outweigh_fewer_returns() {
+    for (recent_successes, settled, expected) in [
+        (35, 1, Action::BeginStep { number: 2, size: 35 }),
+        (35, 0, Action::BeginStep { number: 2, size: 20 }),
+        (9, 0, Action::Finish(Verdict::Returned)),
+    ] {
+        let mut canary = tolerating("100%", 500);
+        canary.policy = Policy { recent_successes, max_step: 100, ..canary.policy };
+        let observed = with_returns(10 - settled, 10 - settled, observation(settled, 0));
+        assert_eq!(canary.next(&observed, no_request(), 1), expected);
+    }
+}
+
+#[test]
 fn partly_sent_step_has_not_failed() {
     let mut canary = Canary::new(Policy { max_returned: Tolerance::BasisPoints(10_000), ..POLICY }, 50, true);
     canary.record_step_started(1, 10, 0);

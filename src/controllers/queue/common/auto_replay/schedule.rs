@@ -11,9 +11,6 @@ use crate::kafka::offset_set::PartitionSets;
 use redrive_core::backlog::{Attempts, Failure, WaitingMessage};
 use redrive_core::time::Millis;
 
-/// A failure that is further in the future has a wrong time, which must not postpone it.
-const MAX_CLOCK_SKEW: Millis = 60_000;
-
 /// A run lists its dead letters, which must fit in its spec.
 const MAX_RANGES: usize = 5000;
 
@@ -104,7 +101,7 @@ impl Schedule<'_> {
 
     /// Returns a whole second, because a status holds nothing finer.
     fn due_at(&self, failure: &Failure) -> Millis {
-        if failure.failed_at > self.now + MAX_CLOCK_SKEW {
+        if failure.failed_at > self.now + Failure::MAX_CLOCK_SKEW {
             return self.now - self.now.rem_euclid(1000);
         }
         let backoff = if self.is_last_attempt(failure) && self.health != Health::Normal {
