@@ -151,7 +151,8 @@ impl Run {
     /// `select!`, so runs cannot share a process.
     fn in_child(test: &str, seed: u64) -> Self {
         let mut command = Command::new(env::current_exe().expect("the path of the test binary"));
-        command.args([test, "--exact", "--nocapture", "--quiet"]).env(CHILD_SEED, seed.to_string());
+        // With more threads, the test harness waits with a timeout, and spins because the clock is simulated.
+        command.args([test, "--exact", "--nocapture", "--quiet", "--test-threads=1"]).env(CHILD_SEED, seed.to_string());
         let output = command.output().expect("the test binary starts");
         let trace = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         Self { passed: output.status.success() && trace.contains(PASSED), trace }
