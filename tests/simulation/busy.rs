@@ -15,10 +15,10 @@ const DELAY: Millis = MINUTE;
 
 /// Makes a test of the scenario for each client. Exactly these alerts must fire.
 macro_rules! scenario {
-    ($name:ident, $alerts:expr) => {
-        scenario!($name, $alerts, share_group: Share, consumer_group: PeriodicCommits);
+    ($name:ident, $alerts:tt) => {
+        scenario!($name, share_group: Share => $alerts, consumer_group: PeriodicCommits => $alerts);
     };
-    ($name:ident, $alerts:expr, $($test:ident: $client:ident),+) => {
+    ($name:ident, $($test:ident: $client:ident => $alerts:tt),+) => {
         mod $name {
             use super::*;
             $(
@@ -50,13 +50,17 @@ fn ordinary_day(world: &mut World<Service>) {
     assert!(world.status().parked >= outcome.parked as i64);
 }
 
-// Poison and whatever waits behind it do outlive this retention.
-scenario!(short_retention, ["DeadLettersExpireSoon", "MessagesParked"]);
+// Poison and whatever waits behind it do outlive this retention. Only an application's dead letter has a copy.
+scenario!(
+    short_retention,
+    share_group: Share => ["DeadLettersExpireSoon", "MessagesLost", "MessagesParked"],
+    consumer_group: PeriodicCommits => ["DeadLettersExpireSoon", "MessagesParked"]
+);
 fn short_retention(world: &mut World<Service>) {
     world.set_retention(10 * MINUTE);
     world.declare(json!({}));
     world.workload.poison_per_mille = 2;
-    world.run_for(24 * MINUTE);
+    world.run_for(30 * MINUTE);
     let judged = world.workload.messages.len();
     world.run_for(3 * MINUTE);
 
@@ -64,7 +68,7 @@ fn short_retention(world: &mut World<Service>) {
     assert!(outcome.recovered > 100 && outcome.left == outcome.behind_poison && outcome.duplicates == 0, "{outcome:?}");
 }
 
-scenario!(short_outage, [], share_group: Share, consumer_group: PeriodicCommits, retry_topics: RetryTopics);
+scenario!(short_outage, share_group: Share => [], consumer_group: PeriodicCommits => [], retry_topics: RetryTopics => []);
 fn short_outage(world: &mut World<Service>) {
     world.declare(json!({}));
     world.run_for(2 * MINUTE);

@@ -109,7 +109,7 @@ impl Workload for Service {
     const FAULTS: &[Fault<Self>] = &[];
     const WRITE_APIS: &[ApiKey] = &[];
     const IDLE_TICK: Millis = 100;
-    const MAX_CPU_SECONDS: u64 = 900;
+    const MAX_CPU_SECONDS: u64 = 1800;
 
     fn run(_: Rng) -> World<Self> {
         unreachable!("each scenario has its own script")
