@@ -9,7 +9,7 @@ pub enum Retry {
     Send,
     /// The group may have processed it already, so it is sent only with `retryUnconfirmed`.
     MayDuplicate,
-    /// It is lost, or someone may have skipped or corrected it on purpose.
+    /// It is lost, or a user may have skipped or corrected it on purpose.
     Never,
 }
 

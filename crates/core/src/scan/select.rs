@@ -82,7 +82,7 @@ impl Matcher {
         Self { is_automatic: true, retries_unconfirmed, ..self }
     }
 
-    /// Whether the selection names its dead letters, and nobody needs to learn why the others were left out.
+    /// Whether the selection names its dead letters, and the preview need not explain why the others were left out.
     pub fn reads_only_addressed(&self) -> bool {
         self.is_automatic && !self.selection.offsets.is_empty()
     }

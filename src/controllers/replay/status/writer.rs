@@ -1,4 +1,4 @@
-//! Writes DLQReplay statuses: immediately when the reason changes, otherwise at most once per second.
+//! Writes DLQReplay statuses: immediately when the reason changes, and at a limited rate for routine progress.
 
 use super::{advice, other_open, report, watch};
 use crate::api::outcome::{self, Reason};
@@ -22,7 +22,7 @@ use tokio::time::Instant;
 
 /// The minimum interval between writes that only update counts.
 const MIN_WRITE_INTERVAL: Duration = Duration::from_secs(1);
-/// The same for an automatic run, which nobody follows. It also covers the changes between sending and settling.
+/// The minimum interval for an automatic run. It also covers the changes between sending and settling.
 const AUTOMATIC_WRITE_INTERVAL: Duration = Duration::from_secs(4);
 /// The delay after a failed write.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
