@@ -18,6 +18,7 @@ pub async fn three_brokers() -> (&'static Kafka, MutexGuard<'static, ()>) {
     let (kafka, lock) = THREE_BROKERS.get_or_init(start).await;
     let guard = lock.lock().await;
     kafka.restart_all().await;
+    kafka.until_in_sync().await;
     (kafka, guard)
 }
 
@@ -68,6 +69,7 @@ fn assert_completed((reason, status): &(String, DLQReplayStatus)) {
 
 /// Runs a replay and kills the leader of partition 0 of `topic` while the proxy holds the request that matches `trigger`.
 async fn kill_leader_at(scenario: &Scenario, replay: &str, topic: &str, trigger: Gate) {
+    scenario.kafka.until_in_sync().await;
     let held = scenario.kafka.proxy.hold(trigger);
     let limit = json!({"limit": MESSAGES});
     scenario.create_replay(replay, json!({"action": "Replay", "messagesPerSecond": 1000, "selection": limit})).await;

@@ -232,6 +232,13 @@ impl Kafka {
         self.nodes[index].launch();
         self.nodes[index].until_ready().await;
     }
+
+    /// A restarted broker answers before it has caught up. Killing another one until then would be a second failure.
+    pub async fn until_in_sync(&self) {
+        let clients = self.clients();
+        let lagging = async || clients.try_request("underReplicated", serde_json::json!({})).await.ok()?.as_u64();
+        until("all replicas to be in sync", lagging, |count| *count == Some(0)).await;
+    }
 }
 
 impl Node {

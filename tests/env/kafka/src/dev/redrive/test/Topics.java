@@ -8,6 +8,7 @@ import java.util.Optional;
 import java.util.TreeMap;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.ListOffsetsOptions;
+import org.apache.kafka.clients.admin.ListTopicsOptions;
 import org.apache.kafka.clients.admin.NewPartitionReassignment;
 import org.apache.kafka.clients.admin.NewPartitions;
 import org.apache.kafka.clients.admin.NewTopic;
@@ -31,6 +32,7 @@ final class Topics {
         verbs.put("deleteTopic", this::delete);
         verbs.put("growPartitions", this::grow);
         verbs.put("reassign", this::reassign);
+        verbs.put("underReplicated", this::underReplicated);
         verbs.put("offsets", this::offsets);
         verbs.put("deleteRecords", this::deleteRecords);
     }
@@ -61,6 +63,15 @@ final class Topics {
         var replicas = Optional.of(new NewPartitionReassignment(Arguments.numbers(arguments.get("replicas"))));
         admin.alterPartitionReassignments(Map.of(Arguments.partition(arguments), replicas)).all().get();
         return null;
+    }
+
+    /** Counts the partitions that have a replica out of sync, including those of internal topics. */
+    private Object underReplicated(JsonNode arguments) throws Exception {
+        var names = admin.listTopics(new ListTopicsOptions().listInternal(true)).names().get();
+        return admin.describeTopics(names).allTopicNames().get().values().stream()
+                .flatMap(topic -> topic.partitions().stream())
+                .filter(partition -> partition.isr().size() < partition.replicas().size())
+                .count();
     }
 
     static Object describe(Admin admin, String topic) throws Exception {
