@@ -35,6 +35,10 @@ async fn cancel_stops_sending() {
     scenario.patch_replay("slow", json!({"cancel": true})).await;
     let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "Cancelled", "{}", message(&status));
+    // With a slow broker, the cancel is acknowledged before the outcome of the last batch is known.
+    let is_known = |status: &DLQReplayStatus| status.in_doubt.is_empty() && status.sent_truncated.is_some();
+    scenario.until_replay("slow", "the outcome of the last batch", is_known).await;
+    let (_, status) = scenario.until_finished("slow").await;
     let sent = scenario.replayed("control-cancel", "slow", "read_uncommitted").await.len();
     assert!(sent < 60, "the replay must stop early");
     assert_eq!(status.progress.map(|progress| progress.sent), Some(sent as i64));
