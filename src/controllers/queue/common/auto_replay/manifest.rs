@@ -27,6 +27,11 @@ pub struct Run<'a> {
     pub pace: Pace,
 }
 
+pub fn can_list(dead_letters: &PartitionSets) -> bool {
+    let listed = ranges_within(dead_letters, MAX_RANGES_BYTES).into_iter().map(|entry| entry.ranges);
+    listed.eq(dead_letters.values().map(|offsets| offsets.to_ranges()))
+}
+
 /// The replay checks each dead letter against the ledger, so a stale count cannot have one sent twice.
 pub fn build(queue: &dyn QueueResource, policy: &AutoReplay, run: &Run<'_>) -> DLQReplay {
     let selection = Selection {

@@ -6,13 +6,11 @@
 #[cfg(test)]
 mod tests;
 
+use super::manifest;
 use crate::api::AutoReplay;
 use crate::kafka::offset_set::PartitionSets;
 use redrive_core::backlog::{Attempts, Failure, WaitingMessage};
 use redrive_core::time::Millis;
-
-/// A run lists its dead letters, which must fit in its spec.
-const MAX_RANGES: usize = 5000;
 
 /// What the group's traffic, or else the last run, shows about its consumers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,21 +49,22 @@ impl Schedule<'_> {
         starts.min().map(|(at, attempts)| NextRun { at, attempts })
     }
 
-    /// Returns the dead letters of a run that starts now.
+    /// Returns the dead letters of a run that starts now. If it cannot take all that are due, it prefers the first messages of
+    /// their keys, and among those the ones with the fewest attempts.
     pub fn select(&self, probe_size: usize) -> PartitionSets {
-        if matches!(self.health, Health::Returning | Health::Failing) {
-            return self.first_due(probe_size.min(MAX_RANGES));
-        }
-        let all = dead_letters(self.due());
-        let ranges: usize = all.values().map(|offsets| offsets.ranges().count()).sum();
-        if ranges <= MAX_RANGES { all } else { self.first_due(MAX_RANGES) }
-    }
-
-    /// Prefers the first messages of their keys, and among those the ones with the fewest attempts.
-    fn first_due(&self, count: usize) -> PartitionSets {
         let mut due: Vec<_> = self.due().collect();
         due.sort_unstable_by_key(|WaitingMessage { failure, place, .. }| (*place, failure.attempts, failure.failed_at));
-        dead_letters(due.into_iter().take(count))
+        if matches!(self.health, Health::Returning | Health::Failing) {
+            due.truncate(probe_size);
+        }
+
+        loop {
+            let selected = dead_letters(&due);
+            if due.len() <= 1 || manifest::can_list(&selected) {
+                return selected;
+            }
+            due.truncate(due.len() / 2);
+        }
     }
 
     /// Since when a message has been due and the first of its key, which may be in the future.
@@ -116,7 +115,7 @@ impl Schedule<'_> {
     }
 }
 
-fn dead_letters<'a>(messages: impl Iterator<Item = WaitingMessage<'a>>) -> PartitionSets {
+fn dead_letters(messages: &[WaitingMessage<'_>]) -> PartitionSets {
     let mut dead_letters = PartitionSets::new();
     for message in messages {
         for (partition, offset) in message.dead_letters() {

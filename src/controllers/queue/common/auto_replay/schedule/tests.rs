@@ -57,6 +57,23 @@ fn run_takes_all_that_is_due_and_a_probe_those_with_the_fewest_attempts() {
 }
 
 #[test]
+fn run_that_cannot_list_everything_takes_the_first_of_each_key() {
+    // The second message of each key failed first, so its dead letter has the lower offset.
+    let (keys, far) = (4000, 1 << 40);
+    let pair = |key: i64| {
+        [(0, 2 * far), (1, far)].map(|(sequence, base)| Failure {
+            sequence,
+            offset: base + 2 * key,
+            ..failure(key as u64, 0, 0)
+        })
+    };
+    let attempts = &Attempts::new((0..keys).flat_map(pair).collect());
+    let policy = &serde_json::from_str("{}").expect("a policy");
+    let run = Schedule { policy, attempts, held: &PartitionSets::new(), health: Normal, now: 2 * MINUTE }.select(2);
+    assert_eq!((run.count(), run[&0].first()), (4000, Some(2 * far)));
+}
+
+#[test]
 fn waiting_behind_poison_is_not_overdue() {
     let behind = [failure(0, 3, 100), failure(0, 0, 0)];
     assert_eq!(selected(&behind, Normal, 110 * MINUTE), [0]);
