@@ -51,6 +51,11 @@ pub struct AttemptTally {
 }
 
 impl AttemptTally {
+    #[cfg(test)]
+    pub fn of_first_failure(offset: i64) -> Self {
+        Self { failures: vec![Failure { offset, ..Failure::default() }], ..Self::default() }
+    }
+
     /// `message` must be open.
     pub fn add(&mut self, message: &Message, candidate: Candidate) {
         match Failure::new(message, candidate) {

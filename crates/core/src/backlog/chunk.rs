@@ -117,6 +117,7 @@ impl Chunk {
         let oldest = |a: Option<Millis>, b: Option<Millis>| a.into_iter().chain(b).min();
         self.span.until = next.span.until;
         self.scanned_at = self.scanned_at.min(next.scanned_at);
+        self.is_estimate |= next.is_estimate;
         self.closed.append(&next.closed);
         self.watched_records.add_all(&next.watched_records);
         self.pending.add(&next.pending);

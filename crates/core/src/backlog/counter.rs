@@ -34,6 +34,8 @@ const CHUNK_OFFSETS: i64 = 50_000;
 const MIN_CHUNK_OFFSETS: i64 = 1000;
 /// The newest chunks of a partition that may stay apart because their messages will be retried.
 const MAX_RETRIED_CHUNKS: usize = 32;
+/// Older ones are joined up to this many open dead letters, which is what retrying one message can cause to be read again.
+const RETRIED_CHUNK_SIZE: i64 = 100;
 /// One read covers at most this many offsets, after which other queues get a turn.
 const OFFSETS_PER_READ: i64 = 200_000;
 /// Counting stops once the chunks of one queue take this much memory, and resumes when messages are closed or expire.
@@ -124,8 +126,11 @@ impl Counter {
         classifier.traces_first_failure = true;
         let auto_replay = queue.auto_replay.as_ref().map(|policy| Matcher::new(Some(&policy.selection.to_selection())));
         let auto_replay = auto_replay.transpose()?;
+        let max_attempts = queue.auto_replay.as_ref().map_or(0, |policy| policy.max_attempts);
+        let chunk_offsets = if auto_replay.is_some() { RETRIED_CHUNK_SIZE } else { CHUNK_OFFSETS };
         loop {
-            let (chunks, spans) = self.next_read(log);
+            self.merge_chunks(max_attempts);
+            let (chunks, spans) = self.next_read(log, chunk_offsets);
             if chunks.is_empty() {
                 break;
             }
@@ -137,15 +142,11 @@ impl Counter {
                 if ledger_topic.is_some() && !past.is_provisional {
                     tracker.add_copied(copied);
                 }
-                let key = (chunk.span.partition, chunk.span.from);
-                self.chunks.insert(key, chunk);
-                if other_owners.count() > 0 {
-                    self.other_owners.entry(key).or_default().merge(&other_owners);
-                }
+                self.insert(chunk, &other_owners);
             }
             AttemptTally::limit(self.chunks.values_mut().map(|chunk| &mut chunk.attempts));
         }
-        self.merge_chunks(queue.auto_replay.as_ref().map_or(0, |policy| policy.max_attempts));
+
         let open = self.add_up(queue, &classifier.topics).await?;
         tracker.add_counted(dlq_id, log, &open.failed);
         if queue.auto_replay.is_some() {
@@ -153,6 +154,14 @@ impl Counter {
         }
         let unsettled = past.history.unsettled(&queue.group).count();
         Ok(OpenMessages { unsettled, is_provisional: past.is_provisional, ..open })
+    }
+
+    fn insert(&mut self, chunk: Chunk, other_owners: &OtherOwners) {
+        let key = (chunk.span.partition, chunk.span.from);
+        self.chunks.insert(key, chunk);
+        if other_owners.count() > 0 {
+            self.other_owners.entry(key).or_default().merge(other_owners);
+        }
     }
 
     /// Returns what the last count has found closed.
@@ -165,7 +174,7 @@ impl Counter {
     }
 
     /// Returns the chunks to fill next, and the offsets to read for them. Outdated chunks come before new ones.
-    fn next_read(&self, log: &BTreeMap<i32, LogRange>) -> (Vec<Chunk>, Vec<Span>) {
+    fn next_read(&self, log: &BTreeMap<i32, LogRange>, chunk_offsets: i64) -> (Vec<Chunk>, Vec<Span>) {
         let (mut chunks, mut spans) = (Vec::new(), Vec::new());
         for chunk in self.chunks.values().filter(|chunk| chunk.is_outdated) {
             if length(&spans) >= OFFSETS_PER_READ {
@@ -176,7 +185,7 @@ impl Counter {
             chunks.push(chunk.without_unclosed(now()));
         }
         if chunks.is_empty() {
-            spans = self.next_spans(log);
+            spans = self.next_spans(log, chunk_offsets);
             chunks.extend(spans.iter().map(|span| Chunk::new(*span, now())));
         }
         (chunks, spans)
@@ -195,18 +204,15 @@ impl Counter {
     }
 
     /// Joins neighbors. A queue that grows steadily would otherwise gain a chunk with every count, and small chunks take several
-    /// times more memory for each message. Those that will be retried stay apart, or each run would have the parked messages
-    /// read again.
+    /// times more memory for each message.
     fn merge_chunks(&mut self, max_attempts: u32) {
         let mut unmerged = std::mem::take(&mut self.chunks);
         while let Some((key @ (partition, from), chunk)) = unmerged.pop_first() {
             let is_recent = unmerged.range(..=(partition, i64::MAX)).nth(MAX_RETRIED_CHUNKS).is_none();
-            let stays_apart = |chunk: &Chunk| is_recent && chunk.attempts.has_fewer_than(max_attempts);
             if let Some((previous_key, previous)) = self.chunks.iter_mut().next_back()
                 && (previous.span.partition, previous.span.until) == key
                 && from % CHUNK_OFFSETS != 0
-                && !stays_apart(previous)
-                && !stays_apart(&chunk)
+                && !stay_apart([previous, &chunk], is_recent, max_attempts)
             {
                 previous.append(&chunk);
                 if let Some(owners) = self.other_owners.remove(&key) {
@@ -275,7 +281,7 @@ impl Counter {
     }
 
     /// Returns the next ranges without a chunk, each within the bounds of one.
-    fn next_spans(&self, log: &BTreeMap<i32, LogRange>) -> Vec<Span> {
+    fn next_spans(&self, log: &BTreeMap<i32, LogRange>, chunk_offsets: i64) -> Vec<Span> {
         let mut spans = Vec::new();
         let mut total = 0;
         for (&partition, range) in log {
@@ -286,7 +292,7 @@ impl Counter {
                     if total >= OFFSETS_PER_READ {
                         return spans;
                     }
-                    let until = next.from.min((from / CHUNK_OFFSETS + 1) * CHUNK_OFFSETS);
+                    let until = next.from.min((from / chunk_offsets + 1) * chunk_offsets);
                     spans.push(Span { partition, from, until });
                     total += until - from;
                     from = until;
@@ -338,6 +344,13 @@ impl Counter {
     }
 }
 
+/// A run has every chunk read again from which it takes a message, so those that will be retried stay small.
+fn stay_apart(chunks: [&Chunk; 2], is_recent: bool, max_attempts: u32) -> bool {
+    let is_large = chunks.iter().map(|chunk| chunk.dead_letters.len()).sum::<u64>() > RETRIED_CHUNK_SIZE as u64;
+    chunks.iter().any(|chunk| chunk.is_outdated)
+        || ((is_recent || is_large) && chunks.iter().any(|chunk| chunk.attempts.has_fewer_than(max_attempts)))
+}
+
 fn source_basis(queue: &Queue, topics: &BTreeMap<String, TopicInfo>) -> Vec<(String, Option<TopicId>, bool)> {
     let basis = queue.sources.iter().map(|source| {
         let info = topics.get(&source.topic);
@@ -375,6 +388,20 @@ mod tests {
     }
 
     #[test]
+    fn retried_chunks_stay_small_in_a_long_outage() {
+        let mut counter = Counter::default();
+        for offset in 0..1000 + MAX_RETRIED_CHUNKS as i64 + 1 {
+            let mut chunk = Chunk::new(Span { partition: 0, from: offset, until: offset + 1 }, 0);
+            chunk.dead_letters.insert(offset);
+            chunk.attempts = AttemptTally::of_first_failure(offset);
+            counter.insert(chunk, &OtherOwners::default());
+        }
+        counter.merge_chunks(5);
+        let sizes: Vec<_> = counter.chunks.values().map(|chunk| chunk.dead_letters.len()).collect();
+        assert_eq!(sizes, [vec![100; 10], vec![1; MAX_RETRIED_CHUNKS + 1]].concat());
+    }
+
+    #[test]
     fn only_uncounted_ranges_are_read() {
         let mut counter = Counter::default();
         for (from, until) in [(0, 50_000), (100_000, 110_000)] {
@@ -382,8 +409,11 @@ mod tests {
         }
         let range = |start, end| LogRange { start, end, stable: end };
         let log = BTreeMap::from([(0, range(7, 160_000)), (1, range(5, 5)), (2, range(40_000, 900_000))]);
-        let spans: Vec<_> =
-            counter.next_spans(&log).iter().map(|span| (span.partition, span.from, span.until)).collect();
+        let spans: Vec<_> = counter
+            .next_spans(&log, CHUNK_OFFSETS)
+            .iter()
+            .map(|span| (span.partition, span.from, span.until))
+            .collect();
         let first = [(0, 50_000, 100_000), (0, 110_000, 150_000), (0, 150_000, 160_000), (2, 40_000, 50_000)];
         assert_eq!(spans, [&first[..], &[(2, 50_000, 100_000), (2, 100_000, 150_000)]].concat());
     }

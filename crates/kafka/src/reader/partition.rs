@@ -19,7 +19,10 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 const METADATA_PROPAGATION_TIMEOUT: Duration = Duration::from_secs(3);
 /// Gaps up to this size are read through, because skipping one costs another request.
 const MAX_GAP_BYTES: i64 = 128 << 10;
-const MIN_FETCH_BYTES: usize = 16 << 10;
+/// A broker returns the first batch whole, whatever the limit, so a fetch of one record can be small.
+const MIN_FETCH_BYTES: usize = 1 << 10;
+/// With batches above this size, a fetch asks for a whole number of them.
+const LARGE_BATCH_BYTES: usize = 16 << 10;
 /// The assumed record size until a record has been seen.
 const INITIAL_BYTES_PER_OFFSET: i64 = 1000;
 /// The idle timeout while throttled. A record batch that is larger than about ten seconds' worth of the quota never
@@ -166,7 +169,7 @@ impl PartitionReader {
         // Add a quarter, because batches are fetched whole and record sizes vary.
         let bytes = usize::try_from(offsets * bytes_per_offset * 5 / 4).unwrap_or(self.options.max_bytes);
         let mut bytes = bytes.min(self.options.max_bytes).checked_shr(throttled).unwrap_or(0);
-        if batch_bytes > MIN_FETCH_BYTES {
+        if batch_bytes > LARGE_BATCH_BYTES {
             // A broker cuts off the last batch at the limit, and that part has to be fetched again.
             bytes = bytes.min(bytes / batch_bytes * batch_bytes + batch_bytes / 32);
         }
