@@ -102,17 +102,15 @@ impl Candidate {
             original.and_then(|original| original.key)
         };
         let produced_at = original.map_or(dead_letter.timestamp, |original| original.timestamp);
-        // An application chooses the timestamp, but a message cannot have returned before its replay or in the future.
-        let failed_at = match message.returned_from().map(|replay| replay.started_at) {
-            Some(sent_at)
-                if !(sent_at..=classifier.sources().now + Failure::MAX_CLOCK_SKEW).contains(&dead_letter.timestamp) =>
-            {
-                sent_at
-            }
-            _ => dead_letter.timestamp,
-        };
+        let sent_at = message.returned_from().map(|replay| replay.started_at);
+        let failed_at = failure_time(dead_letter.timestamp, sent_at, classifier.sources().now);
         Self { is_selected, key, failed_at, expires_at: expiry(classifier, dead_letter, produced_at) }
     }
+}
+
+/// An application chooses the timestamp, but a message cannot have returned before its replay or in the future.
+fn failure_time(timestamp: Millis, sent_at: Option<Millis>, now: Millis) -> Millis {
+    sent_at.filter(|sent_at| !(*sent_at..=now + Failure::MAX_CLOCK_SKEW).contains(&timestamp)).unwrap_or(timestamp)
 }
 
 fn expiry(classifier: &Classifier<'_>, dead_letter: &DeadLetter, produced_at: Millis) -> Option<Millis> {
@@ -122,4 +120,15 @@ fn expiry(classifier: &Classifier<'_>, dead_letter: &DeadLetter, produced_at: Mi
     let original = needs_original.then(|| (dead_letter.source.record().topic.as_str(), produced_at));
     let records = original.into_iter().chain([(scope.dead_letter_topic, dead_letter.timestamp)]);
     records.filter_map(|(topic, time)| time.checked_add(classifier.topics.get(topic)?.retention()?)).min()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn return_with_a_wrong_timestamp_backs_off_from_its_replay() {
+        let times = [-1, 999, 1500, Millis::MAX].map(|timestamp| failure_time(timestamp, Some(1000), 2000));
+        assert_eq!(times, [1000, 1000, 1500, 1000]);
+    }
 }

@@ -179,6 +179,25 @@ mod tests {
     }
 
     #[test]
+    fn traffic_is_unknown_once_too_many_samples_await_a_count() {
+        let start = Instant::now();
+        let mut intervals = Intervals::default();
+        intervals.add_count(Count { dead_letter_ends: [(0, 1)].into(), ..Count::default() });
+        for second in 0..=MAX_SAMPLES + 1 {
+            let at = start + Duration::from_secs(second as u64);
+            intervals.add_sample(Sample {
+                at,
+                grace_period: Duration::ZERO,
+                passed: BTreeMap::new(),
+                retry_ends: BTreeMap::new(),
+                dead_letter_ends: [(0, second as i64)].into(),
+            });
+            let is_known = intervals.measure(MIN_SAMPLE_INTERVAL, WINDOW, at).is_some();
+            assert_eq!(is_known, (1..=MAX_SAMPLES).contains(&second), "after {second} s");
+        }
+    }
+
+    #[test]
     fn only_live_and_counted_traffic_is_measured() {
         assert_eq!(measure(20, 0..20, 0..0, 0), Some((100, 20)));
         assert_eq!(measure(19, 0..19, 0..0, 0), None, "a dead letter has not been read");
