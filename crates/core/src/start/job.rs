@@ -199,27 +199,7 @@ fn job(
     history: &History,
     inputs: JobInputs,
 ) -> Job {
-    let dead_letter_topic =
-        if start.dead_letter_topic.is_empty() { &queue.dead_letter_topic } else { &start.dead_letter_topic }.clone();
-    let provenance = Provenance {
-        dead_letter_topic: dead_letter_topic.clone(),
-        replay: format!("{}/{}/{}", start.namespace, start.name, start.uid),
-        group: if start.settling_group.is_empty() { &start.group } else { &start.settling_group }.clone(),
-        format: queue.format.clone(),
-    };
-    let route = Route {
-        provenance,
-        target: start.destination.topic.clone(),
-        replay_topics: start.destination.replay_topics.clone(),
-        partitioning: if start.destination.by_key { Partitioning::Key } else { Partitioning::Source },
-        key_hash: start.destination.key_hash.unwrap_or_default(),
-        keep_timestamp: start.destination.original_time,
-        keep_error_headers: start.destination.error_headers && !start.dismisses,
-        allows_inexact_copies: spec.allow_inexact_copies,
-        ids: inputs.ids,
-        partitions: TargetPartitions::new(inputs.partitions),
-        replaced: start.replaced.clone(),
-    };
+    let route = route(queue, spec, &start, inputs.ids, TargetPartitions::new(inputs.partitions));
     let tracker = env.backlogs.tracker(queue, queue_handle.dead_letter_topic_id);
     let mut policy = inputs.policy;
     if start.automatic {
@@ -242,7 +222,7 @@ fn job(
         corrections: env.corrections.clone(),
         ownerships: env.ownerships.clone(),
         cluster_id: queue.cluster_id.clone(),
-        dead_letter_topic,
+        dead_letter_topic: route.provenance.dead_letter_topic.clone(),
         group: queue.group.clone(),
         settling_group: inputs.settling_group,
         route,
@@ -256,6 +236,36 @@ fn job(
         resume_on_interruption: spec.on_interruption == OnInterruption::Resume,
         has_preview_token: spec.preview_token.is_some(),
         include_replayed: spec.selection.as_ref().is_some_and(|selection| selection.may_resend()),
+    }
+}
+
+fn route(
+    queue: &Queue,
+    spec: &DLQReplaySpec,
+    start: &Start,
+    ids: BTreeMap<String, TopicId>,
+    partitions: TargetPartitions,
+) -> Route {
+    let dead_letter_topic =
+        if start.dead_letter_topic.is_empty() { &queue.dead_letter_topic } else { &start.dead_letter_topic }.clone();
+    let provenance = Provenance {
+        dead_letter_topic,
+        replay: format!("{}/{}/{}", start.namespace, start.name, start.uid),
+        group: if start.settling_group.is_empty() { &start.group } else { &start.settling_group }.clone(),
+        format: queue.format.clone(),
+    };
+    Route {
+        provenance,
+        target: start.destination.topic.clone(),
+        replay_topics: start.destination.replay_topics.clone(),
+        partitioning: if start.destination.by_key { Partitioning::Key } else { Partitioning::Source },
+        key_hash: start.destination.key_hash.unwrap_or_default(),
+        keep_timestamp: start.destination.original_time,
+        keep_error_headers: start.destination.error_headers && !start.dismisses,
+        allows_inexact_copies: spec.allow_inexact_copies,
+        ids,
+        partitions,
+        replaced: start.replaced.clone(),
     }
 }
 

@@ -121,18 +121,7 @@ impl CountService {
             queue.cluster_id = kafka.cluster_id.into();
             let tracker = context.backlogs.tracker(&queue, topic.id);
             tracker.set_sources(kafka.source_ids.keys().cloned().collect());
-            let inputs = CountInputs {
-                spans: stats.spans.clone(),
-                ledger_id: view.ledger_id,
-                ledger_revision: view.revision,
-                auto_replay: queue.auto_replay_selection(),
-                format: queue.format.clone(),
-                retention: Retention::new(kafka.topic_configs),
-                recorded_sources: queue.sources.clone(),
-                source_ids: kafka.source_ids.clone(),
-                needed_sources: BTreeMap::new(),
-                other_queues: other_queues(context, object),
-            };
+            let inputs = count_inputs(context, object, &queue, kafka, view);
             let mut count =
                 self.open_counts.get(context, name.clone(), queue.clone(), topic.id, inputs, last_count).await;
             if let OpenCount::Counted { summary, .. } = &mut count {
@@ -151,6 +140,27 @@ impl CountService {
 
     pub fn forget(&self, object: &dyn QueueResource) {
         self.open_counts.forget(object.queue_kind(), object.queue_namespace(), object.queue_name());
+    }
+}
+
+fn count_inputs(
+    context: &Context,
+    object: &dyn QueueResource,
+    queue: &Queue,
+    kafka: &QueueState<'_>,
+    view: &LedgerView,
+) -> CountInputs {
+    CountInputs {
+        spans: kafka.backlog.map(|stats| stats.spans.clone()).unwrap_or_default(),
+        ledger_id: view.ledger_id,
+        ledger_revision: view.revision,
+        auto_replay: queue.auto_replay_selection(),
+        format: queue.format.clone(),
+        retention: Retention::new(kafka.topic_configs),
+        recorded_sources: queue.sources.clone(),
+        source_ids: kafka.source_ids.clone(),
+        needed_sources: BTreeMap::new(),
+        other_queues: other_queues(context, object),
     }
 }
 
