@@ -1,4 +1,4 @@
-//! Compares an installation that has run for a year with a new one.
+//! Measures installations with a long history of replays.
 
 use super::{TIMEOUT, env_number, format_seconds, print_row, start_broker};
 use crate::compat::current_plugin;
@@ -44,15 +44,34 @@ async fn install(kafka: &'static Kafka, name: &str, queues: usize) -> (Scenario,
 async fn add_year(scenario: &Scenario, queues: &[String], closed: usize) {
     let mut backfill = Backfill::new(scenario.kafka, &scenario.namespace).await;
     for queue in queues {
-        let expired = backfill.add_replays(queue, (365 - RETAINED_DAYS) * REPLAYS_PER_DAY, 1).await;
-        let deletion =
-            json!({"topic": format!("dlq.{queue}"), "partition": 0, "before": expired[expired.len() - 1] + 1});
-        scenario.clients.request("deleteRecords", deletion).await;
+        expire(scenario, queue, &backfill.add_replays(queue, (365 - RETAINED_DAYS) * REPLAYS_PER_DAY, 1).await).await;
     }
     let replays = RETAINED_DAYS * REPLAYS_PER_DAY;
     for queue in queues {
         backfill.add_replays(queue, replays, if *queue == scenario.name { closed.div_ceil(replays) } else { 1 }).await;
     }
+}
+
+async fn expire(scenario: &Scenario, queue: &str, dead_letters: &[i64]) {
+    let before = dead_letters[dead_letters.len() - 1] + 1;
+    scenario
+        .clients
+        .request("deleteRecords", json!({"topic": format!("dlq.{queue}"), "partition": 0, "before": before}))
+        .await;
+}
+
+async fn measure_restart(scenario: &mut Scenario) {
+    let ledger = scenario.kafka.meter(&scenario.ledger()).await;
+    let start = Instant::now();
+    scenario.operator = Operator::start(&scenario.namespace, &ARGUMENTS).await;
+    until_counted(scenario).await;
+    let size = scenario.kafka.log_bytes(&scenario.ledger());
+    println!(
+        "a restart counted all queues in {}, and read the ledger of {} MiB {:.2} times",
+        format_seconds(start.elapsed()),
+        size >> 20,
+        ledger.take() as f64 / size as f64
+    );
 }
 
 async fn until_counted(scenario: &Scenario) {
@@ -100,18 +119,7 @@ async fn after_a_year() {
     old.operator.terminate();
     old.operator.until_exited().await;
     add_year(&old, &queues, env_number("BENCH_LETTERS", 1_000_000)).await;
-
-    let ledger = kafka.meter(&old.ledger()).await;
-    let start = Instant::now();
-    old.operator = Operator::start(&old.namespace, &ARGUMENTS).await;
-    until_counted(&old).await;
-    let size = kafka.log_bytes(&old.ledger());
-    println!(
-        "a restart counted all queues in {}, and read the ledger of {} MiB {:.2} times",
-        format_seconds(start.elapsed()),
-        size >> 20,
-        ledger.take() as f64 / size as f64
-    );
+    measure_restart(&mut old).await;
 
     let rules = json!({"default": "REJECT", "rules": [{"then": "ACCEPT", "header": ["redrive.attempt", base64("1")]}]});
     let (mut old_rounds, mut new_rounds) = (Vec::new(), Vec::new());
@@ -136,4 +144,26 @@ async fn after_a_year() {
         old.operator.peak_memory() >> 20,
         new.operator.peak_memory() >> 20
     );
+}
+
+/// Each queue has had a run every minute, with as many messages as those of the `busy` benchmark have on an ordinary day.
+#[tokio::test]
+#[ignore = "benchmark: run with make bench"]
+async fn after_a_busy_month() {
+    const RUNS_PER_DAY: usize = 24 * 60;
+    const MESSAGES: usize = 12;
+
+    let (mut scenario, queues) = install(start_broker().await, "bench-month", env_number("BENCH_QUEUES", 10)).await;
+    scenario.operator.terminate();
+    scenario.operator.until_exited().await;
+    let mut backfill = Backfill::new(scenario.kafka, &scenario.namespace).await;
+    backfill.is_scattered = true;
+    for queue in &queues {
+        let expired = backfill.add_replays(queue, (30 - RETAINED_DAYS) * RUNS_PER_DAY, MESSAGES).await;
+        expire(&scenario, queue, &expired).await;
+        backfill.add_replays(queue, RETAINED_DAYS * RUNS_PER_DAY, MESSAGES).await;
+    }
+
+    measure_restart(&mut scenario).await;
+    println!("peak memory of the operator: {} MiB", scenario.operator.peak_memory() >> 20);
 }

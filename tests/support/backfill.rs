@@ -8,6 +8,7 @@ use redrive::kafka::sender::{OutgoingRecord, Sender};
 use redrive::kafka::{TopicId, TopicPartition};
 use redrive::ledger::{End, Intent, Ledger, LedgerEntry, LedgerSpec, Move, Origins, Outcome, Start};
 use serde_json::json;
+use std::ops::Range;
 use std::sync::Arc;
 
 const RECORDS_PER_TRANSACTION: usize = 10_000;
@@ -22,6 +23,8 @@ pub struct Backfill {
     started_at: i64,
     /// The size of the source records that are written from now on.
     pub value_bytes: usize,
+    /// Whether a replay lists each message on its own, as it does when they come from many partitions.
+    pub is_scattered: bool,
     records: usize,
     replays: usize,
 }
@@ -31,6 +34,27 @@ struct Offsets<'a> {
     originals: &'a [i64],
     dead_letters: &'a [i64],
     sent: &'a [i64],
+}
+
+impl Offsets<'_> {
+    fn to_move(&self, range: Range<usize>, queue: &str, source_id: TopicId) -> Move {
+        let [originals, dead_letters, sent] = [self.originals, self.dead_letters, self.sent]
+            .map(|offsets| OffsetSet::from_iter(offsets[range.clone()].iter().copied()));
+        let partition = TopicPartition::new(queue, 0);
+        Move {
+            dlq_partition: 0,
+            dlq_offsets: dead_letters,
+            dlq_order: Vec::new(),
+            source: partition.clone(),
+            source_id,
+            source_offsets: originals.clone(),
+            origins: Some(Origins { topic: queue.into(), id: source_id, partition: 0, offsets: originals }),
+            target: partition,
+            target_id: source_id,
+            target_offsets: sent,
+            attempt: 1,
+        }
+    }
 }
 
 impl Backfill {
@@ -47,6 +71,7 @@ impl Backfill {
             sender: Some(sender),
             started_at,
             value_bytes: 100,
+            is_scattered: false,
             records: 0,
             replays: 0,
         }
@@ -96,8 +121,6 @@ impl Backfill {
         self.replays += 1;
         let uid = uuid::Uuid::new_v4().to_string();
         let at = self.started_at + self.replays as i64;
-        let [originals, dead_letters, sent] = [offsets.originals, offsets.dead_letters, offsets.sent]
-            .map(|offsets| OffsetSet::from_iter(offsets.iter().copied()));
         let size = offsets.sent.len() as u64;
         let start = Start {
             uid: uid.clone(),
@@ -108,7 +131,7 @@ impl Backfill {
             spec_digest: uuid::Uuid::new_v4().simple().to_string(),
             strategy: "Canary".into(),
             dead_letter_topic: format!("dlq.{queue}"),
-            selected: [(0, dead_letters.clone())].into(),
+            selected: [(0, offsets.dead_letters.iter().copied().collect())].into(),
             topics: [(queue.into(), source_id)].into(),
             settling_group: queue.into(),
             dead_letter_ends: [(0, offsets.dead_letters[offsets.dead_letters.len() - 1] + 1)].into(),
@@ -117,21 +140,10 @@ impl Backfill {
             ..Start::default()
         };
         let intent = Intent { uid: uid.clone(), size, dlq_offsets: start.selected.clone(), at, ..Intent::default() };
-        let partition = TopicPartition::new(queue, 0);
-        let moved = Move {
-            dlq_partition: 0,
-            dlq_offsets: dead_letters,
-            dlq_order: Vec::new(),
-            source: partition.clone(),
-            source_id,
-            source_offsets: originals.clone(),
-            origins: Some(Origins { topic: queue.into(), id: source_id, partition: 0, offsets: originals }),
-            target: partition,
-            target_id: source_id,
-            target_offsets: sent,
-            attempt: 1,
-        };
-        let outcome = Outcome { uid: uid.clone(), moves: vec![moved], at, ..Outcome::default() };
+        let length = if self.is_scattered { 1 } else { offsets.sent.len() };
+        let firsts = (0..offsets.sent.len()).step_by(length);
+        let moves = firsts.map(|first| offsets.to_move(first..first + length, queue, source_id)).collect();
+        let outcome = Outcome { uid: uid.clone(), moves, at, ..Outcome::default() };
         let counts = [("sent".into(), size), ("settled".into(), size)].into();
         let end = End { uid, reason: "AllSettled".into(), counts, saw_all_failures: true, at, ..End::default() };
         [LedgerEntry::Start(start), LedgerEntry::Intent(intent), LedgerEntry::Outcome(outcome), LedgerEntry::End(end)]
