@@ -2340,6 +2340,38 @@ spec:
                 - uncertain
                 type: object
                 x-kubernetes-map-type: atomic
+              rejected:
+                description: >-
+                  Offsets of dead letters that were skipped because the broker rejected their
+                  records. The list may be incomplete.
+                items:
+                  properties:
+                    partition:
+                      description: Partition of the dead-letter topic.
+                      format: int32
+                      maximum: 1000000
+                      minimum: 0
+                      type: integer
+                    ranges:
+                      description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                      maxLength: 65536
+                      minLength: 1
+                      minimum: 0
+                      pattern: >-
+                        ^(write offsets like
+                        0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                      x-kubernetes-int-or-string: true
+                  required:
+                  - partition
+                  - ranges
+                  type: object
+                  x-kubernetes-map-type: atomic
+                maxItems: 1000
+                minItems: 1
+                type: array
+                x-kubernetes-list-map-keys:
+                - partition
+                x-kubernetes-list-type: map
               returned:
                 description: The first 50 messages that were sent and then dead-lettered again.
                 items:

@@ -2,7 +2,10 @@
 
 use super::application::{Application, Behavior};
 use crate::plugin::user::{User, assert_contains, suggested_command};
-use crate::support::{GroupScenario, base64, until};
+use crate::queue::KafkaAdmin;
+use crate::replay::helpers::gate;
+use crate::support::proxy::{PRODUCE, Side};
+use crate::support::{GroupScenario, Operator, base64, until};
 use kube::Api;
 use redrive::api::{AutoReplayState as State, AutoReplayStatus, ConsumerGroupDLQ};
 use serde_json::{Value, json};
@@ -109,6 +112,7 @@ async fn hung_consumer_gets_one_message() {
     assert_eq!((status.state, status.waiting, status.overdue_time.is_some()), (State::WaitingForConsumer, 3, true));
     assert_eq!(outage.scenario.source_records().await.len(), 4 + 1);
     User::in_namespace("auto-hung").await.expect_output("show auto-hung", 0, &["the consumer has not processed"]).await;
+    assert_contains(&outage.scenario.base.operator.log(), &["postponing automatic replay"]);
     outage.application.set(Behavior::Works);
     outage.until_idle(0).await;
     assert_eq!(outage.application.processed(), ["0", "1", "2", "3"]);
@@ -138,10 +142,55 @@ async fn value_written_between_two_steps_is_not_overwritten() {
     assert_eq!(outage.application.processed(), ["first", "newer", "last"]);
 }
 
+fn incompressible_value() -> String {
+    (0..2000_u64).map(|number| format!("{:x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15))).collect()
+}
+
+#[tokio::test]
+async fn message_that_the_broker_rejects_is_parked_and_the_run_goes_on() {
+    let large = incompressible_value();
+    let outage = Outage::start("auto-reject", &[("a", "first"), ("b", &large), ("c", "last")]).await;
+    let base = &outage.scenario.base;
+    let held = base.kafka.proxy.hold(gate(PRODUCE, 1, Side::Request, &[&base.ledger(), &large[..100]]));
+    outage.application.set(Behavior::Works);
+    outage.apply(json!({"delay": "1s", "canary": {"maxStepSize": 1}})).await;
+    held.reached().await;
+    outage.configure_source(json!({"max.message.bytes": "4000"})).await;
+    let limit = || base.clients.config("TOPIC", &base.name, "max.message.bytes");
+    until("the new limit", limit, |limit| limit.as_deref() == Some("4000")).await;
+    held.release();
+
+    assert_eq!(outage.until_idle(1).await.last_run.map(|run| run.number), Some(1));
+    assert_eq!(outage.application.processed(), ["first", "last"]);
+    let parked = "1 message is parked (RejectedByBroker): the broker did not accept it";
+    User::in_namespace("auto-reject").await.expect_output("show auto-reject", 0, &[parked]).await;
+    assert_eq!(base.operator.log().matches("1 message is held by RejectedByBroker").count(), 1);
+}
+
+#[tokio::test]
+async fn message_that_a_crash_interrupts_is_retried_only_with_retry_unconfirmed() {
+    let outage = Outage::start("auto-crash", &[("a", "interrupted"), ("b", "next")]).await;
+    let base = &outage.scenario.base;
+    let held = base.kafka.proxy.hold(gate(PRODUCE, 1, Side::Response, &[&base.ledger(), "redrive.dead_letter"]));
+    outage.application.set(Behavior::Works);
+    outage.enable(60).await;
+    held.reached().await;
+    base.operator.kill();
+    base.operator.until_exited().await;
+    let _next = Operator::start(&base.name, &[]).await;
+    outage.until_idle(0).await;
+    held.release();
+    assert_eq!(outage.application.processed(), ["next"]);
+
+    outage.apply(json!({"delay": "1s", "retryUnconfirmed": true})).await;
+    until("the retry", async || outage.application.processed(), |values| values.len() > 1).await;
+    outage.scenario.until_open(0).await;
+    assert_eq!(outage.application.processed(), ["next", "interrupted"]);
+}
+
 #[tokio::test]
 async fn oversized_message_is_parked_and_does_not_hold_its_key() {
-    let large: String =
-        (0..2000_u64).map(|number| format!("{:x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15))).collect();
+    let large = incompressible_value();
     let outage =
         Outage::start("auto-large", &[large.as_str(), "1", "2", "3", "4", "5"].map(|value| ("a", value))).await;
     outage.configure_source(json!({"max.message.bytes": "4000"})).await;

@@ -96,6 +96,14 @@ pub struct DLQReplayStatus {
     )]
     pub in_doubt: Vec<PartitionRanges>,
 
+    /// Offsets of dead letters that were skipped because the broker rejected their records. The list may be incomplete.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(min = 1, max = 1000),
+        extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["partition"])
+    )]
+    pub rejected: Vec<PartitionRanges>,
+
     /// The first 50 messages that were sent and then dead-lettered again.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 50), extend("x-kubernetes-list-type" = "atomic"))]

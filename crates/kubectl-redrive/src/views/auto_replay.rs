@@ -179,6 +179,7 @@ fn held(hold: &Hold) -> ParkedMessages {
             "a replay could undo a newer value or a deletion of <its key|their keys>"
         }
         "TooLarge" => "<it exceeds|they exceed> the topic's max.message.bytes. Raise that before you send <it|them>",
+        "RejectedByBroker" => "the broker did not accept <it|them>. Replay <it|one> by hand to see why",
         "LedgerWasLost" => "<it|they> failed before the ledger was lost, and may have been handled already",
         "Reopened" => "<it was|they were> dismissed and reopened, and may have been handled already",
         "PredatesQueue" => "<it|they> failed before the queue was declared, and may have been handled already",

@@ -107,6 +107,10 @@ pub fn fill_lists(status: &mut DLQReplayStatus, account: &Account, outstanding: 
     status.in_doubt.clear();
     status.unsettled = ranges(&outstanding.unsettled, MAX_LIST_BYTES / 2).0;
     status.expired = ranges(&outstanding.expired, MAX_LIST_BYTES / 4).0;
+    // The ledger does not say why a message was skipped, so a new owner keeps the list that it finds.
+    if !account.rejected.is_empty() {
+        status.rejected = ranges(&account.rejected, MAX_LIST_BYTES / 4).0;
+    }
     let list_bytes = (MAX_STATUS_BYTES.saturating_sub(json_size(status)) / 4).min(MAX_LIST_BYTES);
     let (sent, is_complete) = ranges(&account.sent, list_bytes);
     status.sent = sent;

@@ -118,7 +118,12 @@ impl Run {
         let reason = broker_error.to_string();
         let Some(steps) = self.phase.steps_mut() else { return RunError::RecordRejected };
         match (dead_letters.len(), self.job.skip_unsendable) {
-            (1, true) => steps.builder.mark_rejected(dead_letter, UnsendableReason::Rejected { target, reason }),
+            (1, true) => {
+                let SelectedDeadLetter { partition, offset, .. } = **dead_letter;
+                tracing::warn!(partition, offset, %target, "skipping a message that the broker has rejected");
+                self.account.rejected.insert(partition, offset);
+                steps.builder.mark_rejected(dead_letter, UnsendableReason::Rejected { target, reason });
+            }
             (1, false) => steps.suspects = suspects(dead_letters, UnsendableReason::Rejected { target, reason }),
             (size, true) => steps.send_singly = size as u64,
             (size, false) => {

@@ -76,9 +76,18 @@ impl End {
             returned: status.progress.as_ref().map_or(0, |progress| progress.returned),
             has_timed_out: matches!(verdict, Some(StepVerdict::NoneSettled | StepVerdict::PartlySettled)),
             problem: problems.find(|problem| problem.blocking).map(|problem| problem.type_.to_string()),
-            holds: status.preview.as_ref().map(|preview| preview.holds.clone()).unwrap_or_default(),
+            holds: holds(status),
         })
     }
+}
+
+/// A preview cannot foresee every rejection. Each one aborts a batch, so repeating it would leave other messages unconfirmed.
+fn holds(status: &DLQReplayStatus) -> Vec<Hold> {
+    let mut holds = status.preview.as_ref().map(|preview| preview.holds.clone()).unwrap_or_default();
+    if !status.rejected.is_empty() {
+        holds.push(Hold { problem: "RejectedByBroker".into(), offsets: status.rejected.clone(), ..Hold::default() });
+    }
+    holds
 }
 
 pub fn unfinished(status: &AutoReplayStatus) -> Option<&AutoReplayRun> {
