@@ -97,7 +97,13 @@ impl OffsetSet {
     }
 
     pub fn union_with(&mut self, other: &Self) {
-        *self.0.bitmap_mut() |= other.0.bitmap().as_ref();
+        // A union copies each container that it touches, which is slow for the few offsets of a typical ledger entry.
+        const FEW: u64 = 4;
+        if other.len() <= FEW {
+            self.0.bitmap_mut().extend(other.0.iter());
+        } else {
+            *self.0.bitmap_mut() |= other.0.bitmap().as_ref();
+        }
     }
 
     pub fn subtract(&mut self, other: &Self) {
