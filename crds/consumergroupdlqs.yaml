@@ -1945,6 +1945,35 @@ spec:
               backlog:
                 description: The dead letters in the topic.
                 properties:
+                  deletedDuringReplay:
+                    description: >-
+                      Deleted dead letters that a running replay may still send. They count as
+                      expired only if it does not.
+                    items:
+                      properties:
+                        partition:
+                          description: Partition of the dead-letter topic.
+                          format: int32
+                          maximum: 1000000
+                          minimum: 0
+                          type: integer
+                        ranges:
+                          description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                          maxLength: 65536
+                          minLength: 1
+                          minimum: 0
+                          pattern: >-
+                            ^(write offsets like
+                            0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                          x-kubernetes-int-or-string: true
+                      required:
+                      - partition
+                      - ranges
+                      type: object
+                    maxItems: 1000
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
                   expired:
                     description: >-
                       Messages that Kafka deleted while they were open. Omitted from seven days after

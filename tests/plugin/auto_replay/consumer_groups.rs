@@ -142,6 +142,25 @@ async fn value_written_between_two_steps_is_not_overwritten() {
     assert_eq!(outage.application.processed(), ["first", "newer", "last"]);
 }
 
+#[tokio::test]
+async fn only_the_messages_that_a_run_does_not_deliver_count_as_expired() {
+    let outage = Outage::start("auto-expiry", &[("a", "0"), ("b", "1"), ("c", "2"), ("d", "3")]).await;
+    let scenario = &outage.scenario;
+    outage.application.set(Behavior::Hangs);
+    outage.enable(120).await;
+    until("the first step", || scenario.source_records(), |records| records.len() == 4 + 1).await;
+    let deletion = json!({"topic": scenario.dead_letter_topic, "partition": 0, "before": 4});
+    scenario.base.clients.request("deleteRecords", deletion).await;
+    scenario.until_open(0).await;
+    outage.application.set(Behavior::Works);
+    outage.until_idle(0).await;
+
+    let backlog =
+        async || scenario.queue("auto-expiry").await.status.and_then(|status| status.backlog).expect("a backlog");
+    let backlog = until("the final count", backlog, |backlog| backlog.deleted_during_replay.is_empty()).await;
+    assert_eq!(backlog.expired.unwrap_or(0), 4 - outage.application.processed().len() as i64);
+}
+
 fn incompressible_value() -> String {
     (0..2000_u64).map(|number| format!("{:x}", number.wrapping_mul(0x9e37_79b9_7f4a_7c15))).collect()
 }

@@ -256,6 +256,10 @@ pub struct Backlog {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 256), extend("x-kubernetes-list-type" = "atomic"))]
     pub open_ranges: Vec<OpenRange>,
+    /// Deleted dead letters that a running replay may still send. They count as expired only if it does not.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 1000), extend("x-kubernetes-list-type" = "atomic"))]
+    pub deleted_during_replay: Vec<crate::PartitionRanges>,
 
     /// True while the operator is still counting, as after a restart. The numbers of open messages may then be out of date.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

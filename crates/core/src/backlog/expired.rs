@@ -3,9 +3,10 @@
 //! A deleted dead letter leaves no trace, so each count is compared with the one in the queue's status. The status holds the total
 //! together with the ranges that it was computed for, so a restart or a failed write neither loses nor repeats a message.
 
-use super::OpenMessages;
-use crate::api::{Backlog, OpenRange, QueueResource};
+use super::{OpenMessages, ranges_within};
+use crate::api::{Backlog, OpenRange, PartitionRanges, QueueResource};
 use crate::error::ScanError;
+use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::{TopicId, parse_topic_id};
 use crate::ledger::Ledger;
 use crate::past::Recorded;
@@ -15,6 +16,8 @@ use crate::time::{Millis, now};
 
 /// The CRD's limit on `status.backlog.openRanges`.
 const MAX_RANGES: usize = 256;
+/// Limits `status.backlog.deletedDuringReplay`. The dead letters that do not fit count as expired at once.
+const MAX_LIST_BYTES: usize = 16 << 10;
 /// The total is reported for this long after it last grew.
 const REPORTED_FOR: Millis = 7 * 24 * 3_600_000;
 
@@ -36,6 +39,14 @@ impl Expired {
     }
 }
 
+/// What became of the open dead letters that Kafka has deleted.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Deletions {
+    pub expired: Option<Expired>,
+    /// A replay can send a message whose dead letter it has already read, so these wait for its end.
+    pub during_replay: Vec<PartitionRanges>,
+}
+
 /// The count in a queue's status.
 #[derive(Clone, Debug, Default)]
 pub struct LastCount {
@@ -43,6 +54,7 @@ pub struct LastCount {
     messages: Option<i64>,
     ranges: Vec<OpenRange>,
     expired: Option<Expired>,
+    during_replay: PartitionSets,
 }
 
 impl LastCount {
@@ -54,25 +66,53 @@ impl LastCount {
             messages: backlog.not_replayed,
             ranges: backlog.open_ranges.clone(),
             expired: Expired::in_status(backlog),
+            during_replay: to_sets(&backlog.deleted_during_replay),
         }
     }
 
     pub fn has_open_messages(&self) -> bool {
-        !self.ranges.is_empty()
+        !self.ranges.is_empty() || !self.during_replay.is_empty()
     }
 
-    /// Returns the total as of the count `open`. It calls Kafka only if a log start has passed an open dead letter.
-    pub async fn expired(&self, queue: &Queue, open: &OpenMessages) -> Result<Option<Expired>, ScanError> {
-        if self.dlq_id != Some(open.dlq_id) || self.ranges.iter().all(|range| log_start(open, range) <= range.from) {
-            return Ok(self.expired);
+    /// Returns the deletions as of the count `open`. It calls Kafka only if a log start has passed an open dead letter.
+    pub async fn deletions(&self, queue: &Queue, open: &OpenMessages) -> Result<Deletions, ScanError> {
+        let has_new = self.ranges.iter().any(|range| log_start(open, range) > range.from);
+        if self.dlq_id != Some(open.dlq_id) || (!has_new && self.during_replay.is_empty()) {
+            return Ok(Deletions { expired: self.expired, ..Deletions::default() });
         }
+
         let ledger = Ledger::find(&queue.admin, &queue.services().ledger.topic).await?;
         let past = Recorded::read(&Scope::new(queue), open.dlq_id, queue.read_ledger(ledger.as_ref()).await?).await?;
-        let deleted = self.deleted_since(open, |partition, offset| past.closed_by(partition, offset).is_some());
-        if deleted == 0 {
-            return Ok(self.expired);
+        let mut in_replay = PartitionSets::new();
+        let starts = past.history.unfinished().filter_map(|(_, replay)| replay.start.as_ref());
+        starts.filter(|start| start.group == queue.group).for_each(|start| in_replay.add(&start.selected));
+        Ok(self.compare(open, &in_replay, |partition, offset| past.closed_by(partition, offset).is_some()))
+    }
+
+    fn compare(
+        &self,
+        open: &OpenMessages,
+        in_replay: &PartitionSets,
+        is_closed: impl Fn(i32, i64) -> bool,
+    ) -> Deletions {
+        let mut undecided = self.during_replay.intersection(in_replay);
+        for range in &self.ranges {
+            let Some(selected) = in_replay.get(&range.partition) else { continue };
+            let gone = selected.within(range.from, log_start(open, range).min(range.until));
+            undecided.partition_mut(range.partition).union_with(&gone);
         }
-        Ok(Some(Expired { last_at: now(), messages: deleted + self.expired.map_or(0, |before| before.messages) }))
+        let during_replay = ranges_within(&undecided, MAX_LIST_BYTES);
+
+        let listed = to_sets(&during_replay);
+        let is_spared = |partition, offset| listed.contains(partition, offset) || is_closed(partition, offset);
+        let mut new = self.deleted_since(open, is_spared);
+        for (partition, offsets) in &self.during_replay {
+            new += offsets.iter().filter(|offset| !is_spared(*partition, *offset)).count() as u64;
+        }
+
+        let messages = new + self.expired.map_or(0, |before| before.messages);
+        let expired = if new > 0 { Some(Expired { last_at: now(), messages }) } else { self.expired };
+        Deletions { expired, during_replay }
     }
 
     /// A dead letter that is no longer open was either closed or deleted.
@@ -92,6 +132,11 @@ impl LastCount {
     }
 }
 
+/// Only the operator writes these lists, and a malformed one names nothing.
+fn to_sets(list: &[PartitionRanges]) -> PartitionSets {
+    list.iter().map(|entry| (entry.partition, OffsetSet::parse(&entry.ranges).unwrap_or_default())).collect()
+}
+
 fn log_start(open: &OpenMessages, range: &OpenRange) -> i64 {
     open.log_starts.get(&range.partition).copied().unwrap_or(0)
 }
@@ -106,7 +151,6 @@ pub fn open_ranges(open: &OpenMessages) -> Vec<OpenRange> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kafka::offset_set::OffsetSet;
 
     fn count(messages: u64, dead_letters: &str, log_start: i64) -> OpenMessages {
         let dead_letters = [(0, OffsetSet::parse(dead_letters).unwrap())].into();
@@ -128,6 +172,28 @@ mod tests {
             let last = LastCount { messages, ranges: open_ranges(&before), ..LastCount::default() };
             assert_eq!(last.deleted_since(&after, |_, offset| closed.contains(&offset)), expected, "{case}");
         }
+    }
+
+    #[test]
+    fn message_in_a_running_replay_expires_only_if_it_is_not_sent() {
+        let after = count(2, "8-9", 8);
+        let selected = PartitionSets::from([(0, (0..5).collect())]);
+        let mut last = LastCount { ranges: open_ranges(&count(10, "0-9", 0)), ..LastCount::default() };
+        let ended = PartitionSets::new();
+        for (in_replay, sent, expected) in [(&selected, 1, 3), (&selected, 2, 3), (&ended, 4, 4), (&ended, 4, 4)] {
+            let Deletions { expired, during_replay } = last.compare(&after, in_replay, |_, offset| offset < sent);
+            assert_eq!(expired.map(|expired| expired.messages), Some(expected), "{sent} were sent");
+            last = LastCount { ranges: open_ranges(&after), expired, during_replay: to_sets(&during_replay), ..last };
+        }
+    }
+
+    #[test]
+    fn messages_that_the_status_cannot_list_count_as_expired() {
+        let dead_letters = PartitionSets::from_pairs((0..10_000).map(|index| (0, 2 * index)));
+        let before = OpenMessages { dead_letters, ..OpenMessages::default() };
+        let last = LastCount { ranges: open_ranges(&before), ..LastCount::default() };
+        let found = last.compare(&count(0, "", 20_000), &before.dead_letters, |_, offset| offset % 2 == 1);
+        assert_eq!(found.expired.unwrap().messages + to_sets(&found.during_replay).count(), 10_000);
     }
 
     #[test]

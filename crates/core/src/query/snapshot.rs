@@ -206,8 +206,8 @@ impl<'a> Snapshot<'a> {
             return (None, None);
         }
         let Some(open) = self.backlogs.count_within(self.queue, COUNT_TIMEOUT).await else { return (None, None) };
-        let expired = match self.last_count.expired(self.queue, &open).await {
-            Ok(expired) => expired.map_or(0, |expired| expired.messages),
+        let expired = match self.last_count.deletions(self.queue, &open).await {
+            Ok(deletions) => deletions.expired.map_or(0, |expired| expired.messages),
             Err(error) => {
                 tracing::warn!(%error, self.queue.group, "cannot count the expired messages");
                 return (None, None);

@@ -309,7 +309,7 @@ async fn count_in_turns(
         // The future is boxed so that the counts that wait for a permit stay small.
         if let Ok(counted) = timeout(turn, Box::pin(backlogs.count(queue))).await {
             let open = counted?;
-            let summary = OpenSummary::new(&open, Box::pin(last_count.expired(queue, &open)).await?);
+            let summary = OpenSummary::new(&open, Box::pin(last_count.deletions(queue, &open)).await?);
             return Ok((open, summary));
         }
         turn = turn.saturating_mul(2);

@@ -3,7 +3,7 @@
 use crate::api::OpenRange;
 use crate::kafka::admin::{Configs, TopicLookup};
 use crate::kafka::{Span, TopicId};
-use redrive_core::backlog::{Attempts, Deadline, Expired, OpenMessages, OtherOwners, open_ranges};
+use redrive_core::backlog::{Attempts, Deadline, Deletions, OpenMessages, OtherOwners, open_ranges};
 use redrive_core::past::traffic::Traffic;
 use redrive_core::queue::replayable::Prerequisites;
 use std::collections::{BTreeMap, BTreeSet};
@@ -99,7 +99,7 @@ pub struct OpenSummary {
     pub is_held_back_for_long: bool,
     /// A plan sees only those that have no queue on the topic.
     pub other_owners: OtherOwners,
-    pub expired: Option<Expired>,
+    pub deletions: Deletions,
     pub ranges: Vec<OpenRange>,
     pub oldest_failure: Option<i64>,
     /// Set once it has been measured, if the queue has automatic replay.
@@ -112,7 +112,7 @@ pub struct OpenSummary {
 }
 
 impl OpenSummary {
-    pub fn new(open: &OpenMessages, expired: Option<Expired>) -> Self {
+    pub fn new(open: &OpenMessages, deletions: Deletions) -> Self {
         Self {
             count: open.count,
             pending: open.pending,
@@ -122,7 +122,7 @@ impl OpenSummary {
             held_back: open.held_back,
             is_held_back_for_long: open.is_held_back_for_long,
             other_owners: open.other_owners.clone(),
-            expired,
+            deletions,
             ranges: open_ranges(open),
             oldest_failure: open.oldest_failure,
             traffic: None,

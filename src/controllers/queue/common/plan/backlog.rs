@@ -43,10 +43,13 @@ fn build(object: &dyn QueueResource, kafka: &QueueState<'_>, stats: &BacklogStat
         OpenCount::Counting if has_ledger => {
             Backlog { provisional: true, ..previous(object, kafka).unwrap_or_default() }
         }
-        _ => Backlog { open_ranges: previous(object, kafka).unwrap_or_default().open_ranges, ..Backlog::default() },
+        _ => {
+            let Backlog { open_ranges, deleted_during_replay, .. } = previous(object, kafka).unwrap_or_default();
+            Backlog { open_ranges, deleted_during_replay, ..Backlog::default() }
+        }
     };
     let before = object.queue_status().and_then(|status| status.backlog.clone()).unwrap_or_default();
-    let recounted = kafka.summary().filter(|_| has_ledger).and_then(|summary| summary.expired);
+    let recounted = kafka.summary().filter(|_| has_ledger).and_then(|summary| summary.deletions.expired);
     let expired = Expired::in_status(&before).max(recounted).filter(|expired| expired.is_recent(now));
     Backlog {
         messages: stats.messages,
@@ -71,6 +74,7 @@ fn counted(summary: &OpenSummary, provisional: bool) -> Backlog {
         held_back: unless_zero(summary.held_back),
         unowned: unless_zero(summary.other_owners.count()),
         open_ranges: summary.ranges.clone(),
+        deleted_during_replay: summary.deletions.during_replay.clone(),
         provisional,
         oldest_open_time: summary.oldest_failure.and_then(to_time),
         expiry_time: deadline.and_then(|deadline| to_time(deadline.at)),

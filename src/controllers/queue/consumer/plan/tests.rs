@@ -4,7 +4,7 @@ use crate::api::{DeadLetterFormat, conditions};
 use crate::controllers::queue::common::observe::snapshot::{BacklogStats, OpenSummary};
 use crate::kafka::admin::{ConfigChange, Configs, Operations, Topic, TransactionAccess};
 use crate::kafka::{TopicId, config};
-use redrive_core::backlog::Expired;
+use redrive_core::backlog::{Deletions, Expired};
 use redrive_core::queue::replayable::Prerequisites;
 use redrive_core::queue::samples::{Sample, Samples};
 use serde_json::json;
@@ -182,8 +182,9 @@ fn replayable_never_changes_ready() {
 fn expired_messages_are_reported_for_a_week() {
     for (days, reason) in [(6, "MessagesExpired"), (7, "NoWarnings")] {
         let expired = Some(Expired { last_at: -days * 86_400_000, messages: 5 });
+        let deletions = Deletions { expired, ..Deletions::default() };
         let open =
-            OpenCount::Counted { summary: OpenSummary { expired, ..OpenSummary::default() }, is_provisional: false };
+            OpenCount::Counted { summary: OpenSummary { deletions, ..OpenSummary::default() }, is_provisional: false };
         let status =
             status("Spring", vec![], |kafka| kafka.backlog = Some(BacklogStats { open, ..BacklogStats::default() }));
         assert_eq!(reasons(&status), ["Ready", reason]);
