@@ -2,10 +2,11 @@
 
 use crate::kafka::helpers::{TIMEOUT, producer};
 use crate::support::apply::merge_patch;
-use crate::support::{GroupScenario, Operator, Scenario, forged_dead_letter, message, until};
+use crate::support::{GroupScenario, Operator, Scenario, forged_dead_letter, message, until, until_within};
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, Producer};
 use serde_json::json;
+use std::time::Duration;
 
 const MESSAGES: i64 = 20_000;
 const MIB: u64 = 1 << 20;
@@ -71,7 +72,10 @@ async fn large_dead_letters_of_many_queues_stay_within_the_budget() {
         scenario.apply_named_queue(queue, merge_patch(&spec, json!({"sourceTopics": [name]}))).await;
     }
     let operator = Operator::start(name, &[]).await;
+    // The counts advance together and read several gigabytes, so the first wait can last as long as all of them.
     for queue in &queues {
+        let open = async || scenario.queue(queue).await.status?.backlog?.not_replayed;
+        until_within(Duration::from_secs(600), "a count", open, Option::is_some).await;
         scenario.until_open_in(queue, DEAD_LETTERS as usize).await;
     }
 
