@@ -35,7 +35,8 @@ pub fn start(service: &Service, log: &Path) -> Worker {
     let mut log = File::options().append(true).open(log).expect("the member's log");
     Worker::repeat(move || {
         let Some(record) = consumer.poll(Duration::from_millis(500)) else { return };
-        let record = record.expect("a record");
+        // The client reconnects by itself. An error that lasts shows as orders that were never delivered.
+        let Ok(record) = record.inspect_err(|error| println!("a member cannot consume: {error}")) else { return };
         let delivery = process(&record, outage.exists());
         log.write_all(format!("{}\n", json!(delivery)).as_bytes()).expect("the delivery is logged");
         if !delivery.succeeded {
