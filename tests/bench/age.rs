@@ -153,7 +153,7 @@ async fn after_a_busy_month() {
     const RUNS_PER_DAY: usize = 24 * 60;
     const MESSAGES: usize = 12;
 
-    let (mut scenario, queues) = install(start_broker().await, "bench-month", env_number("BENCH_QUEUES", 1)).await;
+    let (mut scenario, queues) = install(start_broker().await, "bench-month", env_number("BENCH_QUEUES", 10)).await;
     scenario.operator.terminate();
     scenario.operator.until_exited().await;
     let mut backfill = Backfill::new(scenario.kafka, &scenario.namespace).await;

@@ -1,16 +1,14 @@
 //! A set of offsets in one partition. It is compact in memory and in the ledger, whether the offsets are contiguous or
 //! scattered.
 
+mod encoding;
 mod members;
 mod partition_sets;
 
 pub use partition_sets::PartitionSets;
 
 use self::members::Members;
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use roaring::RoaringTreemap;
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use std::fmt;
 use std::ops::RangeInclusive;
 
@@ -214,32 +212,6 @@ impl FromIterator<i64> for OffsetSet {
     fn from_iter<I: IntoIterator<Item = i64>>(offsets: I) -> Self {
         let members = offsets.into_iter().filter_map(|offset| u64::try_from(offset).ok());
         Self(RoaringTreemap::from_iter(members).into())
-    }
-}
-
-/// Serializes as base64 of the portable 64-bit Roaring format, with run compression.
-impl Serialize for OffsetSet {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut compact = self.0.bitmap().into_owned();
-        compact.optimize();
-        let mut bytes = Vec::with_capacity(compact.serialized_size());
-        compact.serialize_into(&mut bytes).map_err(ser::Error::custom)?;
-        serializer.serialize_str(&STANDARD.encode(bytes))
-    }
-}
-
-/// Deserialized sets are shrunk, because the ledger's history keeps them.
-impl<'de> Deserialize<'de> for OffsetSet {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        let bytes = STANDARD.decode(text).map_err(de::Error::custom)?;
-        let set = RoaringTreemap::deserialize_from(bytes.as_slice()).map_err(de::Error::custom)?;
-        if set.max().is_some_and(|last| i64::try_from(last).is_err()) {
-            return Err(de::Error::custom("the set contains a number that is too large for an offset"));
-        }
-        let mut set = Self(set.into());
-        set.shrink_to_fit();
-        Ok(set)
     }
 }
 

@@ -177,6 +177,8 @@ fn decode_kind(kind: &str, value: &[u8]) -> Result<LedgerEntry, DecodeError> {
 }
 
 fn body<T: DeserializeOwned>(value: &[u8]) -> Result<T, DecodeError> {
-    let body: Body<T> = serde_json::from_slice(value)?;
+    // One check of the whole value is faster than one for each string.
+    let text = str::from_utf8(value).map_err(<serde_json::Error as serde::de::Error>::custom)?;
+    let body: Body<T> = serde_json::from_str(text)?;
     Ok(body.entry)
 }

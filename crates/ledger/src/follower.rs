@@ -2,11 +2,13 @@
 //!
 //! It reads only up to the first open transaction, so no caller holds up another by waiting for one.
 
+mod entry_reader;
 mod retention;
 mod snapshot;
 
 pub use self::snapshot::LedgerSnapshot;
 
+use self::entry_reader::{Decoded, EntryReader};
 use self::retention::Retention;
 use crate::contents::{Contents, Generation, UnreadableEntry};
 use crate::reread::Connection;
@@ -146,11 +148,12 @@ impl Follower {
             unread.extend((from < until).then_some(Span { from, until, ..*span }));
         }
         // Added partitions move a topic's entries to another one, so only their times give the order.
-        let mut reader =
+        let reader =
             Reader::open(&self.settings, &ledger.topic, unread.clone(), Isolation::ReadCommitted, Order::ByTime);
-        while let Some(records) = reader.next_batch().await {
-            for record in records? {
-                state.add(&ledger.topic, &record).await?;
+        let mut entries = EntryReader::new(reader);
+        while let Some(batch) = entries.next_batch().await? {
+            for (record, entry) in batch {
+                state.add(&ledger.topic, &record, entry).await?;
                 state.read.entry(record.partition).and_modify(|read| read.until = record.offset + 1);
             }
             state.retention.evict_while_reading(&mut state.contents, &self.admin).await;
@@ -184,14 +187,14 @@ impl State {
         })
     }
 
-    async fn add(&mut self, topic: &str, record: &Record) -> Result<(), LedgerError> {
+    async fn add(&mut self, topic: &str, record: &Record, entry: Decoded) -> Result<(), LedgerError> {
         let key = record.key.as_deref().unwrap_or_default();
         let Some(dlq) = codec::topic_of(key) else {
             // It cannot have replaced an entry, because every entry has another key.
             tracing::warn!(record.partition, record.offset, "ignoring a record in the ledger that is not an entry");
             return Ok(());
         };
-        let entry = match codec::decode(key, record.value.as_deref()) {
+        let entry = match entry {
             Ok(entry) => entry,
             Err(error) => {
                 tracing::warn!(record.partition, record.offset, %error, "cannot decode a ledger entry");
