@@ -90,6 +90,20 @@ async fn small_jobs_do_not_read_the_past() {
 }
 
 #[tokio::test]
+async fn replay_skips_the_records_between_its_messages() {
+    let name = "cost-sparse";
+    let (scenario, mut backfill) = empty_queue(name).await;
+    backfill.add_failures(name, 1).await;
+    backfill.add_replays(name, 1, 5000).await;
+    backfill.add_failures(name, 1).await;
+    warm_up(&scenario, 2).await;
+
+    let dead_letters = Reads::start(&scenario, &scenario.dead_letter_topic()).await;
+    preview_and_run(&scenario, "both", json!({}), "Replay", "AllSettled").await;
+    dead_letters.assert_at_most(0.05, "dead-letter topic");
+}
+
+#[tokio::test]
 async fn replay_of_another_queue_recounts_only_its_chunk() {
     let name = "cost-neighbor";
     let (scenario, mut backfill) = empty_queue(name).await;

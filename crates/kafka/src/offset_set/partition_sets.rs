@@ -50,6 +50,15 @@ impl PartitionSets {
         spans
     }
 
+    /// Returns one span for each run of consecutive offsets, or [`Self::spans`] if there are more than `limit`.
+    pub fn runs_or_spans(&self, limit: usize) -> Vec<Span> {
+        let runs = self.0.iter().flat_map(|(&partition, set)| {
+            set.ranges().map(move |range| Span { partition, from: *range.start(), until: range.end() + 1 })
+        });
+        let runs: Vec<_> = runs.take(limit + 1).collect();
+        if runs.len() <= limit { runs } else { self.spans() }
+    }
+
     /// Lists the partition if it is missing.
     pub fn partition_mut(&mut self, partition: i32) -> &mut OffsetSet {
         self.0.entry(partition).or_default()

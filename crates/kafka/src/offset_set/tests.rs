@@ -79,6 +79,15 @@ fn invalid_serialization_is_rejected() {
     }
 }
 
+#[test]
+fn too_many_runs_become_one_span_for_each_partition() {
+    let sets = PartitionSets::from_pairs([(0, 1), (0, 2), (0, 900), (1, 5)]);
+    let spans =
+        |limit| Vec::from_iter(sets.runs_or_spans(limit).iter().map(|span| (span.partition, span.from..span.until)));
+    assert_eq!(spans(3), [(0, 1..3), (0, 900..901), (1, 5..6)]);
+    assert_eq!(spans(2), [(0, 1..901), (1, 5..6)]);
+}
+
 proptest! {
     #[test]
     fn behaves_like_btree_set(members in offsets(), probes in vec(0..250i64, 20), shrink: bool) {

@@ -26,6 +26,10 @@ impl OffsetRanges {
         self.0.get(self.0.partition_point(|range| range.1 <= offset)).copied()
     }
 
+    pub(super) fn count(&self) -> i64 {
+        self.0.len() as i64
+    }
+
     /// The offset after the last wanted one.
     pub(super) fn end(&self) -> i64 {
         self.0.last().map_or(0, |range| range.1)

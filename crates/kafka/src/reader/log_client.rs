@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::OnceCell;
 
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -28,6 +29,8 @@ pub(super) struct LogClient {
     admin: Admin,
     isolation: Isolation,
     cache: Mutex<TopicCache>,
+    /// The readers of all partitions start at once, and wait for the first one's lookup.
+    first_lookup: OnceCell<()>,
 }
 
 #[derive(Default)]
@@ -75,14 +78,14 @@ pub(super) enum FetchError {
 
 impl LogClient {
     pub(super) fn new(settings: &Settings, isolation: Isolation) -> Self {
-        Self { admin: Admin::connect(settings), isolation, cache: Mutex::default() }
+        Self { admin: Admin::connect(settings), isolation, cache: Mutex::default(), first_lookup: OnceCell::new() }
     }
 
     /// Returns a client with new connection settings and the same pinned topic IDs.
     pub(super) fn with_settings(&self, settings: &Settings) -> Self {
         let ids = self.cache.lock().ids.clone();
         let cache = Mutex::new(TopicCache { ids, ..TopicCache::default() });
-        Self { admin: Admin::connect(settings), isolation: self.isolation, cache }
+        Self { cache, ..Self::new(settings, self.isolation) }
     }
 
     pub(super) async fn fetch(&self, at: &Coordinates, limits: FetchLimits) -> Result<LogData, FetchError> {
@@ -143,6 +146,15 @@ impl LogClient {
     }
 
     async fn topic(&self, at: &Coordinates) -> Result<Arc<Topic>, FetchError> {
+        let mut first = None;
+        self.first_lookup.get_or_init(|| async { first = Some(self.look_up(at).await) }).await;
+        match first {
+            Some(outcome) => outcome,
+            None => self.look_up(at).await,
+        }
+    }
+
+    async fn look_up(&self, at: &Coordinates) -> Result<Arc<Topic>, FetchError> {
         if let Some(topic) = self.cache.lock().topics.get(&at.topic) {
             return Ok(Arc::clone(topic));
         }

@@ -19,6 +19,8 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 const METADATA_PROPAGATION_TIMEOUT: Duration = Duration::from_secs(3);
 /// Gaps up to this size are read through, because skipping one costs another request.
 const MAX_GAP_BYTES: i64 = 128 << 10;
+/// A read of few ranges can afford a request for each, so the gaps that it reads through are smaller.
+const GAP_BYTES_PER_RANGE: i64 = 1 << 10;
 /// A broker returns the first batch whole, whatever the limit, so a fetch of one record can be small.
 const MIN_FETCH_BYTES: usize = 1 << 10;
 /// With batches above this size, a fetch asks for a whole number of them.
@@ -165,7 +167,8 @@ impl PartitionReader {
     fn fetch_limits(&self, throttled: u32) -> FetchLimits {
         let LastFetch { bytes_per_offset, batch_bytes, .. } = self.last_fetch;
         let max_offsets = i64::try_from(self.options.max_bytes).unwrap_or(i64::MAX) / bytes_per_offset;
-        let offsets = self.cursor.fetch_length(MAX_GAP_BYTES / bytes_per_offset, max_offsets.max(1));
+        let gap_bytes = MAX_GAP_BYTES.min(self.cursor.wanted().count() * GAP_BYTES_PER_RANGE);
+        let offsets = self.cursor.fetch_length(gap_bytes / bytes_per_offset, max_offsets.max(1));
         // Add a quarter, because batches are fetched whole and record sizes vary.
         let bytes = usize::try_from(offsets * bytes_per_offset * 5 / 4).unwrap_or(self.options.max_bytes);
         let mut bytes = bytes.min(self.options.max_bytes).checked_shr(throttled).unwrap_or(0);

@@ -21,6 +21,8 @@ use std::sync::Arc;
 const REORDER_GROWTH_BYTES: usize = 4 << 20;
 /// More room would still save passes, but a replay should stay under 200 MiB.
 const MAX_REORDER_GROWTHS: usize = 7;
+/// A selection of more separate ranges is read together with the dead letters between them.
+const MAX_SPANS: usize = 10_000;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ReadDeadLettersError {
@@ -210,7 +212,7 @@ impl DeadLetterReader {
             self.deleted.partition_mut(partition.partition).union_with(&deleted);
         }
         self.unread.remove_empty_partitions();
-        let spans = self.unread.spans();
+        let spans = self.unread.runs_or_spans(MAX_SPANS);
         let reader = Reader::open(&self.settings, &self.topic, spans, Isolation::ReadUncommitted, Order::ByTime);
         self.reader = Some(reader);
         Ok(())
