@@ -14,7 +14,7 @@ mod expired;
 mod reading;
 mod uncounted;
 
-pub use self::attempts::{Attempts, Failure, Holds, Split, WaitingMessage, ranges_within};
+pub use self::attempts::{Attempts, Failure, Holds, Split, WaitingMessage, parse_offsets, ranges_within};
 pub use self::changes::COMPACTION_CHECK_INTERVAL;
 use self::closed_index::ClosedIndex;
 use self::counter::Counter;

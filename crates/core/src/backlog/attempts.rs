@@ -123,6 +123,11 @@ pub fn ranges_within(dead_letters: &PartitionSets, mut bytes_left: usize) -> Vec
     list
 }
 
+/// Reads a list that the operator wrote to a status. A partition with invalid ranges is left out.
+pub fn parse_offsets(list: &[PartitionRanges]) -> PartitionSets {
+    list.iter().filter_map(|entry| Some((entry.partition, OffsetSet::parse(&entry.ranges).ok()?))).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,10 +3,10 @@
 //! A deleted dead letter leaves no trace, so each count is compared with the one in the queue's status. The status holds the total
 //! together with the ranges that it was computed for, so a restart or a failed write neither loses nor repeats a message.
 
-use super::{OpenMessages, ranges_within};
+use super::{OpenMessages, parse_offsets, ranges_within};
 use crate::api::{Backlog, OpenRange, PartitionRanges, QueueResource};
 use crate::error::ScanError;
-use crate::kafka::offset_set::{OffsetSet, PartitionSets};
+use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{TopicId, parse_topic_id};
 use crate::ledger::Ledger;
 use crate::past::Recorded;
@@ -66,7 +66,7 @@ impl LastCount {
             messages: backlog.not_replayed,
             ranges: backlog.open_ranges.clone(),
             expired: Expired::in_status(backlog),
-            during_replay: to_sets(&backlog.deleted_during_replay),
+            during_replay: parse_offsets(&backlog.deleted_during_replay),
         }
     }
 
@@ -103,7 +103,7 @@ impl LastCount {
         }
         let during_replay = ranges_within(&undecided, MAX_LIST_BYTES);
 
-        let listed = to_sets(&during_replay);
+        let listed = parse_offsets(&during_replay);
         let is_spared = |partition, offset| listed.contains(partition, offset) || is_closed(partition, offset);
         let mut new = self.deleted_since(open, is_spared);
         for (partition, offsets) in &self.during_replay {
@@ -133,10 +133,6 @@ impl LastCount {
 }
 
 /// Only the operator writes these lists, and a malformed one names nothing.
-fn to_sets(list: &[PartitionRanges]) -> PartitionSets {
-    list.iter().map(|entry| (entry.partition, OffsetSet::parse(&entry.ranges).unwrap_or_default())).collect()
-}
-
 fn log_start(open: &OpenMessages, range: &OpenRange) -> i64 {
     open.log_starts.get(&range.partition).copied().unwrap_or(0)
 }
@@ -151,6 +147,7 @@ pub fn open_ranges(open: &OpenMessages) -> Vec<OpenRange> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::kafka::offset_set::OffsetSet;
 
     fn count(messages: u64, dead_letters: &str, log_start: i64) -> OpenMessages {
         let dead_letters = [(0, OffsetSet::parse(dead_letters).unwrap())].into();
@@ -183,7 +180,12 @@ mod tests {
         for (in_replay, sent, expected) in [(&selected, 1, 3), (&selected, 2, 3), (&ended, 4, 4), (&ended, 4, 4)] {
             let Deletions { expired, during_replay } = last.compare(&after, in_replay, |_, offset| offset < sent);
             assert_eq!(expired.map(|expired| expired.messages), Some(expected), "{sent} were sent");
-            last = LastCount { ranges: open_ranges(&after), expired, during_replay: to_sets(&during_replay), ..last };
+            last = LastCount {
+                ranges: open_ranges(&after),
+                expired,
+                during_replay: parse_offsets(&during_replay),
+                ..last
+            };
         }
     }
 
@@ -193,7 +195,7 @@ mod tests {
         let before = OpenMessages { dead_letters, ..OpenMessages::default() };
         let last = LastCount { ranges: open_ranges(&before), ..LastCount::default() };
         let found = last.compare(&count(0, "", 20_000), &before.dead_letters, |_, offset| offset % 2 == 1);
-        assert_eq!(found.expired.unwrap().messages + to_sets(&found.during_replay).count(), 10_000);
+        assert_eq!(found.expired.unwrap().messages + parse_offsets(&found.during_replay).count(), 10_000);
     }
 
     #[test]

@@ -4,6 +4,7 @@ use crate::api::outcome::{self, Reason};
 use crate::api::{self, DLQReplayStatus, PartitionRanges, Progress, StepVerdict, Time, conditions};
 use crate::kafka::offset_set::PartitionSets;
 use jiff::Timestamp;
+use redrive_core::backlog::parse_offsets;
 use redrive_core::engine::accounting::Account;
 use redrive_core::engine::canary::Step;
 use redrive_core::engine::settle::returns::{OpenIn, Returned};
@@ -107,10 +108,10 @@ pub fn fill_lists(status: &mut DLQReplayStatus, account: &Account, outstanding: 
     status.in_doubt.clear();
     status.unsettled = ranges(&outstanding.unsettled, MAX_LIST_BYTES / 2).0;
     status.expired = ranges(&outstanding.expired, MAX_LIST_BYTES / 4).0;
-    // The ledger does not say why a message was skipped, so a new owner keeps the list that it finds.
-    if !account.rejected.is_empty() {
-        status.rejected = ranges(&account.rejected, MAX_LIST_BYTES / 4).0;
-    }
+    // The ledger does not say why a message was skipped, so a new owner adds to the list that it finds.
+    let mut rejected = parse_offsets(&status.rejected);
+    rejected.add(&account.rejected);
+    status.rejected = ranges(&rejected, MAX_LIST_BYTES / 4).0;
     let list_bytes = (MAX_STATUS_BYTES.saturating_sub(json_size(status)) / 4).min(MAX_LIST_BYTES);
     let (sent, is_complete) = ranges(&account.sent, list_bytes);
     status.sent = sent;
@@ -242,6 +243,21 @@ mod tests {
 
     fn status(account: Account) -> DLQReplayStatus {
         with_snapshot(DLQReplayStatus::default(), &snapshot(account), Some(1), Timestamp::UNIX_EPOCH)
+    }
+
+    #[test]
+    fn new_owner_adds_to_the_rejected_messages_up_to_the_limit() {
+        let mut status = DLQReplayStatus::default();
+        let mut account = Account::default();
+        let mut reject = |offsets: Vec<i64>| {
+            account.rejected = PartitionSets::from_pairs(offsets.into_iter().map(|offset| (0, offset)));
+            fill_lists(&mut status, &account, &Outstanding::default());
+            status.rejected[0].ranges.clone()
+        };
+        assert_eq!([reject(vec![1]), reject(vec![]), reject(vec![3])], ["1", "1", "1,3"]);
+
+        let listed = reject((5..200_000).step_by(2).collect());
+        assert!(listed.starts_with("1,3,5,") && listed.len() <= MAX_LIST_BYTES / 4);
     }
 
     #[test]

@@ -3,8 +3,8 @@
 
 use super::report;
 use crate::api::outcome::{self, Reason};
-use crate::api::{DLQReplay, DLQReplayStatus, PartitionRanges, Watch, clip, conditions};
-use crate::kafka::offset_set::{OffsetSet, PartitionSets};
+use crate::api::{DLQReplay, DLQReplayStatus, Watch, clip, conditions};
+use redrive_core::backlog::parse_offsets;
 use redrive_core::engine::settle::post_run::Gap;
 use redrive_core::engine::settle::post_run::{Checkpoint, PollResult};
 use redrive_core::engine::{Outstanding, Snapshot};
@@ -125,14 +125,10 @@ pub fn checkpoint(status: &DLQReplayStatus) -> Checkpoint {
 }
 
 /// Drops entries that do not parse, which makes the list count as truncated.
-fn parse_offsets(list: &[PartitionRanges]) -> PartitionSets {
-    list.iter().filter_map(|entry| Some((entry.partition, OffsetSet::parse(&entry.ranges).ok()?))).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::Progress;
+    use crate::api::{PartitionRanges, Progress};
 
     #[test]
     fn truncated_list_gives_incomplete_checkpoint() {
