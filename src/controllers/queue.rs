@@ -8,7 +8,6 @@ use self::common::observe::CountService;
 use self::common::observe::owners::AllQueues;
 use super::context::Context;
 use super::runner::Runner;
-use crate::api::QueueKind;
 use redrive_core::task;
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -29,16 +28,13 @@ pub async fn run(context: Arc<Context>, shutdown: CancellationToken) {
     let share = task::spawn(share_runner.run(Arc::new(share), shutdown.clone()));
 
     context.metrics.watch_consumer_queues(consumer_queues.stores.clone());
-    context.queues.set(share_queues.stores.clone(), consumer_queues.stores.clone());
-    let consumer = consumer::controller::Controller::new(context.clone(), consumer_queues.clone(), counts.clone());
+    context.queues.set(share_queues, consumer_queues.clone());
+    let consumer = consumer::controller::Controller::new(context.clone(), consumer_queues, counts.clone());
     let consumer = task::spawn(consumer_runner.run(Arc::new(consumer), shutdown));
 
     let enqueue_outdated = async {
         while let Some(queue) = outdated.recv().await {
-            match queue.kind {
-                QueueKind::ShareGroupDLQ => share_queues.enqueue_named(&queue.namespace, &queue.name),
-                QueueKind::ConsumerGroupDLQ => consumer_queues.enqueue_named(&queue.namespace, &queue.name),
-            }
+            context.queues.enqueue(queue.kind, &queue.namespace, &queue.name);
         }
     };
     // The polls keep running during the last reconciles, which may be waiting for a lock that one holds.

@@ -1,6 +1,7 @@
 //! Lets other controllers read the caches of the queue controllers, so that they need no second watch.
 
-use crate::api::{ConsumerGroupDLQ, QueueResource, ShareGroupDLQ};
+use super::runner::Objects;
+use crate::api::{AutoReplayState, ConsumerGroupDLQ, QueueKind, QueueResource, ShareGroupDLQ};
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::Store;
 use parking_lot::Mutex;
@@ -9,29 +10,48 @@ use redrive_core::queue::directory::{DeclaredQueue, Directory};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-type Stores<K> = Vec<Store<DeserializeGuard<K>>>;
+type Queues<K> = Arc<Objects<DeserializeGuard<K>>>;
 
 /// Clones share the stores. The cache can be stale, and it is empty until the first list arrives.
 #[derive(Clone, Default)]
-pub struct QueueCache(Arc<Mutex<(Stores<ShareGroupDLQ>, Stores<ConsumerGroupDLQ>)>>);
+pub struct QueueCache(Arc<Mutex<(Queues<ShareGroupDLQ>, Queues<ConsumerGroupDLQ>)>>);
 
 impl QueueCache {
-    pub fn set(&self, share: Stores<ShareGroupDLQ>, consumer: Stores<ConsumerGroupDLQ>) {
+    pub(super) fn set(&self, share: Queues<ShareGroupDLQ>, consumer: Queues<ConsumerGroupDLQ>) {
         *self.0.lock() = (share, consumer);
+    }
+
+    /// Requests a reconcile if the queue exists.
+    pub fn enqueue(&self, kind: QueueKind, namespace: &str, name: &str) {
+        let (share, consumer) = self.0.lock().clone();
+        match kind {
+            QueueKind::ShareGroupDLQ => share.enqueue_named(namespace, name),
+            QueueKind::ConsumerGroupDLQ => consumer.enqueue_named(namespace, name),
+        }
+    }
+
+    /// Returns `None` unless the queue's status reports automatic replay.
+    pub fn auto_replay_state(&self, kind: QueueKind, namespace: &str, name: &str) -> Option<AutoReplayState> {
+        let (share, consumer) = self.0.lock().clone();
+        let state = |queue: &dyn QueueResource| Some(queue.queue_status()?.auto_replay.as_ref()?.state);
+        match kind {
+            QueueKind::ShareGroupDLQ => state(share.get(namespace, name)?.0.as_ref().ok()?),
+            QueueKind::ConsumerGroupDLQ => state(consumer.get(namespace, name)?.0.as_ref().ok()?),
+        }
     }
 
     /// Returns copies of the matching queues. They are sorted, because a store's order varies between processes.
     pub fn filter(&self, is_wanted: impl Fn(&dyn QueueResource) -> bool) -> Vec<Box<dyn QueueResource>> {
         let (share, consumer) = self.0.lock().clone();
         let mut found: Vec<Box<dyn QueueResource>> = Vec::new();
-        for guarded in share.iter().flat_map(Store::state) {
+        for guarded in share.stores.iter().flat_map(Store::state) {
             if let Ok(queue) = &guarded.0
                 && is_wanted(queue)
             {
                 found.push(Box::new(queue.clone()));
             }
         }
-        for guarded in consumer.iter().flat_map(Store::state) {
+        for guarded in consumer.stores.iter().flat_map(Store::state) {
             if let Ok(queue) = &guarded.0
                 && is_wanted(queue)
             {

@@ -21,7 +21,8 @@ use self::post_run::PostRunWatches;
 use self::runs::Runs;
 use super::reference::preview_of;
 use super::status::state::{
-    describe_readiness, has_started, has_unobserved_spec, is_from_newer_operator, is_in_doubt, is_previewed, reason_of,
+    concerns_auto_replay, describe_readiness, has_started, has_unobserved_spec, is_from_newer_operator, is_in_doubt,
+    is_previewed, reason_of,
 };
 use super::status::writer::{self, emit_transition, is_transition};
 use super::status::{advice, report, watch};
@@ -40,10 +41,11 @@ use crate::runtime::{Outcome, watch_when_installed};
 use futures::future::join_all;
 use futures::{FutureExt, StreamExt};
 use jiff::Timestamp;
-use kube::core::PartialObjectMeta;
+use kube::core::{DeserializeGuard, PartialObjectMeta};
 use kube::runtime::WatchStreamExt;
 use kube::runtime::controller::Action;
 use kube::runtime::reflector::{ObjectRef, Store};
+use kube::runtime::watcher::Event;
 use kube::{Api, Resource, ResourceExt};
 use parking_lot::Mutex;
 use redrive_core::engine::requests;
@@ -165,6 +167,19 @@ impl Reconciler for Controller {
                 .reconciled(CONTROLLER, if wrote_status { Outcome::Changed } else { Outcome::Unchanged });
         }
         result
+    }
+
+    fn on_event(&self, _watch: usize, event: &Event<Guarded>) {
+        let replay = match event {
+            Event::Apply(DeserializeGuard(Ok(replay))) if concerns_auto_replay(replay) => replay,
+            Event::Delete(DeserializeGuard(Ok(replay))) if replay.is_running() => replay,
+            _ => return,
+        };
+        let namespace = replay.namespace().unwrap_or_default();
+        let DlqRef { kind, name } = &replay.spec.dlq_ref;
+        if self.context.queues.auto_replay_state(*kind, &namespace, name).is_some() {
+            self.context.queues.enqueue(*kind, &namespace, name);
+        }
     }
 
     fn forget(&self, namespace: &str, name: &str) {

@@ -34,6 +34,11 @@ impl<K: Supervised + Clone> Objects<K> {
         objects
     }
 
+    pub fn get(&self, namespace: &str, name: &str) -> Option<Arc<K>> {
+        let object = ObjectRef::new(name).within(namespace);
+        self.stores.iter().find_map(|store| store.get(&object))
+    }
+
     /// Requests a reconcile from the watch with this number.
     pub fn enqueue(&self, watch: usize, object: ObjectRef<K>) {
         // A closed channel means that the watch has shut down, so there is nothing to reconcile.

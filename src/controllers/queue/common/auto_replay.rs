@@ -28,8 +28,10 @@ use redrive_core::time::now;
 use serde_json::json;
 use std::time::Duration;
 
-/// How often a queue is reconciled while its automatic replay runs, and the shortest interval at which it polls for failures.
+/// The shortest interval at which a queue polls for failures.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// How often a queue's counts are updated while its automatic replay runs. The end of the run triggers a reconcile.
+const RUNNING_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Whether the queue has automatic replay, or had it until now. Other queues skip this stage.
 pub fn applies_to(object: &dyn QueueResource) -> bool {
@@ -147,7 +149,7 @@ async fn apply(
 
 fn requeue_delay(status: &AutoReplayStatus) -> Option<Duration> {
     if status.state == AutoReplayState::Running {
-        return Some(POLL_INTERVAL);
+        return Some(RUNNING_INTERVAL);
     }
     let millis_left = status.next_run_time.as_ref()?.0.as_millisecond() - now();
     Some(Duration::from_millis(u64::try_from(millis_left).unwrap_or(0) + 1))

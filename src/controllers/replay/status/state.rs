@@ -57,6 +57,14 @@ pub fn has_unobserved_spec(object: &DLQReplay) -> bool {
     object.metadata.generation.is_some() && observed != object.metadata.generation
 }
 
+/// Whether automatic replay has to react: one of its runs has ended or is paused, or a user has asked for a replay.
+pub fn concerns_auto_replay(object: &DLQReplay) -> bool {
+    if object.auto_replay_run().is_some() {
+        return object.spec.suspend || reason_of(object).is_some_and(Reason::is_final);
+    }
+    object.spec.action != Action::Preview && has_unobserved_spec(object)
+}
+
 /// Whether the preview is for the current generation of the spec.
 pub fn is_previewed(object: &DLQReplay) -> bool {
     let conditions = object.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();

@@ -24,7 +24,7 @@ impl CountService {
     async fn poll_ledger(&self, context: &Context, cluster_id: String, settings: Settings) {
         let counts = &self.open_counts;
         match self.ledgers.snapshot(context, &settings).await {
-            Ok(snapshot) => counts.note_revisions(&cluster_id, snapshot.summary()),
+            Ok(snapshot) => counts.note_revisions(&cluster_id, snapshot.summary(), &context.queues),
             Err(error) => {
                 // The next reconcile reports the error if it persists.
                 tracing::debug!(cluster_id, %error, "cannot poll the ledger");

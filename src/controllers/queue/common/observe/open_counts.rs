@@ -4,8 +4,9 @@ use super::count_inputs::{self, CountInputs};
 use super::count_state::CountState;
 use super::group_poll::secure_evidence;
 use super::snapshot::{OpenCount, OpenSummary};
-use crate::api::QueueKind;
+use crate::api::{AutoReplayState, QueueKind};
 use crate::controllers::context::Context;
+use crate::controllers::queue_cache::QueueCache;
 use crate::kafka::TopicId;
 use crate::kafka::settings::Settings;
 use crate::ledger::LedgerSummary;
@@ -219,11 +220,15 @@ impl OpenCounts {
         ledgers
     }
 
-    /// Requests a reconcile of each of the cluster's queues that has new ledger entries.
-    pub fn note_revisions(&self, cluster_id: &str, summary: &LedgerSummary) {
+    /// Requests a reconcile of each of the cluster's queues that has new ledger entries. A queue whose automatic
+    /// replay is running waits for its end, because such runs are frequent and each batch adds entries.
+    pub fn note_revisions(&self, cluster_id: &str, summary: &LedgerSummary, queues: &QueueCache) {
         for entry in self.entries.lock().values_mut().filter(|entry| entry.is_in_cluster(cluster_id)) {
             let revision = summary.revision_with(entry.dlq_id, entry.sources.iter());
-            if revision > entry.ledger_revision {
+            let QueueName { kind, namespace, name, .. } = &entry.name;
+            if revision > entry.ledger_revision
+                && queues.auto_replay_state(*kind, namespace, name) != Some(AutoReplayState::Running)
+            {
                 entry.ledger_revision = revision;
                 // A closed channel means that the controller has shut down.
                 let _ = self.outdated.send(entry.name.clone());
