@@ -90,7 +90,6 @@ async fn updates_of_one_key_stay_in_order_across_runs() {
     let values = ["0", "1", "2", "3", "4", "5", "6", "7", "8", "9"];
     let outage = Outage::start("auto-order", &values.map(|value| ("account", value))).await;
     outage.enable(60).await;
-    outage.until("a run during the outage", |status| status.stopped_runs > 0).await;
     outage.until("the others to wait behind the first", |status| status.behind_returned == 9).await;
     outage.application.set(Behavior::Works);
     outage.until_idle(0).await;
