@@ -93,7 +93,9 @@ impl Bench {
         let prometheus = Prometheus::start(&scenario.operator, rule_file("prometheusRule.enabled=true").await);
 
         let kinds = [ClientKind::Share, ClientKind::Spring, ClientKind::Librdkafka];
-        let services = join_all(kinds.map(|kind| Service::start(&scenario, kind, LOAD, policy, &folder))).await;
+        let kinds = kinds.into_iter().cycle().take(env_number("BENCH_SERVICES", kinds.len())).zip(0..);
+        let services =
+            join_all(kinds.map(|(kind, seed)| Service::start(&scenario, kind, seed, LOAD, policy, &folder))).await;
         prometheus.finds("redrive_leader == 1").await;
         let usage = Usage::start(&scenario, &gate, &services).await;
         Self { services, scenario, gate, prometheus, usage, folder, earlier_log: String::new(), start: Instant::now() }

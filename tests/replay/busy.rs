@@ -23,7 +23,8 @@ async fn failures_are_retried_while_others_keep_failing() {
 }
 
 async fn assert_keeps_up(scenario: &Scenario, kind: ClientKind, folder: &Path) {
-    let service = Service::start(scenario, kind, LOAD, &json!({"delay": "5s", "maxAttempts": 2}), folder).await;
+    let service =
+        Service::start(scenario, kind, kind as u64, LOAD, &json!({"delay": "5s", "maxAttempts": 2}), folder).await;
     let cutoff = service.produced() + ORDERS;
     until("the orders", async || service.produced(), |produced| *produced >= cutoff).await;
 

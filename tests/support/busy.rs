@@ -60,14 +60,22 @@ pub struct Service {
 
 impl Service {
     /// Waits until the queue is ready and every member has received a record. The logs are written below `folder`.
-    pub async fn start(scenario: &Scenario, kind: ClientKind, load: Load, policy: &Value, folder: &Path) -> Self {
-        let name = format!("{}-{kind:?}", scenario.name).to_lowercase();
+    /// Each service of a scenario needs its own `seed`.
+    pub async fn start(
+        scenario: &Scenario,
+        kind: ClientKind,
+        seed: u64,
+        load: Load,
+        policy: &Value,
+        folder: &Path,
+    ) -> Self {
+        let name = format!("{}-{kind:?}-{seed}", scenario.name).to_lowercase();
         let folder = folder.join(&name);
         std::fs::create_dir(&folder).expect("the service's folder");
         scenario.clients.create_topic(&name, PARTITIONS, json!({})).await;
 
         let bootstrap = scenario.kafka.direct();
-        let traffic = Traffic::start(&bootstrap, &name, load, kind as u64);
+        let traffic = Traffic::start(&bootstrap, &name, load, seed);
         let queues = Api::namespaced_with(scenario.dlqs().into_client(), &scenario.namespace, &kind.resource());
         let mut service =
             Self { name, kind, bootstrap, folder, queues, traffic, members: VecDeque::new(), logs: Vec::new() };
