@@ -2,8 +2,10 @@
 
 use super::handmade::{RECOVERER, fail_records};
 use super::history::until_unconfirmed;
+use crate::compat::dashboard::Dashboard;
 use crate::plugin::user::{User, assert_contains, suggested_command};
 use crate::support::GroupScenario;
+use kube::ResourceExt;
 use rdkafka::consumer::{CommitMode, Consumer, StreamConsumer};
 use rdkafka::{ClientConfig, Message, TopicPartitionList};
 use serde_json::json;
@@ -28,6 +30,14 @@ async fn consume(scenario: &GroupScenario, values: &mut Vec<String>) {
     }
 }
 
+async fn assert_dashboard_offers_the_rest(scenario: &GroupScenario) {
+    let namespace = &scenario.base.namespace;
+    let replays = scenario.base.replays().list(&Default::default()).await.expect("the replays").items;
+    let path = format!("/replays/{namespace}/{}", replays[0].name_any());
+    let page = Dashboard::local(namespace).await.page(&path).await;
+    assert_contains(&page, &["If the consumer uses assign(), replay the 11 messages", "strategy=all-at-once"]);
+}
+
 #[tokio::test]
 async fn stop_names_assign_and_a_command_that_sends_the_rest() {
     let name = "fw-assign";
@@ -41,6 +51,7 @@ async fn stop_names_assign_and_a_command_that_sends_the_rest() {
         // The rest inherits this rate, so commits arrive while it is still sending.
         let stop = user.run(&format!("replay {name} --rate 2 --yes"), 5).await;
         assert_contains(&stop, &["uses assign()", "without joining"]);
+        assert_dashboard_offers_the_rest(&scenario).await;
         let advice = stop.lines().find(|line| line.contains("all-at-once")).expect("a command for the rest");
         let rest = user.run(&format!("{} --yes", suggested_command(advice, "rest")), 5).await;
         until_unconfirmed(&scenario, MESSAGES).await;

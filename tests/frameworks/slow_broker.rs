@@ -41,7 +41,7 @@ async fn commands_say_that_kafka_is_slow_and_keep_waiting() {
 }
 
 #[tokio::test]
-async fn query_outlasts_requests_that_time_out() {
+async fn query_outlasts_requests_that_time_out_up_to_its_limit() {
     let name = "fw-silent";
     let kafka = Kafka::dedicated(KafkaOptions::default()).await;
     let scenario = GroupScenario::start_on(kafka, name).await;
@@ -53,11 +53,18 @@ async fn query_outlasts_requests_that_time_out() {
 
     // The broker accepts connections, but never answers one kind of request.
     let gate = |nth| Gate { api: OFFSET_FETCH, contains: vec![name.into()], nth, side: Side::Response };
-    let held: Vec<_> = (1..500).map(|nth| kafka.proxy.hold(gate(nth))).collect();
-    let mut why = user.run_on_terminal(&format!("why {name}"));
+    let held: Vec<_> = (1..2000).map(|nth| kafka.proxy.hold(gate(nth))).collect();
+    let mut abandoned = user.run_on_terminal(&format!("why {name}"));
     let error = admin.consumer_group_offsets(name).await.expect_err("no response").to_string();
     assert!(error.starts_with("Kafka is slow"), "{error}");
-    until("a restart", async || scenario.base.operator.log(), |log| log.contains("restarting a query")).await;
+    let restarts = async || scenario.base.operator.log().matches("restarting a query").count();
+    until("a restart", restarts, |count| *count > 0).await;
+    abandoned.wait_for("Kafka is slow, and the query did not finish within 120 s").await;
+    abandoned.wait_for_exit(1).await;
+
+    let earlier = restarts().await;
+    let mut why = user.run_on_terminal(&format!("why {name}"));
+    until("another restart", restarts, |count| *count > earlier).await;
     why.wait_for("Kafka is slow").await;
     why.wait_for("of at most 120 s").await;
     drop(held);

@@ -71,6 +71,9 @@ async fn outage_is_replayed_and_the_poison_message_is_parked() {
     until("the Event", || scenario.events("MessagesParked"), |events| !events.is_empty()).await;
     let replays = async || scenario.replays().list(&Default::default()).await.expect("the replays").items.len();
     until("old runs to be deleted", replays, |count| *count == 3).await;
+    let log = scenario.operator.log();
+    assert_eq!(log.matches("1 message has reached spec.autoReplay.maxAttempts").count(), 1);
+    assert_contains(&log, &["backing off: ", "reason=MessagesReturned"]);
 
     user.expect_output("queues", 0, &["AUTO REPLAY", "1 parked"]).await;
     user.expect_output("log kr-auto", 0, &["kr-auto-auto-1 automatic replay"]).await;
@@ -94,6 +97,7 @@ async fn other_readers_block_but_a_lost_message_does_not() {
     let status = until_status(&scenario, "the block", |status| status.state == State::Blocked).await;
     assert_eq!(status.blocked_by.as_deref(), Some("OtherReaders"));
     user.expect_output(&format!("show {name}"), 0, &["autoReplay.allowOtherReaders"]).await;
+    assert_contains(&scenario.operator.log(), &["AutoReplayBlocked", &status.message]);
     scenario.clients.request("deleteRecords", json!({"topic": name, "partition": 0, "before": 1})).await;
     apply_policy(&scenario, policy(json!(["kr-auto-audit"]))).await;
     let status = until_status(&scenario, "the replay", |status| status.state == State::Idle).await;

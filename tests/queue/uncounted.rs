@@ -59,6 +59,7 @@ async fn expired_messages_are_counted_once_across_a_restart() {
         assert_reported(&queue, &operator, "5 messages that expired unhandled", "redrive_expired_messages").await;
         let note = format!("3 open messages expired unhandled in dlq.{name}");
         until("the Event", || queue.scenario.events("DeadLettersExpired"), |notes| notes.contains(&note)).await;
+        assert_eq!(operator.log().matches(&note).count(), 1);
     }
 }
 
