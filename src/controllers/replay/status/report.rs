@@ -77,7 +77,9 @@ pub fn with_snapshot(
     let Snapshot { reason, message, account, step_counts, .. } = snapshot;
     set_outcome(&mut status, *reason, message, generation, now);
     refresh_previewed(&mut status, generation);
-    status.start_time.get_or_insert(Time(whole_second(now)));
+    // An automatic run writes its first snapshot some seconds after its start.
+    let owned_since = status.owner.as_ref().map(|owner| owner.since.clone());
+    status.start_time.get_or_insert(owned_since.unwrap_or(Time(whole_second(now))));
     let previous = status.progress.take().unwrap_or_default();
     status.progress = Some(progress(account, step_counts.as_ref(), &previous));
     if let Some(step_counts) = step_counts {

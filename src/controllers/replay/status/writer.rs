@@ -23,7 +23,7 @@ use tokio::time::Instant;
 /// The minimum interval between writes that only update counts.
 const MIN_WRITE_INTERVAL: Duration = Duration::from_secs(1);
 /// The minimum interval for an automatic run. It also covers the changes between sending and settling.
-const AUTOMATIC_WRITE_INTERVAL: Duration = Duration::from_secs(15);
+const AUTOMATIC_WRITE_INTERVAL: Duration = Duration::from_secs(4);
 /// The delay after a failed write.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// The cap on the backoff after repeated rejections.
