@@ -170,7 +170,14 @@ impl QueueView {
             ));
         }
         let unfinished = self.replays(replays).into_iter().filter(|replay| !status::is_finished(replay));
-        let running = unfinished.min_by_key(|replay| status::awaited_approval(replay).is_some())?;
+        let running =
+            unfinished.min_by_key(|replay| (status::awaited_approval(replay).is_some(), replay.auto_replay_run()))?;
+        if running.auto_replay_run().is_some() {
+            return Some(format!(
+                "Starting this cancels the automatic run {}. If that run has sent any of the same messages by then, preview again.",
+                running.name_any()
+            ));
+        }
         if status::awaited_approval(running).is_some() {
             let name = running.name_any();
             return Some(format!(
@@ -195,6 +202,16 @@ mod tests {
             [fixtures::condition("Ready", ready.0, ready.1), fixtures::condition("Degraded", degraded.0, degraded.1)];
         let queue = fixtures::queue("orders", json!({"conditions": conditions}));
         notices(&queue, shows_lost).into_iter().map(|notice| format!("{}: {}", notice.title, notice.text)).collect()
+    }
+
+    #[test]
+    fn replay_waits_for_a_user_but_cancels_an_automatic_run() {
+        let queue = fixtures::queue("orders", json!({"conditions": [fixtures::condition("Ready", "Ready", "")]}));
+        let mut replay = fixtures::replay("other", json!({}), "Sending", json!({}));
+        assert!(queue.delay_warning(&[replay.clone()]).unwrap().contains("A replay waits for it"));
+
+        replay.labels_mut().insert(redrive_api::AUTO_REPLAY_RUN.into(), "1".into());
+        assert!(queue.delay_warning(&[replay]).unwrap().contains("cancels the automatic run other"));
     }
 
     #[test]
