@@ -26,6 +26,8 @@ pub fn mapping() -> Value {
 pub fn start(service: &Service, log: &Path) -> Worker {
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", &service.bootstrap).set("group.id", &service.name);
+    // The Rust client discards the records that it polls while it closes, so their offsets must not be stored.
+    config.set("enable.auto.offset.store", "false");
     let consumer: BaseConsumer = config.set("auto.offset.reset", "earliest").create().expect("a consumer");
     consumer.subscribe(&[&service.name]).expect("a subscription");
 
@@ -37,6 +39,7 @@ pub fn start(service: &Service, log: &Path) -> Worker {
         let Some(record) = consumer.poll(Duration::from_millis(500)) else { return };
         // The client reconnects by itself. An error that lasts shows as orders that were never delivered.
         let Ok(record) = record.inspect_err(|error| println!("a member cannot consume: {error}")) else { return };
+        consumer.store_offset_from_message(&record).expect("the offset is stored");
         let delivery = process(&record, outage.exists());
         log.write_all(format!("{}\n", json!(delivery)).as_bytes()).expect("the delivery is logged");
         if !delivery.succeeded {
