@@ -11,6 +11,7 @@ use crate::simulation::rng::Rng;
 use crate::simulation::world::World;
 use crate::simulation::{run_scripted, system};
 use redrive::api::QueueKind;
+use redrive::kafka::config::CLEANUP;
 
 const KEY: &str = "key";
 /// The value of the message that fails, and that of the next record with its key.
@@ -91,6 +92,28 @@ fn compacted_original_that_failed_again_after_a_rewind_is_replayed_once() {
     });
 }
 
+#[test]
+fn copy_that_lands_on_its_position_in_a_migrated_topic_is_not_replayed_automatically() {
+    run_scripted(|rng| {
+        let mut world =
+            deploy::<ShareGroups>(rng, Facts { is_automatic: true, is_compacted: true, ..Facts::default() });
+        world.produce_message(Some(KEY), true);
+        world.consume_without_operator();
+        world.set_stopped(true);
+        world.kafka.create_topic(SOURCE, 1);
+        world.kafka.configure_topic(SOURCE, CLEANUP, "compact");
+        world.alter_offset(SOURCE, 0, 0);
+        world.set_stopped(false);
+
+        system::advance(600_000);
+        world.fix_consumer();
+        world.resend(&world.dead_letters()[0], false);
+        world.create_queue(GROUP, DEAD_LETTERS);
+        world.wait_for_dead_letters(1);
+        world.expect_processed(&[FAILED])
+    });
+}
+
 fn succeed_after_rewind_and_compact<K: Kind>(rng: Rng) -> World<Actors<K>> {
     let mut world = incident(rng, Facts { is_compacted: true, ..Facts::default() });
     world.fix_consumer();
@@ -99,16 +122,19 @@ fn succeed_after_rewind_and_compact<K: Kind>(rng: Rng) -> World<Actors<K>> {
     world.expect_processed(&[FAILED, NEWER])
 }
 
-/// One message fails before the queue exists, so only its original shows which topic ID it had.
-fn incident<K: Kind>(mut rng: Rng, facts: Facts) -> World<Actors<K>> {
+fn deploy<K: Kind>(mut rng: Rng, facts: Facts) -> World<Actors<K>> {
     let mut kafka = Kafka::new(1, rng.fork());
     kafka.create_topic(SOURCE, 1);
     let consumer = match K::KIND {
         QueueKind::ShareGroupDLQ => Consumer::deploy_share(&mut kafka, true, true),
         QueueKind::ConsumerGroupDLQ => Consumer::deploy_application(Framework::Spring, &mut kafka, rng.fork()),
     };
-    let mut world = Actors::new(consumer, facts).into_world(kafka, rng);
+    Actors::new(consumer, facts).into_world(kafka, rng)
+}
 
+/// One message fails before the queue exists, so only its original shows which topic ID it had.
+fn incident<K: Kind>(rng: Rng, facts: Facts) -> World<Actors<K>> {
+    let mut world = deploy(rng, facts);
     world.produce_message(Some(KEY), true);
     world.consume_without_operator();
     system::advance(600_000);

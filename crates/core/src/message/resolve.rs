@@ -140,7 +140,7 @@ pub fn resolve(Evidence { timestamp, claim, age }: Evidence, record: Option<&Rec
 }
 
 /// Whether a record is newer than the dead letter that names it. An impossible timestamp only shows that a clock is wrong.
-fn is_newer(record: Millis, dead_letter: Millis, now: Millis) -> bool {
+pub fn is_newer(record: Millis, dead_letter: Millis, now: Millis) -> bool {
     record > dead_letter && !is_implausible(record, now) && !is_too_early(dead_letter)
 }
 

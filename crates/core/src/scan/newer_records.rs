@@ -43,6 +43,9 @@ pub struct Keyed {
     /// The timestamp of the record that failed, which orders it against other partitions.
     pub timestamp: Millis,
     pub dead_letter: (i32, i64),
+    /// Whether the record at its position was written after it failed. In a migrated topic that can be a resent copy, and the
+    /// key's newer records can then lie before it.
+    pub is_rewritten: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -321,6 +324,11 @@ impl NewerRecords {
     }
 
     fn supersedes(&self, partition: i32, message: &Keyed) -> bool {
+        let is_own_record_newer = message.is_rewritten && !self.ignored.contains(partition, message.offset);
+        if is_own_record_newer && self.rule == SupersededBy::AnyRecord {
+            return true;
+        }
+
         self.newest.get(&message.key).into_iter().flatten().any(|newest| {
             if newest.partition == partition {
                 newest.offset > message.offset
@@ -353,7 +361,7 @@ mod tests {
             let key = KeyDigest::from_record(record).expect("a key");
             messages.insert(
                 &Coordinates::new("orders", partition, offset),
-                Keyed { key, offset, timestamp, dead_letter: (0, offset) },
+                Keyed { key, offset, timestamp, dead_letter: (0, offset), is_rewritten: false },
             );
         }
         messages
@@ -415,7 +423,8 @@ mod tests {
     #[test]
     fn any_partition_may_have_keys_past_the_limit() {
         let mut messages = KeyedMessages { count: MAX_MESSAGES, ..KeyedMessages::default() };
-        let keyed = Keyed { key: KeyDigest::new(b"a"), offset: 0, timestamp: 0, dead_letter: (0, 0) };
+        let keyed =
+            Keyed { key: KeyDigest::new(b"a"), offset: 0, timestamp: 0, dead_letter: (0, 0), is_rewritten: false };
         messages.insert(&Coordinates::new("orders", 0, 0), keyed);
         assert!(messages.has_overflowed && messages.may_have_any(&TopicPartition::new("orders", 7)));
     }

@@ -40,6 +40,8 @@ pub struct Findings {
     pub original_timestamp: Option<i64>,
     /// The timestamp of the record at the source coordinates, if it is the only evidence that the record was replaced.
     pub newer_timestamp: Option<i64>,
+    /// See [`Keyed::is_rewritten`].
+    pub rewritten: bool,
     pub hashed_key: Option<HashedKey>,
     /// Compaction has removed the original record.
     pub compacted_away: bool,
@@ -227,6 +229,7 @@ impl ScanResult {
                     .or(dead_letter.original_timestamp)
                     .unwrap_or(dead_letter.timestamp),
                 dead_letter: (dead_letter.partition, dead_letter.offset),
+                is_rewritten: findings.rewritten,
             };
             self.keys.messages.insert(main_source, keyed);
         }

@@ -15,6 +15,7 @@ use crate::kafka::{Isolation, TopicId, TopicPartition};
 use crate::memory::{ClusterMemory, Share};
 use crate::message::original::PositionClaim;
 use crate::message::selected::SelectedDeadLetter;
+use futures::FutureExt;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -232,7 +233,7 @@ impl DeadLetterReader {
     }
 
     async fn buffer_unparsed(&mut self) -> Result<(), ReadDeadLettersError> {
-        let parsed = self.parser.parse(&self.unparsed).await.map_err(Box::new)?;
+        let parsed = self.parser.parse(&self.unparsed).boxed().await.map_err(Box::new)?;
         self.unparsed.clear();
         let Some(reorder) = &mut self.reorder else {
             self.buffered.extend(parsed);

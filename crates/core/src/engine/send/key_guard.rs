@@ -159,7 +159,8 @@ async fn read_keys(
             let source = message.source.record();
             let Some(&(Some(key), timestamp)) = records.get(source).or(records.get(&copy)) else { continue };
             let offset = first_offset(Position::new(message.main_source(), message.source_id), Some(message.origin()));
-            visit(&message, Keyed { key, offset, timestamp, dead_letter: (message.partition, message.offset) });
+            let dead_letter = (message.partition, message.offset);
+            visit(&message, Keyed { key, offset, timestamp, dead_letter, is_rewritten: false });
         }
     }
 }

@@ -6,7 +6,7 @@ use crate::format::broker::MAX_CONTEXT_BYTES;
 use crate::kafka::record::{Header, Record};
 use crate::message::Answer;
 use crate::message::Message;
-use crate::message::resolve::{PayloadSource, is_implausible, is_too_early};
+use crate::message::resolve::{MAX_CLOCK_SKEW, PayloadSource, is_implausible, is_newer, is_too_early};
 use crate::message::timeline::Age;
 use crate::payload::prepare::{self, TargetLimits};
 use crate::queue::topics::TopicInfo;
@@ -92,6 +92,9 @@ impl Scanner<'_> {
         if resolution.payload == PayloadSource::Original {
             let timestamp = record.info.timestamp;
             findings.original_timestamp = Some(timestamp);
+            findings.rewritten = message.age != Age::Current
+                && dead_letter.original_timestamp.is_none()
+                && is_newer(timestamp, dead_letter.timestamp.saturating_add(MAX_CLOCK_SKEW), sources.now);
             // A replay's own aborted record stands for an original that was committed.
             findings.aborted =
                 message.replayed.is_none() && originals.uncommitted.get(source).is_some() && sources.is_stable(source);
