@@ -38,7 +38,7 @@ use crate::past::Past;
 use crate::past::closed;
 use crate::payload::edit::Editor;
 use crate::queue::scope::Scope;
-use crate::queue::stream::{DeadLetterStream, Kept};
+use crate::queue::stream::{DeadLetterStream, Kept, length};
 use crate::scan::edit_trial::EditTrial;
 use std::sync::Arc;
 
@@ -192,9 +192,11 @@ impl<'a> Scanner<'a> {
         only: Option<&PartitionSets>,
         max_priority: usize,
     ) -> Result<(), ScanError> {
+        // A small scan goes on past its limit, so that what it reports as skipped does not depend on where a fetch ends.
+        let is_small = max_priority == 0 && length(&spans) as u64 <= skipping::MAX_READ_TO_COUNT;
         let mut stream = DeadLetterStream::new(self.classifier.scope, spans, order);
         let is_wanted = |record: &Record| only.is_none_or(|only| only.contains(record.partition, record.offset));
-        while !self.is_full()
+        while (is_small || !self.is_full())
             && let Some(candidates) = stream
                 .next_batch(|record, parsed| is_wanted(&record).then(|| self.prefilter_parsed(&record, parsed))?)
                 .await?

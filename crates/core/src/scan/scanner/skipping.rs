@@ -7,7 +7,7 @@ use crate::message::State;
 use crate::past::closed::{ClosedDeadLetters, offsets_of};
 
 /// Only reading shows how many closed dead letters match a filter. Up to this many, that number is worth the read.
-const MAX_READ_TO_COUNT: u64 = 2000;
+pub(super) const MAX_READ_TO_COUNT: u64 = 2000;
 
 impl<'a> Scanner<'a> {
     /// Returns `None` if the scan may select closed dead letters, or judges them by another target.
