@@ -11,6 +11,9 @@ use redrive::api::{AutoReplayState as State, AutoReplayStatus, ConsumerGroupDLQ}
 use serde_json::{Value, json};
 use std::time::Duration;
 
+/// The delay of one second, which ends on a whole second.
+const ALL_DUE_AFTER: Duration = Duration::from_secs(2);
+
 struct Outage {
     scenario: GroupScenario,
     application: Application,
@@ -24,7 +27,8 @@ impl Outage {
         outage.apply(Value::Null).await;
         outage.produce(records).await;
         outage.scenario.until_open(records.len()).await;
-        outage.scenario.until_committed().await;
+        // Each message has its own clock, and the tests expect the first run to take them all.
+        tokio::join!(outage.scenario.until_committed(), tokio::time::sleep(ALL_DUE_AFTER));
         outage
     }
 
@@ -90,6 +94,7 @@ async fn updates_of_one_key_stay_in_order_across_runs() {
     let values = ["0", "1", "2", "3", "4", "5", "6", "7", "8", "9"];
     let outage = Outage::start("auto-order", &values.map(|value| ("account", value))).await;
     outage.enable(60).await;
+    outage.until("a run during the outage", |status| status.stopped_runs > 0).await;
     outage.until("the others to wait behind the first", |status| status.behind_returned == 9).await;
     outage.application.set(Behavior::Works);
     outage.until_idle(0).await;
