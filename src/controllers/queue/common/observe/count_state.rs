@@ -57,6 +57,11 @@ impl CountState {
         last.summary.held_back > 0 || may_be_compacted || !last.attempt.inputs.covers(inputs)
     }
 
+    /// Returns when a failed count is due again, unless its retry has started.
+    pub fn retry_at(&self) -> Option<Instant> {
+        self.failed.filter(|_| self.running.is_none()).map(|(_, retry_at)| retry_at)
+    }
+
     /// Returns when the count may begin.
     pub fn start(&mut self, inputs: CountInputs, now: Instant) -> Instant {
         let offsets: i64 = inputs.spans.iter().map(|span| span.until - span.from).sum();
@@ -126,6 +131,22 @@ mod tests {
         assert_eq!(state.report(inputs, now), OpenCount::Counting);
         state.finish(Some(OpenSummary { count: 5, ..OpenSummary::default() }), now);
         state
+    }
+
+    #[test]
+    fn retry_is_scheduled_for_when_it_is_due() {
+        let now = Instant::now();
+        let mut state = counted(&inputs(5, 0), now);
+        assert_eq!(state.retry_at(), None);
+
+        state.start(inputs(6, 0), now);
+        state.finish(None, now);
+        let retry_at = now + backoff(1);
+        assert_eq!(state.retry_at(), Some(retry_at));
+        assert!(state.is_due(&inputs(6, 0), retry_at));
+
+        state.start(inputs(6, 0), retry_at);
+        assert_eq!(state.retry_at(), None);
     }
 
     #[test]

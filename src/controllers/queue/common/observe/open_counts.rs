@@ -63,6 +63,8 @@ struct QueueCount {
     dlq_id: TopicId,
     state: CountState,
     running: Option<RunningCount>,
+    /// Requests a reconcile when a failed count is due again.
+    retry: Option<Task<()>>,
     /// The newest ledger revision that has led to a reconcile.
     ledger_revision: i64,
     /// The cluster ID and the settings with which the ledger was last read. `None` suspends polling.
@@ -89,6 +91,7 @@ impl QueueCount {
             dlq_id,
             state: CountState::default(),
             running: None,
+            retry: None,
             ledger_revision: 0,
             ledger_access: None,
             sources: Vec::new(),
@@ -126,7 +129,8 @@ pub struct OpenCounts {
 }
 
 impl OpenCounts {
-    /// A queue is sent to `outdated` when it needs a reconcile, because its count has finished or its ledger has changed.
+    /// A queue is sent to `outdated` when it needs a reconcile: its count has finished or is due for a retry, or its
+    /// ledger has changed.
     pub fn new(outdated: mpsc::UnboundedSender<QueueName>) -> Self {
         Self {
             entries: Arc::default(),
@@ -179,7 +183,10 @@ impl OpenCounts {
             // After a timeout, the count requests another reconcile when it finishes.
             let _ = timeout(COUNT_WAIT, done).await;
         }
-        let mut count = self.with_entry(&name, dlq_id, |entry| entry.state.report(&inputs, Instant::now()));
+        let mut count = self.with_entry(&name, dlq_id, |entry| {
+            entry.retry = entry.state.retry_at().map(|at| self.reconcile_at(name.clone(), at));
+            entry.state.report(&inputs, Instant::now())
+        });
         if let OpenCount::Counted { is_provisional, .. } = &mut count {
             *is_provisional |= are_sources_unknown;
         }
@@ -252,6 +259,15 @@ impl OpenCounts {
         }
         entry.collect_result();
         update(entry)
+    }
+
+    fn reconcile_at(&self, name: QueueName, at: Instant) -> Task<()> {
+        let outdated = self.outdated.clone();
+        task::spawn(async move {
+            sleep_until(at).await;
+            // A closed channel means that the controller has shut down.
+            let _ = outdated.send(name);
+        })
     }
 
     /// Returns a receiver that completes with the count. If it has been dropped by then, the queue is reconciled again.
