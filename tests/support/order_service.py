@@ -218,7 +218,8 @@ def serve(servers: str, producer: Producer, name: str, shape: str) -> None:
             report("failed", shape, value["id"])
         seen += 1
         if seen == ORDERS:
-            consumer.commit(asynchronous=False)
+            # Without explicit offsets, this raises an error if auto-commit came first.
+            consumer.commit(offsets=consumer.position(consumer.assignment()), asynchronous=False)
             report("ready", f"{shape}.")
 
 
