@@ -29,6 +29,12 @@ pub struct PartitionSample {
     pub highest_failure: Option<i64>,
 }
 
+impl PartitionSample {
+    fn is_stopped_at(&self, offset: i64) -> bool {
+        self.members.is_empty() && self.progress.is_some_and(|progress| progress.at_most == offset)
+    }
+}
+
 /// A share group's start offset trails, so its lag gives the bounds. For a consumer group, all three are the commit.
 #[derive(Clone, Copy, Debug)]
 pub struct Progress {
@@ -71,7 +77,8 @@ impl RewindDetector {
     /// Returns the rewind since the previous sample, if there was one. A share group has no `commit_interval`.
     pub fn add(&mut self, sample: GroupSample, commit_interval: Option<Millis>) -> Option<Rewind> {
         self.earlier_ends = std::mem::replace(&mut self.dead_letter_ends, sample.dead_letter_ends);
-        let mut rewind = Rewind { dead_letter_ends: self.earlier_ends.clone(), ..Rewind::default() };
+        let mut rewind = Rewind::default();
+        let mut may_have_resumed = false;
         for ((id, partition), current) in sample.partitions {
             let state = self.partitions.entry((id, partition)).or_default();
             let first = match commit_interval {
@@ -84,9 +91,13 @@ impl RewindDetector {
             };
             if let Some(first) = first {
                 rewind.insert(id, partition, first);
+                may_have_resumed |= !current.is_stopped_at(first);
             }
             state.update(current, sample.at, commit_interval.is_some());
         }
+
+        // A rewind covers the failures before it. If the group has resumed, those since the previous sample may have come after it.
+        rewind.dead_letter_ends = if may_have_resumed { &self.earlier_ends } else { &self.dead_letter_ends }.clone();
         (!rewind.offsets.is_empty()).then_some(rewind)
     }
 }
@@ -182,6 +193,28 @@ mod tests {
                 .into_iter()
                 .map(|(offset, member)| ((offset >= 0).then(|| Progress::committed(offset)), member));
             assert_eq!(rewound_to(Some(interval), samples), expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn reset_of_a_stopped_group_covers_the_failures_since_the_last_sample() {
+        let sample = |offset, member: &str, end| {
+            let partition = PartitionSample {
+                progress: Some(Progress::committed(offset)),
+                members: member.split_whitespace().map(str::to_owned).collect(),
+                highest_failure: Some(5),
+                ..PartitionSample::default()
+            };
+            let partitions = [((TopicId::max(), 0), partition)].into();
+            GroupSample { partitions, dead_letter_ends: [(0, end)].into(), ..GroupSample::default() }
+        };
+        for commit_interval in [None, Some(5000)] {
+            for (member, covered) in [("", 2), ("b", 1)] {
+                let mut detector = RewindDetector::default();
+                detector.add(sample(9, "a", 1), commit_interval);
+                let rewind = detector.add(sample(3, member, 2), commit_interval).unwrap();
+                assert_eq!(rewind.dead_letter_ends[&0], covered, "member {member:?}");
+            }
         }
     }
 

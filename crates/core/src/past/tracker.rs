@@ -84,7 +84,7 @@ impl RedeliveryTracker {
         queue.sources.iter().map(|source| &source.topic).chain(&self.state.lock().sources).cloned().collect()
     }
 
-    /// Whether a sample has been taken since these dead letters were written. A rewind covers only such dead letters.
+    /// Whether a sample has been taken since these dead letters were written. Only then does every rewind cover them.
     pub async fn has_sampled(&self, dead_letters: &PartitionSets) -> bool {
         self.detector.lock().await.has_seen(dead_letters)
     }
