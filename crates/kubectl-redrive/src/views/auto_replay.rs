@@ -130,7 +130,9 @@ fn brief(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String, S
 
 fn next_run(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String, String) {
     let value = match &status.next_run_time {
-        Some(time) if time.0 > now => format!("next run in {}", duration(time.0.duration_since(now))),
+        Some(time) if time.0.duration_since(now).as_secs() > 0 => {
+            format!("next run in {}", duration(time.0.duration_since(now)))
+        }
         None if status.state == State::StillFailing => {
             return ("waiting".into(), "most traffic fails, and last attempts are kept for the recovery".into());
         }
