@@ -13,11 +13,14 @@ use tokio::time::timeout;
 
 const OTHER_CAUSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Returns whether a query can count the leftovers. That needs the replay's ledger entries, and a query knows no target.
+/// Returns whether a query can count the leftovers. That needs the replay's ledger entries, and a query knows no target
+/// and no other queue.
 pub fn is_countable(replay: &DLQReplay) -> bool {
     let progress = status::progress(replay);
     let is_in_ledger = progress.sent + progress.uncertain + progress.dismissed.unwrap_or(0) > 0;
+    let mut returned = replay.status.iter().flat_map(|status| &status.returned);
     is_in_ledger
+        && returned.all(|returned| returned.queue.is_none())
         && status::target_topic(replay).is_none()
         && Leftovers::at_end(replay).total() >= status::left_over(replay)
 }
@@ -96,5 +99,26 @@ impl Cluster {
         let search =
             self.search(queue, GroupsQuestion { selection: Some(selection), ..GroupsQuestion::default() }).await?;
         Ok(if search.cursor.is_none() { search.answer } else { None })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::fixtures;
+    use serde_json::json;
+
+    #[test]
+    fn message_that_returned_into_another_queue_is_not_countable() {
+        let progress = json!({"selected": 1, "sent": 1, "returned": 1});
+        let mut replay = fixtures::replay("try", json!({}), "MessagesReturned", progress);
+        for (queue, expected) in [(json!(null), true), (json!({"name": "fatal"}), false)] {
+            let returned = json!([{
+                "partition": 0, "offset": 0, "deadLetterPartition": 0, "deadLetterOffset": 1,
+                "cause": "Other", "message": "", "queue": queue,
+            }]);
+            replay.status.as_mut().unwrap().returned = serde_json::from_value(returned).unwrap();
+            assert_eq!(is_countable(&replay), expected, "{queue}");
+        }
     }
 }
