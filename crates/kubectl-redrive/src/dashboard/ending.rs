@@ -76,11 +76,12 @@ pub async fn from_objects(context: &RequestContext, replay: &DLQReplay) -> Resul
     let live = match &neighbors.queue {
         Some(queue) if read_denial.is_none() && is_countable(replay) => {
             let version = format!("{} {:?}", queue::version(queue, &neighbors.replays), status::progress(replay));
-            // Results that arrive after the end can change the diagnosis. A new URL replaces the choices at once, whereas a new
+            // Results that arrive after the end can change the advice. A new URL replaces the choices at once, whereas a new
             // version waits, and until then they would contradict the headline.
             let is_consumer_at_fault = Diagnosis::of_stopped(replay) == Some(Diagnosis::Consumer);
-            let query = if is_consumer_at_fault { "?fault=consumer" } else { "" };
-            Some((format!("{}/ending{query}", view::replay_path(replay)), version))
+            let is_settling = status::progress(replay).unsettled.unwrap_or(0) > 0;
+            let query = format!("consumer-fault={is_consumer_at_fault}&settling={is_settling}");
+            Some((format!("{}/ending?{query}", view::replay_path(replay)), version))
         }
         _ => None,
     };
