@@ -121,7 +121,12 @@ async fn failed_write_of_a_real_broker_alerts() {
     // JMX quotes a name with a colon.
     let (name, group) = ("alerts-broker", "eu:orders.v2");
     let exporter = free_port();
-    let rules = concat!(env!("CARGO_MANIFEST_DIR"), "/charts/redrive/files/monitoring/jmx-exporter.yaml");
+    // Reading all of a broker's MBeans can take longer than the test's scrape interval.
+    let config = tempfile::NamedTempFile::new().expect("a temporary file");
+    let rules = include_str!("../../charts/redrive/files/monitoring/jmx-exporter.yaml");
+    let only = "includeObjectNames: ['kafka.server:type=ShareGroupMetrics,*']";
+    std::fs::write(&config, format!("{only}\n{rules}")).expect("write the exporter's config");
+    let rules = config.path().display();
     let agent = format!("-javaagent:{}=127.0.0.1:{exporter}:{rules}", cache("tools/jmx-exporter.jar").display());
     let defaults = KafkaOptions::default();
     let jvm = [defaults.jvm, &[agent.leak()]].concat().leak();
