@@ -317,8 +317,9 @@ fn default_properties(index: usize, ports: &[Ports], proxies: &[u16], data: &std
         ("group.share.assignment.interval.ms", "0".into()),
         ("group.initial.rebalance.delay.ms", "0".into()),
         ("auto.create.topics.enable", "false".into()),
-        // The controller should notice a killed broker quickly.
-        ("broker.session.timeout.ms", "3000".into()),
+        // The controller should notice a killed broker quickly. A lone broker that is only slow must not be fenced, because
+        // that rightly leaves replayed messages unconfirmed.
+        ("broker.session.timeout.ms", if ports.len() > 1 { "3000" } else { "9000" }.into()),
         ("broker.heartbeat.interval.ms", "500".into()),
         ("metadata.max.idle.interval.ms", "0".into()),
         ("num.network.threads", "2".into()),
