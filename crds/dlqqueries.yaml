@@ -535,6 +535,11 @@ spec:
                     maxLength: 65536
                     minLength: 1
                     type: string
+                  otherReaders:
+                    description: >-
+                      Also list the other groups that read the source topics, and so would block a
+                      replay to them.
+                    type: boolean
                   selection:
                     description: >-
                       Filters as in a DLQReplay, except for limit. If omitted, selects all messages

@@ -28,14 +28,15 @@ fn has_cause(id: usize) -> bool {
 
 /// Returns about 1 KiB of JSON.
 fn order(id: usize) -> Vec<u8> {
-    let item = |index: usize| json!({"sku": format!("sku-{}", (id * 31 + index) % 997), "qty": 1 + index, "title": "An item with a name of an ordinary length"});
-    let order = json!({
-        "orderId": format!("o-{id}"),
-        "total": {"currency": if is_chf(id) { "CHF" } else { "EUR" }, "cents": id * 7919 % 100_003},
-        "payment": {"iban": (!lacks_iban(id)).then(|| format!("CH{id:019}"))},
-        "items": Vec::from_iter((0..11).map(item)),
-    });
-    order.to_string().into_bytes()
+    let item = |index: usize| {
+        let (sku, quantity) = ((id * 31 + index) % 997, 1 + index);
+        format!(r#"{{"sku":"sku-{sku}","qty":{quantity},"title":"An item with a name of an ordinary length"}}"#)
+    };
+    let items = Vec::from_iter((0..11).map(item)).join(",");
+    let (currency, cents) = (if is_chf(id) { "CHF" } else { "EUR" }, id * 7919 % 100_003);
+    let total = format!(r#"{{"currency":"{currency}","cents":{cents}}}"#);
+    let iban = if lacks_iban(id) { "null".into() } else { format!(r#""CH{id:019}""#) };
+    format!(r#"{{"orderId":"o-{id}","total":{total},"payment":{{"iban":{iban}}},"items":[{items}]}}"#).into_bytes()
 }
 
 /// Produces twice `count` orders and the dead letters of those that fail, and moves the group past all of them.
@@ -86,6 +87,7 @@ async fn why_on_a_large_queue() {
             let answer = run_query::<WhyQuestion>(&scenario, question.clone()).await;
             slowest = slowest.max(start.elapsed());
             assert_eq!(answer.findings[0].expression, r#".total.currency == "CHF" and .payment.iban == null"#);
+            assert_eq!(answer.causes.iter().map(|cause| cause.messages).sum::<u64>(), answer.messages);
         }
         println!("{label} on {count} dead letters, slowest of {ROUNDS}: {}", format_seconds(slowest));
     }

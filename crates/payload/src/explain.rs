@@ -6,15 +6,20 @@
 //! - `rules` combines conditions, and keeps those that `statistics` shows to be more than chance.
 //! - `coincidences` chooses among conditions that select the same messages.
 //! - `hints` describes failures that are too few for statistics.
+//! - `patterns` runs those searches, and `causes` does so for each error and gives every message one cause.
+//! - `recovery` judges from later traffic whether a cause is fixed.
 //!
 //! Messages are numbered as `rows`: first the failed ones, then the others.
 
+mod causes;
 mod coincidences;
 mod columns;
 mod conditions;
 mod duplicates;
 mod fields;
 mod hints;
+mod patterns;
+mod recovery;
 mod relations;
 mod rows;
 mod rules;
@@ -24,20 +29,18 @@ mod statistics;
 mod tests;
 mod thresholds;
 
+pub use causes::{Cause, Pattern};
+pub use recovery::{Finished, Recovery, RecoveryCheck, RecoveryState};
+
 use crate::{DecodeError, DecodedMessage, Filter};
 use conditions::{Condition, Conditions};
+use patterns::PatternSearch;
 use rows::Rows;
 use rules::RuleSearch;
 use runs::Runs;
-use statistics::SIGNIFICANCE;
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-const MAX_FINDINGS: usize = 6;
-const MAX_OUTAGES: usize = 5;
-/// A shorter series of failures is not called an outage.
-const MIN_OUTAGE_MESSAGES: usize = 10;
 /// The fewest failed messages that a finding other than `$malformed` can rest on.
 pub const MIN_SUPPORT: usize = 3;
 /// A finding is at least this many times as common among the failed messages as among the others.
@@ -59,6 +62,10 @@ pub struct Failed<'a> {
     /// Whether the records around it could be read. If not, it counts toward findings but is no evidence for them,
     /// because it would be compared with records from another time.
     pub has_neighbors: bool,
+    /// Any number that identifies the application's error, if it reported one.
+    pub error: Option<usize>,
+    /// Whether it failed again after a replay. `position` is then that of its first failure, and `time` that of its last.
+    pub has_returned: bool,
 }
 
 /// A record near a failed one that the group processed without failing.
@@ -82,6 +89,8 @@ pub struct Sample<'a> {
 
 /// It has no `Debug`, because expressions contain payload data.
 pub struct Explanation {
+    /// Largest first. A failed message has at most one. The other fields disregard the application's errors.
+    pub causes: Vec<Cause>,
     /// Largest first.
     pub findings: Vec<Finding>,
     /// Largest first.
@@ -99,6 +108,7 @@ pub struct Explanation {
     pub undecodable: Option<String>,
 }
 
+#[derive(Clone)]
 pub struct Finding {
     /// A valid [`Filter`]. The counts come from evaluating it.
     pub expression: String,
@@ -109,6 +119,7 @@ pub struct Finding {
 }
 
 /// Failed messages that repeat the ID of an earlier success. A filter sees one message at a time, so none selects them.
+#[derive(Clone)]
 pub struct Duplicates {
     /// The field that is otherwise unique, as a jq path.
     pub path: String,
@@ -116,6 +127,7 @@ pub struct Duplicates {
     pub failed: Vec<usize>,
 }
 
+#[derive(Clone)]
 pub struct Outage {
     /// The times of its first and last failure.
     pub from: i64,
@@ -139,51 +151,28 @@ pub fn explain(sample: &Sample<'_>) -> Explanation {
     let table = Table { failed: Rows::new(messages.len(), 0..sample.failed.len()), messages };
     let runs = Runs::new(sample);
     let conditions = Conditions::new(&table);
-    let search = RuleSearch { conditions: &conditions, runs: &runs };
+    let search = PatternSearch { sample, table: &table, rules: RuleSearch { conditions: &conditions, runs: &runs } };
+    let patterns = search.run(&table.failed);
 
-    let mut findings = Vec::new();
-    let mut explained = table.select(|_| false);
-    if let Some((finding, rows)) = malformed(&table) {
-        findings.push(finding);
-        explained = rows;
-    }
-    let comparable = table.select(|row| sample.failed.get(row).is_some_and(|failed| failed.has_neighbors));
-    // The arbitrary contents of a large outage would hide the cause of other failures, so those are searched first.
-    let isolated = table.select(|row| comparable.contains(row) && !runs.is_in_outage(row));
-    let scopes = if isolated == comparable { vec![&comparable] } else { vec![&isolated, &comparable] };
-    for scope in scopes {
-        while findings.len() < MAX_FINDINGS
-            && let Some(rule) = search.best_rule(&scope.without(&explained), &table.others().without(&explained))
-            && let Some((finding, rows)) = table.evaluate(rule.expression, rule.note)
-            && rows.without(&explained).count_in(scope) > 0
-        {
-            findings.push(finding);
-            explained = explained.or(&rows);
-        }
-    }
-    findings.sort_by_key(|finding| Reverse(finding.failed));
-
-    let mut unexplained = table.failed.without(&explained);
-    let undecodable = undecodable(&table, &unexplained);
-    let duplicates = duplicates::find(sample, &conditions, &runs, &unexplained.and(&comparable));
-    if let Some(duplicates) = &duplicates {
-        unexplained = unexplained.without(&Rows::new(unexplained.capacity(), duplicates.failed.iter().copied()));
-    }
     let mut hints = Vec::new();
     if sample.failed.len() < MIN_SUPPORT {
-        hints = table.evaluate_all(hints::unusual(&conditions, &unexplained.and(&comparable), &table.others()));
+        let unexplained = search.comparable(&patterns.unexplained);
+        hints = table.evaluate_all(hints::unusual(&conditions, &unexplained, &table.others()));
         hints.retain(|hint| hint.failed > 0 && hint.others == 0);
     }
 
-    let is_confined = is_confined_to_partitions(sample, &unexplained);
-    let mut outages = Vec::new();
-    for members in if is_confined { vec![unexplained.clone()] } else { remaining_outages(&runs, &unexplained) } {
-        outages.push(outage(sample, &members, table.evaluate_all(search.hints(&members, &table.others()))));
-        unexplained = unexplained.without(&members);
+    let causes = causes::divide(&search, &patterns);
+    let mut outages = Vec::from_iter(patterns.outages.into_iter().map(|(outage, _)| outage));
+    Explanation {
+        causes,
+        findings: patterns.findings.into_iter().map(|(finding, _)| finding).collect(),
+        failing_partitions: outages.pop_if(|_| patterns.is_confined),
+        outages,
+        duplicates: patterns.duplicates,
+        hints,
+        unexplained: patterns.unexplained.iter().collect(),
+        undecodable: patterns.undecodable,
     }
-    let failing_partitions = if is_confined { outages.pop() } else { None };
-    let unexplained = unexplained.iter().collect();
-    Explanation { findings, outages, failing_partitions, duplicates, hints, unexplained, undecodable }
 }
 
 /// All messages of the sample, by row.
@@ -225,68 +214,6 @@ impl Table<'_> {
     fn errors(&self, rows: &Rows) -> Vec<&DecodeError> {
         rows.iter().filter_map(|row| self.messages[row].value().value.as_ref().err()).collect()
     }
-}
-
-/// A malformed value needs no statistics, even if there is only one, unless the others are malformed too.
-fn malformed(table: &Table<'_>) -> Option<(Finding, Rows)> {
-    let (finding, rows) = table.evaluate("$malformed".into(), None)?;
-    let stands_out = match table.others().count() {
-        0 => finding.failed < table.failed.count(),
-        others => share(finding.failed, table.failed.count()) >= MIN_RATIO * share(finding.others, others),
-    };
-    let note = describe(&table.errors(&rows.and(&table.failed)))?;
-    stands_out.then_some((Finding { note: Some(note), ..finding }, rows))
-}
-
-fn undecodable(table: &Table<'_>, rows: &Rows) -> Option<String> {
-    let errors = table.errors(rows);
-    if errors.len() * 2 > rows.count() { describe(&errors) } else { None }
-}
-
-/// Returns the most common of the errors.
-fn describe(errors: &[&DecodeError]) -> Option<String> {
-    let mut counts = BTreeMap::<String, usize>::new();
-    for error in errors {
-        *counts.entry(error.to_string()).or_default() += 1;
-    }
-    let (reason, count) = counts.into_iter().max_by_key(|(_, count)| *count)?;
-    Some(if count == errors.len() { reason } else { format!("for example, {reason}") })
-}
-
-/// Returns the unexplained messages of each outage, largest first. A series that findings mostly explain was no outage.
-fn remaining_outages(runs: &Runs, unexplained: &Rows) -> Vec<Rows> {
-    let mut outages = Vec::new();
-    for members in &runs.outages {
-        let remaining = members.and(unexplained);
-        if remaining.count() >= MIN_OUTAGE_MESSAGES && remaining.count() * 2 >= members.count() {
-            outages.push(remaining);
-        }
-    }
-    outages.sort_by_key(|members| Reverse(members.count()));
-    outages.truncate(MAX_OUTAGES);
-    outages
-}
-
-fn outage(sample: &Sample<'_>, members: &Rows, hints: Vec<Finding>) -> Outage {
-    let times = || members.iter().map(|row| sample.failed[row].time);
-    let positions: BTreeSet<_> = members.iter().map(|row| sample.failed[row].position).collect();
-    Outage {
-        from: times().min().unwrap_or_default(),
-        until: times().max().unwrap_or_default(),
-        // The positions ascend, so each partition's last offset replaces the others.
-        last_offsets: positions.iter().map(|position| (position.partition, position.offset)).collect(),
-        failed: members.count(),
-        hints,
-    }
-}
-
-/// Whether these failures are in at most half of the partitions, and too many to be there by chance.
-fn is_confined_to_partitions(sample: &Sample<'_>, rows: &Rows) -> bool {
-    let failing: BTreeSet<_> = rows.iter().map(|row| sample.failed[row].position.partition).collect();
-    let with_failures: BTreeSet<_> = sample.failed.iter().map(|failed| failed.position.partition).collect();
-    let all = with_failures.len() + sample.healthy_partitions;
-    let ln_chance = statistics::ln_choose(all, failing.len()) + rows.count() as f64 * share(failing.len(), all).ln();
-    rows.count() >= MIN_OUTAGE_MESSAGES && failing.len() <= sample.healthy_partitions && ln_chance < SIGNIFICANCE.ln()
 }
 
 fn share(part: usize, whole: usize) -> f64 {

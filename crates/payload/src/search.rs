@@ -87,7 +87,10 @@ impl Search {
     /// Returns an empty match at the start of the value if the text occurs only in an encoded form, such as base64.
     pub fn find(&self, message: &DecodedMessage<'_>) -> Option<Excerpt> {
         let start_of_value = || Excerpt::new("", &display(message.value(), message.raw_value()), 0..0);
-        self.find_displayed(message).or_else(|| self.is_in_raw_bytes(message).then(start_of_value))
+        let in_value = self.find_in_part("", message.value(), message.raw_value());
+        let found = in_value.into_iter().chain(self.find_outside_value(message));
+        let best = found.min_by_key(|excerpt| self.find_whole(&excerpt.to_string()).is_none());
+        best.or_else(|| self.is_in_raw_bytes(message).then(start_of_value))
     }
 
     fn is_in_raw_bytes(&self, message: &DecodedMessage<'_>) -> bool {
@@ -133,7 +136,14 @@ impl Search {
     }
 
     fn find_in_text(&self, label: &str, text: &str) -> Option<Excerpt> {
-        self.displayed.find(text).map(|found| Excerpt::new(label, text, found.range()))
+        let first = self.displayed.find(text)?.range();
+        Some(Excerpt::new(label, text, self.find_whole(text).unwrap_or(first)))
+    }
+
+    /// Returns the first match that is not part of a longer word or number.
+    pub fn find_whole(&self, text: &str) -> Option<Range<usize>> {
+        let mut matches = self.displayed.find_iter(text).map(|found| found.range());
+        matches.find(|found| !continues(text[..found.start].chars().rev()) && !continues(text[found.end..].chars()))
     }
 
     fn find_hex(&self, label: &str, bytes: &[u8]) -> Option<Excerpt> {
@@ -169,6 +179,14 @@ impl Excerpt {
 impl fmt::Display for Excerpt {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}{}{}", self.before, self.matched, self.after)
+    }
+}
+
+/// Whether these characters, which lead away from a match, belong to its word or number.
+fn continues(mut characters: impl Iterator<Item = char>) -> bool {
+    match characters.next() {
+        Some('.') => characters.next().is_some_and(|character| character.is_ascii_digit()),
+        next => next.is_some_and(char::is_alphanumeric),
     }
 }
 

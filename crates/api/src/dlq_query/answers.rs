@@ -77,6 +77,9 @@ pub struct Message {
     /// The record that a producer first wrote, if `source` is a replayed record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_source: Option<RecordLocation>,
+    /// The origin is unknown or its topic was recreated, so only the dead letter's position identifies the message.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub origin_ambiguous: bool,
     /// When the message first failed, if it has returned from a replay since.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_failed_at: Option<Time>,
@@ -264,6 +267,9 @@ pub struct GroupsAnswer {
     pub groups: Vec<Group>,
     /// Oldest first, without empty buckets.
     pub buckets: Vec<Bucket>,
+    /// The first few other groups that would receive a replay, if the question asked for them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_readers: Vec<String>,
     /// As in [`MessagesAnswer`].
     pub unsearchable: u64,
     /// As in [`MessagesAnswer`].

@@ -1,6 +1,7 @@
 //! DLQQuery: a read-only query about dead letters, and one page of its answer. Clients use [`QueryPager`].
 
 mod answers;
+mod causes;
 mod content;
 mod decoded;
 mod deprecated;
@@ -15,6 +16,7 @@ mod status;
 mod why;
 
 pub use answers::*;
+pub use causes::*;
 pub use content::Content;
 pub use decoded::Decoded;
 pub use deprecated::*;

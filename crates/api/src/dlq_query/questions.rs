@@ -108,6 +108,10 @@ pub struct GroupsQuestion {
     #[schemars(range(min = 60, max = 86400))]
     pub bucket_seconds: Option<i32>,
 
+    /// Also list the other groups that read the source topics, and so would block a replay to them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub other_readers: bool,
+
     /// The status.cursor of the previous page. Add up the counts of all pages to get the totals.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 65536))]

@@ -1,6 +1,6 @@
 //! The `why` query: what failed messages have in common, compared with neighbors that did not fail.
 
-use super::{Content, DLQQuerySpec, Question};
+use super::{Content, DLQQuerySpec, FailureCause, Question};
 use crate::{FilterReport, PartitionRanges, Selection, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -35,6 +35,9 @@ pub struct WhyAnswer {
     /// schema IDs and sizes were compared then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub undecodable: Option<String>,
+    /// Every message belongs to exactly one. Largest first, but the unexplained come last. Older operators send none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub causes: Vec<FailureCause>,
     /// The failed messages by the application's root exception, largest first. Empty if their dead letters name none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub exceptions: Vec<ExceptionGroup>,

@@ -11,7 +11,7 @@ pub mod marker_wait;
 pub mod offsets;
 pub(super) mod poll;
 pub mod post_run;
-mod retries;
+pub(crate) mod retries;
 pub mod returns;
 pub mod sampler;
 pub(super) mod targets;

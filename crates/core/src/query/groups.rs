@@ -24,7 +24,10 @@ pub async fn answer(
     let audience = if recipient.is_some() { Audience::Sealed } else { Audience::Public };
     let (counted, (open, uncertain)) = tokio::join!(count_groups(snapshot, request, audience), snapshot.count_open());
     let (answer, end) = counted?;
-    let answer = GroupsAnswer { open, uncertain, states_unknown: snapshot.are_states_unknown(), ..answer };
+    let other_readers =
+        if request.other_readers && request.cursor.is_none() { snapshot.other_readers().await } else { Vec::new() };
+    let answer =
+        GroupsAnswer { open, uncertain, other_readers, states_unknown: snapshot.are_states_unknown(), ..answer };
     fit(recipient, 1, |_| end.page(&answer))
 }
 

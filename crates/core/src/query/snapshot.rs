@@ -6,7 +6,7 @@ use super::superseded::SupersededCache;
 use super::time;
 use super::view::Decoding;
 use crate::api::dlq_query::{OpenCount, Uncertain};
-use crate::api::{Edit, Time};
+use crate::api::{Edit, RetryTopic, Time};
 use crate::backlog::{Backlogs, LastCount, OpenMessages};
 use crate::error::ScanError;
 use crate::kafka::record::Record;
@@ -30,6 +30,7 @@ use std::time::Duration;
 const COUNT_TIMEOUT: Duration = Duration::from_secs(2);
 /// After a restart, a large topic takes longer to read than a query may wait. Previews always wait for it.
 const REDELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
+const MAX_OTHER_READERS: usize = 10;
 
 pub struct Snapshot<'a> {
     pub scope: Scope<'a>,
@@ -190,6 +191,21 @@ impl<'a> Snapshot<'a> {
 
     pub async fn group_offsets(&self) -> Result<ShareOffsets, ScanError> {
         group_offsets(self.queue).await
+    }
+
+    pub async fn retry_topics(&self) -> Result<Vec<RetryTopic>, ScanError> {
+        let Some(rule) = self.scope.settlement.commits() else { return Ok(Vec::new()) };
+        Ok(rule.retry_topics(self.scope.admin, self.scope.group, &self.sources).await?)
+    }
+
+    /// Returns the other groups on the source topics. It is an early warning that every preview repeats, so an error finds none.
+    pub async fn other_readers(&self) -> Vec<String> {
+        let sources = self.sources.iter().filter(|topic| *topic != self.scope.dead_letter_topic).cloned().collect();
+        let readers = self.scope.admin.readers(&sources).await;
+        let readers =
+            readers.inspect_err(|error| tracing::warn!(%error, self.queue.group, "cannot list the other readers"));
+        let groups = readers.into_iter().flatten().map(|reader| reader.group);
+        groups.filter(|group| group != self.scope.group).take(MAX_OTHER_READERS).collect()
     }
 
     /// Waits for the open count, however long it takes.

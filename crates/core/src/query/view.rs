@@ -185,6 +185,10 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
         source: record_location(dead_letter.source.record()),
         source_topic: dead_letter.source.topic_alone().map(Into::into),
         first_source: replayed.map(|replayed| record_location(&replayed.origin.at)),
+        origin_ambiguous: !dead_letter.source.is_known()
+            || message.resolution.replaced
+            || message.facts.is_misplaced
+            || replayed.is_some_and(|replayed| !replayed.is_origin_known),
         first_failed_at: replayed.and_then(|replayed| replayed.first_failed_at).map(time),
         cause: cause(dead_letter.cause),
         error: clip(&dead_letter.message, MAX_QUOTED_CHARS),

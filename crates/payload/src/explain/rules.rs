@@ -114,7 +114,7 @@ impl<'a> RuleSearch<'a> {
         let mut rules = rated.into_iter().map(|(_, rule)| rule);
         let best = rules.find(|rule| self.is_convincing(rule, &contrast))?;
         let exact = rules.find(|rule| best.is_overfit_of(rule, &contrast) && self.is_convincing(rule, &contrast));
-        let rule = exact.unwrap_or(best);
+        let rule = self.without_periods(exact.unwrap_or(best), &contrast);
         if let [condition] = &rule.0[..] {
             let preferred = Rule(vec![Cow::Owned(coincidences::resolve(condition, self.conditions, failed, others))]);
             if self.is_convincing(&preferred, &contrast) {
@@ -122,6 +122,17 @@ impl<'a> RuleSearch<'a> {
             }
         }
         Some(rule.joined())
+    }
+
+    /// A condition such as `.orderId > 2700` helps to find a cause that began or ended, but only says when that was.
+    fn without_periods(&self, rule: Rule<'a>, contrast: &Contrast) -> Rule<'a> {
+        let mut timeless = rule.clone();
+        timeless.0.retain(|condition| {
+            let may_be_clock = condition.kind.is_scaled() || condition.kind == Kind::Text;
+            let includes_successes = condition.rows.count_in(&contrast.others) >= MIN_OTHERS;
+            !(may_be_clock && includes_successes && self.runs.is_period(&condition.rows))
+        });
+        if timeless.0.is_empty() { rule } else { timeless }
     }
 
     /// Returns conditions that nearly all messages of an outage meet, and none of the others.

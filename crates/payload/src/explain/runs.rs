@@ -14,6 +14,8 @@ const MAX_RUN_PROBABILITY: f64 = 1e-5;
 const SURROUNDINGS: i64 = 50;
 /// Runs that are at most this far apart belong to the same outage.
 const MAX_OUTAGE_GAP_MILLIS: i64 = 60_000;
+/// Scattered rows have at most one row for each change between them and the others. A period has at least this many.
+const MIN_PERIOD_ROWS: usize = 2;
 
 pub struct Runs {
     /// The failed rows of each independent observation.
@@ -21,6 +23,8 @@ pub struct Runs {
     /// For each failed row, the rows of the nearest other messages before and after it.
     nearest: Vec<Vec<usize>>,
     pub outages: Vec<Rows>,
+    /// The position of each row, in ascending order.
+    positions: Vec<(Position, usize)>,
 }
 
 struct Run {
@@ -42,7 +46,19 @@ impl Runs {
             outages.push(Rows::new(sample.failed.len() + sample.others.len(), rows));
             observations.extend(merge_partitions(runs));
         }
-        Self { observations, nearest: nearest(sample), outages }
+        let failed = sample.failed.iter().map(|failed| failed.position);
+        let mut positions = Vec::from_iter(failed.chain(sample.others.iter().map(|other| other.position)).zip(0..));
+        positions.sort_unstable();
+        Self { observations, nearest: nearest(sample), outages, positions }
+    }
+
+    /// Whether the rows are long stretches of their partitions, as those beyond some value of a clock or a counter are.
+    pub fn is_period(&self, rows: &Rows) -> bool {
+        let changes = self.positions.windows(2).filter(|pair| {
+            pair[0].0.partition == pair[1].0.partition && rows.contains(pair[0].1) != rows.contains(pair[1].1)
+        });
+        let changes = changes.count();
+        changes > 0 && changes * MIN_PERIOD_ROWS <= rows.count().min(rows.capacity() - rows.count())
     }
 
     pub fn is_in_outage(&self, row: usize) -> bool {

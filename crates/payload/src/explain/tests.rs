@@ -3,6 +3,7 @@
 mod benchmark;
 mod bookings;
 mod cases;
+mod incidents;
 mod log;
 mod orders;
 
@@ -96,11 +97,16 @@ fn expressions(findings: &[Finding]) -> Vec<&str> {
     findings.iter().map(|finding| finding.expression.as_str()).collect()
 }
 
-/// Whether the findings select every message with a planted cause, and no neighbor.
-fn is_exact(log: &[Order], findings: &[Finding]) -> bool {
+/// Whether the findings select every message with a planted cause, and no neighbor from the time when it failed.
+fn is_exact(log: &[Order], Explanation { findings, causes, .. }: &Explanation) -> bool {
     let filters: Vec<_> = findings.iter().map(|finding| Filter::parse(&finding.expression).unwrap()).collect();
     let is_selected = |order: &Order| filters.iter().any(|filter| filter.matches(&order.record().message()));
-    log.iter().filter(|order| order.has_cause).all(is_selected) && findings.iter().all(|finding| finding.others == 0)
+    let spares_neighbors = |finding: &Finding| {
+        causes.iter().any(|cause| {
+        matches!(&cause.pattern, Pattern::Condition(own) if own.expression == finding.expression && own.others == 0)
+    })
+    };
+    log.iter().filter(|order| order.has_cause).all(is_selected) && findings.iter().all(spares_neighbors)
 }
 
 #[test]
@@ -112,7 +118,7 @@ fn finds_95_percent_of_planted_causes() {
             let found = expressions(&explanation.findings);
             let is_expected = found.len() == expected.len()
                 && found.iter().zip(expected).all(|(found, expected)| found.starts_with(expected));
-            if !is_expected || !is_exact(&log, &explanation.findings) {
+            if !is_expected || !is_exact(&log, &explanation) {
                 misses.push(format!("scenario {index}, seed {seed}: {found:?}"));
             }
         }
@@ -184,5 +190,5 @@ fn awkward_text_is_quoted() {
     let scenario: Scenario = |log, random| spoil(log, random, 20, |order| order.method = "a\"'\\(b)\u{202e}\n");
     let (log, explanation) = run(scenario, 1);
     assert_eq!(expressions(&explanation.findings), [r#".method == "a\"'\\(b)\u202e\n""#]);
-    assert!(is_exact(&log, &explanation.findings));
+    assert!(is_exact(&log, &explanation));
 }

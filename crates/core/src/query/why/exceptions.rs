@@ -4,18 +4,50 @@ use super::wording::{self, Error, Group};
 use crate::api::dlq_query::{Content, ExceptionGroup};
 use crate::error::ScanError;
 use crate::kafka::reader::Fetcher;
+use crate::ledger::dead_letter::DeadLetterId;
 use crate::message::Message;
 use crate::query::snapshot::Snapshot;
 use crate::scan::scanner::incremental::MAX_ERROR_MESSAGE_BYTES;
+use redrive_payload::explain::MIN_SUPPORT;
+use std::collections::BTreeMap;
 
 /// Limits the stack trace of each group's example.
 const MAX_SEARCHED_BYTES: usize = 256 << 10;
+/// More rare wordings than this probably differ only by a name in them.
+const MAX_RARE_WORDINGS: usize = 3;
 
-/// Returns the largest groups, each with the message of one exception.
-pub async fn group(snapshot: &Snapshot<'_>, messages: &[Message]) -> Result<Vec<ExceptionGroup>, ScanError> {
+#[derive(Default)]
+pub struct Exceptions {
+    /// The largest groups, each with the message of one exception.
+    pub groups: Vec<ExceptionGroup>,
+    /// The index of each message's group, unless that says nothing about its cause, and its own exception's message.
+    members: BTreeMap<DeadLetterId, (usize, Option<Content>)>,
+}
+
+impl Exceptions {
+    pub fn group_of(&self, dead_letter: DeadLetterId) -> Option<usize> {
+        Some(self.members.get(&dead_letter)?.0)
+    }
+
+    /// Returns the message's group, with that message as its example.
+    pub fn example(&self, dead_letter: DeadLetterId) -> Option<ExceptionGroup> {
+        let (group, text) = self.members.get(&dead_letter)?;
+        Some(ExceptionGroup { example: text.clone(), ..self.groups[*group].clone() })
+    }
+
+    /// The value of `errorContains` that selects a group. `None` if every value would select another group too.
+    pub fn search_term(&self, group: &ExceptionGroup) -> Option<String> {
+        let class = group.class.trim_end_matches('…');
+        let is_whole_class =
+            !class.is_empty() && self.groups.iter().filter(|other| other.class.contains(class)).count() == 1;
+        group.wording.clone().or(is_whole_class.then(|| class.into()))
+    }
+}
+
+pub async fn group(snapshot: &Snapshot<'_>, messages: &[Message]) -> Result<Exceptions, ScanError> {
     let format = snapshot.scope.format;
     if format.name().is_none() {
-        return Ok(Vec::new());
+        return Ok(Exceptions::default());
     }
     let at = |message: &Message| snapshot.coordinates(message.dead_letter.partition, message.dead_letter.offset);
     let fetcher = format.fetcher(Fetcher::new(snapshot.scope.settings));
@@ -40,5 +72,14 @@ pub async fn group(snapshot: &Snapshot<'_>, messages: &[Message]) -> Result<Vec<
         })
         .await?;
     let searched = Vec::from_iter(groups.iter().map(|group| searched.take(&example(group)).unwrap_or_default()));
-    Ok(wording::describe(&errors, &groups, &searched))
+
+    let is_rare = |group: &Group| group.members.len() < MIN_SUPPORT && errors[group.members[0]].class.is_empty();
+    let keeps_rare = groups.iter().filter(|group| is_rare(group)).count() <= MAX_RARE_WORDINGS;
+    let mut members = BTreeMap::new();
+    for (index, group) in groups.iter().enumerate().filter(|(_, group)| keeps_rare || !is_rare(group)) {
+        members.extend(
+            group.members.iter().map(|row| (messages[*row].dead_letter.id(), (index, errors[*row].text.clone()))),
+        );
+    }
+    Ok(Exceptions { groups: wording::describe(&errors, &groups, &searched), members })
 }

@@ -1,26 +1,24 @@
 //! Reads and decodes the chosen messages and their neighbors, within limits on memory and time.
 
 use super::neighbors::{Side, SourceLogs};
+use super::payload::{FetchBudget, MAX_FETCHED_BYTES, Payload};
 use crate::error::ScanError;
 use crate::kafka::Coordinates;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
+use crate::ledger::dead_letter::DeadLetterId;
 use crate::message::Message;
 use crate::payload::schemas::RecordRef;
 use crate::query::snapshot::Snapshot;
 use crate::scan::scanner::incremental::IncrementalScanner;
-use crate::scan::select::{Matcher, Verdict};
-use bytes::BytesMut;
+use crate::scan::select::Matcher;
+use redrive_payload::Decoder;
 use redrive_payload::explain::{Position, neighbors_per_side};
-use redrive_payload::{Decoded, DecodedMessage, Decoder, MaskedRecord, Masks, Part, Value};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::time::{Duration, Instant};
 
 /// Limits the decoded messages. The failed ones may take half of it.
 const MAX_DECODED_BYTES: usize = 32 << 20;
-/// Limits the records of one fetch.
-const MAX_FETCHED_BYTES: usize = 16 << 20;
 /// The first round is small, because it shows how large the records are.
 const FIRST_ROUND: usize = 16;
 const MAX_ROUND: usize = 336;
@@ -40,90 +38,46 @@ pub struct Loaded {
     pub passed: BTreeSet<Position>,
     /// The highest offset in each partition at which a processed record was found.
     last_processed: BTreeMap<usize, i64>,
-    /// The number of chosen messages whose payload is gone or may not be read.
-    pub unreadable: u64,
+    /// The chosen messages whose payload is gone or may not be read.
+    pub unreadable: Vec<Failure>,
     /// See [`redrive_payload::explain::Sample::healthy_partitions`].
     pub healthy_partitions: usize,
 }
 
 impl Loaded {
+    /// How many records fit one fetch, judging by the failed ones.
+    pub fn records_per_fetch(&self) -> usize {
+        let bytes: usize = self.failed.iter().map(|failed| failed.payload.record.size()).sum();
+        (MAX_FETCHED_BYTES / (1 + bytes / self.failed.len().max(1))).max(1)
+    }
+
     pub fn has_success_after(&self, partition: usize, offset: i64) -> bool {
         self.last_processed.get(&partition).is_some_and(|last| *last > offset)
     }
 }
 
+#[derive(Clone, Copy)]
+pub struct Failure {
+    pub dead_letter: DeadLetterId,
+    pub time: i64,
+    pub has_returned: bool,
+}
+
+impl Failure {
+    fn of(message: &Message) -> Self {
+        Self {
+            dead_letter: message.dead_letter.id(),
+            time: message.dead_letter.timestamp,
+            has_returned: message.returns() > 0,
+        }
+    }
+}
+
 pub struct FailedMessage {
     pub payload: Payload,
-    /// The partition and offset of its dead letter.
-    pub dead_letter: (i32, i64),
-    pub time: i64,
+    pub failure: Failure,
     pub position: Position,
     pub has_neighbors: bool,
-}
-
-/// A record with its decoded key and value.
-pub struct Payload {
-    record: Record,
-    key: Decoded,
-    value: Decoded,
-    /// If the queue has masks, only this is read.
-    masked: Option<MaskedRecord>,
-}
-
-impl Payload {
-    fn decode(decoder: &Decoder, masks: &Masks, topic: &str, record: Record) -> Self {
-        let headers: Vec<_> = record.headers.iter().map(|header| (header.key, header.value)).collect();
-        let decode = |part, bytes: Option<&[u8]>| {
-            bytes.map_or_else(Decoded::null, |bytes| decoder.decode(topic, part, bytes, &headers))
-        };
-        let key = decode(Part::Key, record.key.as_deref());
-        let value = decode(Part::Value, record.value.as_deref());
-        let mut payload = Self { record, key, value, masked: None };
-        if !masks.is_empty() {
-            let masked = masks.apply(&payload.message());
-            payload.masked = masked;
-        }
-        payload
-    }
-
-    pub fn message(&self) -> DecodedMessage<'_> {
-        if let Some(masked) = &self.masked {
-            return masked.message();
-        }
-        let headers = self.record.headers.iter().map(|header| (header.key, header.value));
-        DecodedMessage::new(self.record.key.as_deref(), self.record.value.as_deref(), headers)
-            .with_decoded(Part::Key, self.key.clone())
-            .with_decoded(Part::Value, self.value.clone())
-    }
-
-    /// An estimate. A few bytes of Avro can decode to a large tree.
-    fn memory(&self) -> usize {
-        let trees = [&self.key, &self.value].into_iter().filter_map(|decoded| decoded.value.as_ref().ok());
-        self.record.size() + trees.map(tree_memory).sum::<usize>()
-    }
-}
-
-fn tree_memory(value: &Value) -> usize {
-    let contents = match value {
-        Value::String(text) => text.len(),
-        Value::Array(items) => items.iter().map(tree_memory).sum(),
-        Value::Object(object) => object.iter().map(|(name, value)| name.len() + tree_memory(value)).sum(),
-        Value::Null | Value::Bool(_) | Value::Number(_) => 0,
-    };
-    // Fields have a name as well, and `Payload::message` copies the tree.
-    contents + 3 * size_of::<Value>()
-}
-
-/// Copies the records of one fetch until they exceed [`MAX_FETCHED_BYTES`].
-#[derive(Default)]
-struct FetchBudget(AtomicUsize);
-
-impl FetchBudget {
-    fn copy(&self, record: &Record) -> Option<Record> {
-        let size = record.size();
-        let has_room = self.0.fetch_add(size, Ordering::Relaxed) < MAX_FETCHED_BYTES;
-        has_room.then(|| record.clone().detached(&mut BytesMut::with_capacity(size)))
-    }
 }
 
 pub struct Loader<'a> {
@@ -163,7 +117,7 @@ impl<'a> Loader<'a> {
         let deadline = Instant::now() + LOAD_TIMEOUT;
         let mut done = 0;
         while done < messages.len() && self.has_room() && (done < MAX_ROUND || Instant::now() < deadline) {
-            let size = if done == 0 { FIRST_ROUND } else { self.records_per_fetch().div_ceil(8).min(MAX_ROUND) };
+            let size = if done == 0 { FIRST_ROUND } else { self.loaded.records_per_fetch().div_ceil(8).min(MAX_ROUND) };
             let round = &messages[done..messages.len().min(done + size)];
             let first_new = self.loaded.failed.len();
             self.load_failed(scanner, round).await?;
@@ -196,12 +150,6 @@ impl<'a> Loader<'a> {
         self.failed_bytes.max(self.others_bytes) < MAX_DECODED_BYTES / 2
     }
 
-    /// How many records fit one fetch, judging by the failed ones.
-    fn records_per_fetch(&self) -> usize {
-        let bytes: usize = self.loaded.failed.iter().map(|failed| failed.payload.record.size()).sum();
-        (MAX_FETCHED_BYTES / (1 + bytes / self.loaded.failed.len().max(1))).max(1)
-    }
-
     async fn load_failed(
         &mut self,
         scanner: &mut IncrementalScanner<'_>,
@@ -221,7 +169,7 @@ impl<'a> Loader<'a> {
             let original = logs.located(message).and_then(|at| originals.take(at));
             match original.or(resolved.and_then(|resolved| resolved.record)) {
                 Some(copy) => records.extend(copy.map(|record| (message, record))),
-                None => self.loaded.unreadable += 1,
+                None => self.loaded.unreadable.push(Failure::of(message)),
             }
         }
         let references = records.iter().map(|(message, record)| RecordRef::new(message.main_topic(), record));
@@ -234,8 +182,7 @@ impl<'a> Loader<'a> {
             self.failed_bytes += payload.memory();
             self.loaded.failed.push(FailedMessage {
                 payload,
-                dead_letter: dead_letter(message),
-                time: message.dead_letter.timestamp,
+                failure: Failure::of(message),
                 position: self.logs.position(message),
                 has_neighbors: false,
             });
@@ -251,7 +198,8 @@ impl<'a> Loader<'a> {
         let sides: BTreeSet<_> =
             sides_by_message.iter().flatten().filter(|side| !self.sides.contains_key(side)).collect();
         let factor = if self.matcher.needs_content() { FILTERED_OFFSETS_FACTOR } else { 1 };
-        let reach = (per_side * factor + SPARE_OFFSETS).min(self.records_per_fetch().div_ceil(sides.len().max(1)));
+        let reach =
+            (per_side * factor + SPARE_OFFSETS).min(self.loaded.records_per_fetch().div_ceil(sides.len().max(1)));
         let walks: Vec<Vec<_>> = sides.iter().map(|side| logs.walk(**side).take(reach).collect()).collect();
         let mut records = self.fetch(walks.iter().flatten().copied().collect()).await?;
         let topics: Vec<_> = records.keys().map(|position| logs.coordinates(*position).topic).collect();
@@ -278,7 +226,7 @@ impl<'a> Loader<'a> {
 
     /// Returns the records that the group has processed at these positions, and notes which positions interrupt a run.
     async fn fetch(&mut self, positions: BTreeSet<Position>) -> Result<BTreeMap<Position, Record>, ScanError> {
-        let (processed, unknown): (Vec<_>, Vec<_>) = positions.into_iter().partition(|at| self.logs.is_processed(*at));
+        let (processed, unknown): (Vec<_>, Vec<_>) = positions.into_iter().partition(|at| self.logs.is_comparable(*at));
         self.loaded.passed.extend(unknown);
         let coordinates: Vec<_> = processed.iter().map(|position| self.logs.coordinates(*position)).collect();
         let budget = FetchBudget::default();
@@ -295,23 +243,13 @@ impl<'a> Loader<'a> {
         Ok(records)
     }
 
-    /// Neighbors must pass the filters on the payload too, or the filters themselves would be the finding.
-    fn matches_filters(&self, payload: &Payload) -> bool {
-        let content = self.matcher.content();
-        if content.is_empty() {
-            return true;
-        }
-        let message = payload.message();
-        content.exact_miss(&message, false).is_none() && content.verdict(&message, false) == Verdict::Match
-    }
-
     fn add_neighbor(&mut self, decoder: &Decoder, position: Position, record: Record) {
         if self.others_bytes >= MAX_DECODED_BYTES / 2 || self.loaded.others.contains_key(&position) {
             return;
         }
         let topic = self.logs.coordinates(position).topic;
         let payload = Payload::decode(decoder, self.snapshot.scope.masks, &topic, record);
-        if self.matches_filters(&payload) {
+        if payload.matches(self.matcher) {
             self.others_bytes += payload.memory();
             self.loaded.others.insert(position, payload);
         }

@@ -1,8 +1,8 @@
 //! Gives the messages without a position that of their original, so that they have neighbors to be compared with.
 
+use super::progress::GroupProgress;
 use crate::error::ScanError;
 use crate::format::content::content_hash;
-use crate::kafka::admin::share_groups::ShareOffsets;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::record::Record;
@@ -29,6 +29,8 @@ pub struct Located {
     pub originals: BTreeMap<(i32, i64), Coordinates>,
     /// The source records that have the content of a dead letter.
     pub failed: PositionSet,
+    /// The content hashes of the dead letters that were read, which include the newest.
+    pub contents: BTreeSet<u64>,
 }
 
 /// The chosen dead letters that have each content. The list is empty for the content of other dead letters.
@@ -38,7 +40,7 @@ pub async fn locate(
     snapshot: &Snapshot<'_>,
     sources: Sources<'_>,
     messages: &[Message],
-    progress: &ShareOffsets,
+    progress: &GroupProgress,
 ) -> Result<Located, ScanError> {
     let mut by_topic = BTreeMap::<&str, Vec<&Message>>::new();
     for message in messages.iter().filter(|message| !message.dead_letter.source.is_known()) {
@@ -51,14 +53,15 @@ pub async fn locate(
     for (topic, messages) in by_topic {
         let Some(info) = sources.topics.get(topic).filter(|info| info.is_readable()) else { continue };
         let mut contents = read_contents(snapshot, &messages).await?;
+        located.contents.extend(contents.keys());
         let mut missing: usize = contents.values().map(Vec::len).sum();
-        let committed = progress.iter().filter(|(at, _)| at.topic == topic);
+        let committed = progress.passed.iter().filter(|(at, _)| at.topic == topic);
         let search = OriginalSearch {
             admin: snapshot.scope.admin,
             settings: snapshot.scope.settings,
             topic,
             log: &info.log_ranges,
-            committed: committed.filter_map(|(at, offset)| Some((at.partition, offset.start?))).collect(),
+            committed: committed.map(|(at, offset)| (at.partition, *offset)).collect(),
             deadline: Instant::now() + share,
         };
         let times: BTreeSet<_> = messages.iter().map(|message| message.dead_letter.timestamp).collect();
@@ -86,7 +89,7 @@ async fn read_contents(snapshot: &Snapshot<'_>, messages: &[&Message]) -> Result
     let mut nearby = PartitionSets::new();
     for span in &snapshot.spans {
         let mut offsets = OffsetSet::new();
-        for offset in chosen.get(&span.partition).into_iter().flat_map(OffsetSet::iter) {
+        for offset in chosen.get(&span.partition).into_iter().flat_map(OffsetSet::iter).chain([span.until]) {
             offsets.insert_range((offset - NEARBY_DEAD_LETTERS).max(0)..=offset + NEARBY_DEAD_LETTERS);
         }
         nearby.partition_mut(span.partition).union_with(&offsets.within(span.from, span.until));

@@ -1,9 +1,11 @@
 //! Finds the offsets around failed records that the group processed without failing. Pure.
 
 use super::locate::Located;
+use super::progress::GroupProgress;
 use crate::api::dlq_query::SourcePartition;
-use crate::kafka::admin::share_groups::ShareOffsets;
+use crate::format::content::content_hash;
 use crate::kafka::offset_set::OffsetSet;
+use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::PositionSet;
 use crate::message::Message;
@@ -12,13 +14,27 @@ use redrive_payload::explain::Position;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+/// The replayed records within this many offsets of a message show how its replay went.
+const REPLAY_REACH: i64 = 500;
+const MIN_REPLAY_SUCCESSES: u64 = 20;
+
 /// The source partitions of the chosen messages. [`Position::partition`] is an index into `logs`.
 pub struct SourceLogs {
     logs: Vec<SourceLog>,
     indexes: BTreeMap<LogKey, usize>,
     located: Located,
+    attempt: Attempt,
     /// The other partitions of these topics in which nothing has failed, each with the offsets that the group has finished with.
     pub without_failures: Vec<(TopicPartition, Range<i64>)>,
+}
+
+/// Where the messages are compared.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Attempt {
+    /// At their origin, with live traffic.
+    First,
+    /// Where they were replayed, with the replayed messages that succeeded. Those shared their first cause, which then cancels out.
+    Replay,
 }
 
 /// A partition, and whether its topic has been recreated since the message failed.
@@ -27,10 +43,13 @@ type LogKey = (TopicPartition, bool);
 struct SourceLog {
     partition: TopicPartition,
     failed: OffsetSet,
-    /// The failed records and those that replays wrote, which are old messages in a new place.
+    /// The records that replays wrote, which are old messages in a new place.
+    replayed: OffsetSet,
+    /// The failed records, and those of the other [`Attempt`].
     ineligible: OffsetSet,
     /// The offsets that can be read and that the group has finished with.
     processed: Range<i64>,
+    lag: i64,
 }
 
 /// The nearest eligible offset on one side of a run of failures, and the direction that leads away from the run.
@@ -46,43 +65,75 @@ impl SourceLogs {
         sources: Sources<'_>,
         failed: &PositionSet,
         located: Located,
-        progress: &ShareOffsets,
+        progress: &GroupProgress,
     ) -> Self {
-        let keys: BTreeSet<_> = messages.iter().map(|message| key(message, &located)).collect();
+        let logs_at = |attempt, located| Self::at(attempt, messages, sources, failed, located, progress);
+        if messages.iter().any(|message| message.returns() == 0) {
+            return logs_at(Attempt::First, located);
+        }
+        let logs = logs_at(Attempt::Replay, located);
+        let singled_out = messages.iter().filter(|message| logs.did_replay_succeed_around(logs.position(message)));
+        if singled_out.count() * 2 > messages.len() { logs } else { logs_at(Attempt::First, logs.located) }
+    }
+
+    fn at(
+        attempt: Attempt,
+        messages: &[Message],
+        sources: Sources<'_>,
+        failed: &PositionSet,
+        located: Located,
+        progress: &GroupProgress,
+    ) -> Self {
+        let keys: BTreeSet<_> = messages.iter().map(|message| attempt.key(message, &located)).collect();
         let logs = keys.iter().map(|(partition, is_replaced)| {
             let mut log = SourceLog {
                 partition: partition.clone(),
                 failed: OffsetSet::new(),
+                replayed: OffsetSet::new(),
                 ineligible: OffsetSet::new(),
                 processed: 0..0,
+                lag: 0,
             };
             if !is_replaced {
                 let TopicPartition { topic, partition: number } = partition;
-                for (_, offsets) in failed.of_any_id(topic, *number).chain(located.failed.of_any_id(topic, *number)) {
+                let failures = [failed, &located.failed].into_iter().chain(&progress.retrying);
+                for (_, offsets) in failures.flat_map(|failed| failed.of_any_id(topic, *number)) {
                     log.failed.union_with(offsets);
                 }
                 log.ineligible = log.failed.clone();
-                sources.past.lineage.offsets_of_any_id(topic, *number).for_each(|sent| log.ineligible.union_with(sent));
+                sources.past.lineage.offsets_of_any_id(topic, *number).for_each(|sent| log.replayed.union_with(sent));
+                log.ineligible.union_with(&attempt.other_records(&log.replayed));
                 log.processed = processed(partition, sources, progress).unwrap_or_default();
+                let range = sources.topics.get(topic).and_then(|topic| topic.log_ranges.get(number));
+                log.lag = range.map_or(0, |range| range.stable - log.processed.end);
             }
             log
         });
         let logs = logs.collect();
-        let without_failures = progress.keys().filter(|at| {
+        let without_failures = progress.passed.keys().filter(|at| {
             let failures =
                 failed.of_any_id(&at.topic, at.partition).chain(located.failed.of_any_id(&at.topic, at.partition));
             keys.iter().any(|(other, _)| other.topic == at.topic) && failures.count() == 0
         });
         let without_failures =
             without_failures.filter_map(|at| Some((at.clone(), processed(at, sources, progress)?))).collect();
-        Self { logs, indexes: keys.into_iter().zip(0..).collect(), located, without_failures }
+        Self { logs, indexes: keys.into_iter().zip(0..).collect(), located, attempt, without_failures }
+    }
+
+    fn did_replay_succeed_around(&self, Position { partition, offset }: Position) -> bool {
+        let log = &self.logs[partition];
+        let nearby = log
+            .replayed
+            .within((offset - REPLAY_REACH).max(0), offset.saturating_add(REPLAY_REACH).min(log.processed.end));
+        let successes = nearby.len_without(&log.failed);
+        nearby.contains(offset) && successes >= MIN_REPLAY_SUCCESSES && successes * 2 > nearby.len()
     }
 
     /// The message must be one of those that the logs were made for.
     pub fn position(&self, message: &Message) -> Position {
         Position {
-            partition: self.indexes[&key(message, &self.located)],
-            offset: first_failure(message, &self.located).offset,
+            partition: self.indexes[&self.attempt.key(message, &self.located)],
+            offset: self.attempt.record(message, &self.located).offset,
         }
     }
 
@@ -101,8 +152,31 @@ impl SourceLogs {
         SourcePartition { topic, partition }
     }
 
-    pub fn is_processed(&self, position: Position) -> bool {
+    /// Whether the group has finished with the offset, and its record is of the attempt that is compared.
+    pub fn is_comparable(&self, position: Position) -> bool {
         self.logs[position.partition].processed.contains(&position.offset)
+            && self.is_replayed(position) == (self.attempt == Attempt::Replay)
+    }
+
+    pub fn lag(&self, partition: usize) -> i64 {
+        self.logs[partition].lag
+    }
+
+    /// Yields each partition in which the group has finished with any offsets, with its index and those offsets.
+    pub fn processed(&self) -> impl Iterator<Item = (usize, &TopicPartition, Range<i64>)> {
+        let logs = self.logs.iter().enumerate().filter(|(_, log)| !log.processed.is_empty());
+        logs.map(|(index, log)| (index, &log.partition, log.processed.clone()))
+    }
+
+    pub fn is_replayed(&self, position: Position) -> bool {
+        self.logs[position.partition].replayed.contains(position.offset)
+    }
+
+    pub fn has_failed(&self, position: Position, record: &Record) -> bool {
+        let contents = &self.located.contents;
+        self.logs[position.partition].failed.contains(position.offset)
+            || (!contents.is_empty()
+                && record.value.as_ref().is_some_and(|value| contents.contains(&content_hash(value))))
     }
 
     pub fn count_failures(&self, partition: usize, offsets: Range<i64>) -> u64 {
@@ -124,7 +198,30 @@ impl SourceLogs {
     }
 }
 
-/// A message that returned from a replay is compared with the neighbors of the record that failed first.
+impl Attempt {
+    fn record<'a>(self, message: &'a Message, located: &'a Located) -> &'a Coordinates {
+        match self {
+            Self::First => first_failure(message, located),
+            Self::Replay => message.main_source(),
+        }
+    }
+
+    fn key(self, message: &Message, located: &Located) -> LogKey {
+        (self.record(message, located).topic_partition(), message.resolution.replaced)
+    }
+
+    /// Returns the offsets of the other attempt that lie between those of this one.
+    fn other_records(self, replayed: &OffsetSet) -> OffsetSet {
+        let (Self::Replay, Some(first), Some(last)) = (self, replayed.first(), replayed.last()) else {
+            return replayed.clone();
+        };
+        let mut live = OffsetSet::new();
+        live.insert_range(first..=last);
+        live.subtract(replayed);
+        live
+    }
+}
+
 fn first_failure<'a>(message: &'a Message, located: &'a Located) -> &'a Coordinates {
     if let Some(original) = located.originals.get(&(message.dead_letter.partition, message.dead_letter.offset)) {
         return original;
@@ -142,19 +239,10 @@ fn first_failure<'a>(message: &'a Message, located: &'a Located) -> &'a Coordina
     }
 }
 
-fn key(message: &Message, located: &Located) -> LogKey {
-    let at = first_failure(message, located);
-    (TopicPartition::new(&at.topic, at.partition), message.resolution.replaced)
-}
-
-fn processed(partition: &TopicPartition, sources: Sources<'_>, progress: &ShareOffsets) -> Option<Range<i64>> {
+fn processed(partition: &TopicPartition, sources: Sources<'_>, progress: &GroupProgress) -> Option<Range<i64>> {
     let topic = sources.topics.get(&partition.topic).filter(|topic| topic.is_readable())?;
     let log = topic.log_ranges.get(&partition.partition)?;
-    let group = progress.get(partition)?;
-    let start = group.start?;
-    // The reported start offset trails by one state write, which the lag does not.
-    let passed = if group.lag == Some(0) { log.end } else { start };
-    Some(log.start..passed.min(log.stable))
+    Some(log.start..log.stable.min(*progress.passed.get(partition)?))
 }
 
 /// Returns the nearest offset beyond `from` that is not in the set. `step` is 1 or -1. A run may hold millions of offsets,

@@ -222,7 +222,7 @@ fn time_of_the_largest_sample() {
     with_sample(&failures, record, |sample| {
         let time = |_| {
             let start = Instant::now();
-            explain(sample);
+            explain(&sample);
             start.elapsed()
         };
         println!("{} failed, {} others: {:?}", sample.failed.len(), sample.others.len(), (0..4).map(time).min());

@@ -111,7 +111,7 @@ impl Booking {
     pub fn record(&self) -> Record {
         let fields: Vec<_> = self.fields.iter().map(|(name, json)| format!("\"{name}\":{json}")).collect();
         let json = (!self.is_tombstone).then(|| format!("{{{}}}", fields.join(",")));
-        Record { json, key: self.key.clone(), headers: self.headers.clone(), schema_id: self.schema_id }
+        Record { json, key: self.key.clone(), headers: self.headers.clone(), schema_id: self.schema_id, error: None }
     }
 }
 

@@ -37,6 +37,8 @@ pub struct Record {
     pub key: Option<String>,
     pub headers: Vec<(&'static str, String)>,
     pub schema_id: u32,
+    /// What the application reports if it fails.
+    pub error: Option<usize>,
 }
 
 impl Record {
@@ -50,16 +52,20 @@ impl Record {
     }
 }
 
-fn position(index: usize) -> Position {
+pub fn position(index: usize) -> Position {
     Position { partition: index % PARTITIONS, offset: (index / PARTITIONS) as i64 }
 }
 
 /// `failures` has an item for each record, which is the time at which it failed, if it did.
 pub fn explain_log(failures: &[Option<i64>], record: impl Fn(usize) -> Record) -> Explanation {
-    with_sample(failures, record, explain)
+    with_sample(failures, record, |sample| explain(&sample))
 }
 
-pub fn with_sample<T>(failures: &[Option<i64>], record: impl Fn(usize) -> Record, run: fn(&Sample<'_>) -> T) -> T {
+pub fn with_sample<T>(
+    failures: &[Option<i64>],
+    record: impl Fn(usize) -> Record,
+    run: impl FnOnce(Sample<'_>) -> T,
+) -> T {
     let has_passed = |index: &usize| failures[*index].is_none();
     let failed: Vec<_> = (0..failures.len()).filter(|index| !has_passed(index)).collect();
     let runs = failed.iter().filter(|index| index.checked_sub(PARTITIONS).is_none_or(|before| has_passed(&before)));
@@ -81,8 +87,10 @@ pub fn with_sample<T>(failures: &[Option<i64>], record: impl Fn(usize) -> Record
         position: position(*index),
         time: failures[*index].unwrap(),
         has_neighbors: true,
+        error: record.error,
+        has_returned: false,
     });
-    run(&Sample {
+    run(Sample {
         failed: failed.collect(),
         others: others
             .iter()

@@ -78,7 +78,7 @@ impl Order {
             json.pop();
         }
         let headers = vec![("region", self.region.into())];
-        Record { json: Some(json), key: None, headers, schema_id: self.schema_id }
+        Record { json: Some(json), key: None, headers, schema_id: self.schema_id, error: None }
     }
 }
 

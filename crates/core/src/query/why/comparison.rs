@@ -1,0 +1,197 @@
+//! Compares what `why` has read, and turns the result into its answer. Pure.
+
+use super::choose::Choice;
+use super::exceptions::Exceptions;
+use super::load::{Failure, Loaded};
+use super::neighbors::SourceLogs;
+use crate::api::dlq_query::{
+    Duplicates, ExceptionGroup, FailureCause, Finding, Outage, Recovery, RecoveryState, WhyAnswer,
+};
+use crate::api::{PartitionRanges, Period, Selection};
+use crate::kafka::offset_set::PartitionSets;
+use crate::query::time;
+use redrive_payload::explain::{self, Cause, Explanation, Failed, Neighbor, Pattern, RecoveryCheck, Sample};
+use std::collections::BTreeSet;
+
+pub struct Comparison {
+    pub choice: Choice,
+    pub loaded: Loaded,
+    pub logs: SourceLogs,
+    pub exceptions: Exceptions,
+}
+
+impl Comparison {
+    pub fn run(&self) -> (Explanation, RecoveryCheck) {
+        let loaded = &self.loaded;
+        let failed = loaded.failed.iter().map(|failed| Failed {
+            message: failed.payload.message(),
+            position: failed.position,
+            time: failed.failure.time,
+            has_neighbors: failed.has_neighbors,
+            error: self.exceptions.group_of(failed.failure.dead_letter),
+            has_returned: failed.failure.has_returned,
+        });
+        let others = loaded.others.iter().map(|(&position, payload)| Neighbor { message: payload.message(), position });
+        let sample = Sample {
+            failed: failed.collect(),
+            others: others.collect(),
+            passed: loaded.passed.clone(),
+            healthy_partitions: loaded.healthy_partitions,
+            count_failures: &|partition, offsets| self.logs.count_failures(partition, offsets),
+        };
+        let explanation = explain::explain(&sample);
+        let check = RecoveryCheck::new(&sample, &explanation.causes, self.weight());
+        (explanation, check)
+    }
+
+    /// `recoveries` has an item for each cause.
+    pub fn answer(&self, explanation: Explanation, recoveries: Vec<explain::Recovery>) -> WhyAnswer {
+        let Self { choice, loaded, .. } = self;
+        let in_partitions = explanation.failing_partitions.map(|found| self.failing_partitions(found));
+        WhyAnswer {
+            messages: choice.matching,
+            estimated: choice.is_estimate,
+            sampled: choice.is_estimate || self.sample_size() < choice.matching,
+            failed: loaded.failed.len() as u64,
+            others: loaded.others.len() as u64,
+            unreadable: loaded.unreadable.len() as u64,
+            undecodable: explanation.undecodable,
+            causes: self.causes(explanation.causes, recoveries),
+            exceptions: self.exceptions.groups.clone(),
+            findings: explanation.findings.into_iter().map(finding).collect(),
+            outages: explanation.outages.into_iter().map(|found| self.outage(found)).chain(in_partitions).collect(),
+            duplicates: explanation.duplicates.map(|explain::Duplicates { path, failed }| Duplicates {
+                path,
+                failed: failed.len() as u64,
+                offsets: offsets(&self.failures(&failed)),
+            }),
+            hints: explanation.hints.into_iter().map(finding).collect(),
+            unexplained: explanation.unexplained.len() as u64,
+            unexplained_offsets: offsets(&self.failures(&explanation.unexplained)),
+            filters: None,
+            states_unknown: false,
+        }
+    }
+
+    fn sample_size(&self) -> u64 {
+        (self.loaded.failed.len() + self.loaded.unreadable.len()) as u64
+    }
+
+    /// How many messages each sampled one stands for.
+    fn weight(&self) -> f64 {
+        (self.choice.matching as f64 / self.sample_size().max(1) as f64).max(1.0)
+    }
+
+    fn failures<'r>(&self, rows: impl IntoIterator<Item = &'r usize>) -> Vec<Failure> {
+        rows.into_iter().map(|row| self.loaded.failed[*row].failure).collect()
+    }
+
+    fn causes(&self, found: Vec<Cause>, recoveries: Vec<explain::Recovery>) -> Vec<FailureCause> {
+        let mut unexplained = BTreeSet::from_iter(0..self.loaded.failed.len());
+        for row in found.iter().flat_map(|cause| &cause.members) {
+            unexplained.remove(row);
+        }
+        let unexplained = [self.failures(&unexplained), self.loaded.unreadable.clone()].concat();
+
+        let mut causes =
+            Vec::from_iter(found.into_iter().zip(recoveries).map(|(cause, recovery)| self.cause(cause, recovery)));
+        causes.extend((!unexplained.is_empty()).then(|| self.count(&unexplained, &unexplained)));
+
+        // Estimates are rounded down, and the largest takes the difference.
+        let total: u64 = causes.iter().map(|cause| cause.messages).sum();
+        if let Some(largest) = causes.first_mut() {
+            largest.messages += self.choice.matching.saturating_sub(total);
+        }
+        causes
+    }
+
+    /// The times are those of the `certain` members.
+    fn count(&self, members: &[Failure], certain: &[Failure]) -> FailureCause {
+        let returned = members.iter().filter(|failure| failure.has_returned).count();
+        let times = certain.iter().map(|failure| failure.time);
+        FailureCause {
+            messages: (members.len() as f64 * self.weight()) as u64,
+            returned: (returned as f64 * self.weight()) as u64,
+            first: times.clone().min().map(time),
+            last: times.max().map(time),
+            offsets: offsets(members),
+            ..FailureCause::default()
+        }
+    }
+
+    fn cause(&self, found: Cause, judged: explain::Recovery) -> FailureCause {
+        let (members, certain) = (self.failures(&found.members), self.failures(&found.certain));
+        let newest = certain.iter().max_by_key(|failure| failure.time);
+        let exception = newest.and_then(|failure| self.exceptions.example(failure.dead_letter));
+        let mut cause = FailureCause {
+            exception: exception.map(|group| ExceptionGroup { failed: members.len() as u64, ..group }),
+            neighbors: found.neighbors as u64,
+            recovery: Some(recovery(judged)),
+            also_matches: offsets(&self.failures(found.matching.difference(&found.members.iter().copied().collect()))),
+            ..self.count(&members, &certain)
+        };
+        match found.pattern {
+            Pattern::Condition(condition) => cause.condition = Some(finding(condition)),
+            Pattern::Duplicates(path) => cause.duplicate_of = Some(path),
+            Pattern::Outage(outage) => cause.outage = Some(self.outage(outage)),
+            Pattern::FailingPartitions(outage) => cause.outage = Some(self.failing_partitions(outage)),
+            Pattern::None => {}
+        }
+        FailureCause { selection: self.selection(&cause), ..cause }
+    }
+
+    fn selection(&self, cause: &FailureCause) -> Option<Selection> {
+        let mut selection = Selection {
+            error_contains: cause.exception.as_ref().and_then(|group| self.exceptions.search_term(group)),
+            r#where: cause.condition.iter().map(|finding| finding.expression.clone()).collect(),
+            ..Selection::default()
+        };
+        if let Some(Outage { from, until, partitions, .. }) = &cause.outage {
+            selection.source_topics = Vec::from_iter(BTreeSet::from_iter(partitions.iter().map(|at| at.topic.clone())));
+            selection.source_partitions = Vec::from_iter(BTreeSet::from_iter(partitions.iter().map(|at| at.partition)));
+            // The filters take whole seconds, and `until` is exclusive.
+            let [from, until] = [from.0.as_second(), until.0.as_second() + 1].map(|second| Some(time(second * 1000)));
+            selection.dead_lettered = partitions.is_empty().then_some(Period { from, until });
+        }
+        (selection != Selection::default() && cause.duplicate_of.is_none()).then_some(selection)
+    }
+
+    fn outage(&self, explain::Outage { from, until, last_offsets, failed, hints }: explain::Outage) -> Outage {
+        Outage {
+            from: time(from),
+            until: time(until),
+            ongoing: !last_offsets
+                .into_iter()
+                .any(|(partition, offset)| self.loaded.has_success_after(partition, offset)),
+            failed: failed as u64,
+            hints: hints.into_iter().map(finding).collect(),
+            partitions: Vec::new(),
+        }
+    }
+
+    fn failing_partitions(&self, found: explain::Outage) -> Outage {
+        let partitions = found.last_offsets.keys().map(|index| self.logs.source_partition(*index)).collect();
+        Outage { partitions, ..self.outage(found) }
+    }
+}
+
+fn offsets(failures: &[Failure]) -> Vec<PartitionRanges> {
+    let mut sets = PartitionSets::new();
+    failures.iter().for_each(|failure| failure.dead_letter.add_to(&mut sets));
+    sets.iter().map(|(&partition, offsets)| PartitionRanges { partition, ranges: offsets.to_ranges() }).collect()
+}
+
+fn finding(explain::Finding { expression, failed, others, note }: explain::Finding) -> Finding {
+    Finding { expression, failed: failed as u64, others: others as u64, note }
+}
+
+fn recovery(explain::Recovery { state, since, checked, successes }: explain::Recovery) -> Recovery {
+    let state = match state {
+        explain::RecoveryState::LooksFixed => RecoveryState::LooksFixed,
+        explain::RecoveryState::StillFailing => RecoveryState::StillFailing,
+        explain::RecoveryState::NoSuchMessage => RecoveryState::NoSuchMessage,
+        explain::RecoveryState::Lagging => RecoveryState::Lagging,
+        explain::RecoveryState::Unknown => RecoveryState::Unknown,
+    };
+    Recovery { state, since: time(since), checked: checked as u64, successes: successes as u64 }
+}

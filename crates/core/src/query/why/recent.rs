@@ -1,0 +1,123 @@
+//! Reads the source backward from where the group is, until it is clear which causes are fixed or a limit is reached.
+
+use super::neighbors::SourceLogs;
+use super::payload::{FetchBudget, Payload};
+use crate::error::ScanError;
+use crate::kafka::Isolation;
+use crate::kafka::admin::OffsetSpec;
+use crate::kafka::reader::Fetcher;
+use crate::payload::schemas::RecordRef;
+use crate::query::snapshot::Snapshot;
+use crate::scan::select::Matcher;
+use crate::time::Millis;
+use redrive_payload::explain::{Finished, Position, RecoveryCheck};
+use std::collections::BTreeMap;
+use std::ops::Range;
+use tokio::time::{Duration, Instant, timeout};
+
+const MAX_PARTITIONS: usize = 64;
+const MAX_RECORDS: usize = 20_000;
+const ROUND: usize = 1000;
+/// A smaller lag may be only transaction markers.
+const MIN_LAG: i64 = 10;
+/// No round starts after this time, and all end at the timeout.
+const LAST_ROUND: Duration = Duration::from_millis(400);
+const TIMEOUT: Duration = Duration::from_secs(3);
+
+pub struct RecentTraffic<'a> {
+    pub snapshot: &'a Snapshot<'a>,
+    pub matcher: &'a Matcher,
+    pub logs: &'a SourceLogs,
+    pub records_per_fetch: usize,
+    /// The records from this time on may have failed without having a dead letter yet.
+    pub unsettled_since: Option<Millis>,
+}
+
+impl RecentTraffic<'_> {
+    /// The causes are useful without this, so an error only leaves the check with less evidence.
+    pub async fn add_to(&self, check: &mut RecoveryCheck) {
+        let group = self.snapshot.scope.group;
+        match timeout(TIMEOUT, self.read(check)).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => tracing::warn!(%error, group, "cannot read the newest source records"),
+            Err(_) => tracing::warn!(group, "timed out reading the newest source records"),
+        }
+    }
+
+    async fn read(&self, check: &mut RecoveryCheck) -> Result<(), ScanError> {
+        let fetcher = Fetcher::read_committed(self.snapshot.scope.settings);
+        let mut unread = self.settled().await?;
+        for partition in unread.keys().take(MAX_PARTITIONS).filter(|partition| self.logs.lag(**partition) >= MIN_LAG) {
+            check.add_lag(*partition);
+        }
+        let deadline = Instant::now() + LAST_ROUND;
+        for _ in 0..MAX_RECORDS / ROUND {
+            unread.retain(|partition, offsets| {
+                offsets.start = offsets.start.max(check.first_needed(*partition).unwrap_or(offsets.end));
+                !offsets.is_empty()
+            });
+            let each = ROUND.min(self.records_per_fetch.div_ceil(2)).div_ceil(unread.len().clamp(1, MAX_PARTITIONS));
+            let mut positions = Vec::new();
+            for (&partition, offsets) in unread.iter_mut().take(MAX_PARTITIONS) {
+                positions.extend(offsets.rev().take(each).map(|offset| Position { partition, offset }));
+            }
+            if positions.is_empty() || !self.add_round(&fetcher, positions, check).await? || Instant::now() > deadline {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the offsets of each partition whose failures are all known.
+    async fn settled(&self) -> Result<BTreeMap<usize, Range<i64>>, ScanError> {
+        let mut firsts = BTreeMap::new();
+        if let Some(time) = self.unsettled_since {
+            let partitions = self.logs.processed().map(|(_, at, _)| at.clone()).collect();
+            firsts = self
+                .snapshot
+                .scope
+                .admin
+                .offsets(&partitions, OffsetSpec::AtTime(time), Isolation::ReadCommitted)
+                .await?;
+        }
+        let settled = self.logs.processed().filter_map(|(index, at, offsets)| match firsts.get(at) {
+            Some(Err(_)) => None,
+            Some(Ok(first @ 0..)) => Some((index, offsets.start..offsets.end.min(*first))),
+            _ => Some((index, offsets)),
+        });
+        Ok(settled.collect())
+    }
+
+    /// Adds nothing and returns false if the records are too large, because one that is left out could be a failure.
+    async fn add_round(
+        &self,
+        fetcher: &Fetcher,
+        mut positions: Vec<Position>,
+        check: &mut RecoveryCheck,
+    ) -> Result<bool, ScanError> {
+        let scope = &self.snapshot.scope;
+        positions.retain(|position| !self.logs.is_replayed(*position));
+        let coordinates = Vec::from_iter(positions.iter().map(|position| self.logs.coordinates(*position)));
+        let budget = FetchBudget::default();
+        let mut fetched = fetcher.fetch_as(&coordinates, |record, _| budget.copy(&record)).await?;
+        let mut records = Vec::new();
+        for (position, at) in positions.into_iter().zip(&coordinates) {
+            match fetched.take(at) {
+                Some(Some(record)) => records.push((position, &at.topic, record)),
+                Some(None) => return Ok(false),
+                None => {}
+            }
+        }
+
+        let decoder =
+            scope.payloads.decoder(records.iter().map(|(_, topic, record)| RecordRef::new(topic, record))).await?;
+        for (position, topic, record) in records {
+            let (produced, has_failed) = (record.timestamp, self.logs.has_failed(position, &record));
+            let payload = Payload::decode(&decoder, scope.masks, topic, record);
+            if payload.matches(self.matcher) {
+                check.add(&Finished { message: payload.message(), position, produced, has_failed });
+            }
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,116 @@
+//! Gives each failed message at most one cause: its error, and the first pattern that it shares with others of that error.
+
+use super::patterns::{PatternSearch, Patterns};
+use super::rows::Rows;
+use super::{Finding, MIN_SUPPORT, Outage, Position, Sample};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+const MAX_CAUSES: usize = 8;
+
+pub struct Cause {
+    /// See [`Failed::error`](super::Failed::error).
+    pub error: Option<usize>,
+    pub pattern: Pattern,
+    /// Indexes of failed messages.
+    pub members: Vec<usize>,
+    /// The members that no other condition could have failed, or all if there are none. Only these date the cause.
+    pub certain: Vec<usize>,
+    /// The failed messages of any cause that meet its condition.
+    pub matching: BTreeSet<usize>,
+    /// The number of neighbors among which [`Finding::others`] was counted.
+    pub neighbors: usize,
+}
+
+pub enum Pattern {
+    Condition(Finding),
+    /// Holds the field whose value they repeat.
+    Duplicates(String),
+    Outage(Outage),
+    FailingPartitions(Outage),
+    /// They have only their error in common.
+    None,
+}
+
+/// `overall` holds the patterns of all failed messages. Returns the largest causes first.
+pub(super) fn divide(search: &PatternSearch<'_>, overall: &Patterns) -> Vec<Cause> {
+    let PatternSearch { sample, table, .. } = search;
+    let mut causes = Vec::new();
+    for error in BTreeSet::from_iter(sample.failed.iter().map(|failed| failed.error)) {
+        let group = table.select(|row| sample.failed.get(row).is_some_and(|failed| failed.error == error));
+        let mut patterns = if group == table.failed { overall.clone() } else { search.run(&group) };
+        // One condition can lead to several errors, each too rare to show it.
+        if patterns.unexplained == group && group.count() >= MIN_SUPPORT {
+            let shared = overall.findings.iter().find(|(_, rows)| rows.count_in(&group) == group.count());
+            patterns.findings.extend(shared.cloned());
+        }
+        causes.extend(of_error(sample, error, &group, patterns));
+    }
+    causes.sort_by_key(|cause| Reverse(cause.members.len()));
+    causes.truncate(MAX_CAUSES);
+    causes
+}
+
+fn of_error(sample: &Sample<'_>, error: Option<usize>, group: &Rows, patterns: Patterns) -> Vec<Cause> {
+    let mut causes = Vec::new();
+    let mut left = group.clone();
+    for (finding, rows) in &patterns.findings {
+        let mut cause = Cause::new(error, Pattern::None, left.and(rows).iter().collect());
+        left = left.without(rows);
+        cause.certain.retain(|row| patterns.findings.iter().filter(|(_, rows)| rows.contains(*row)).count() == 1);
+        if cause.certain.is_empty() {
+            cause.certain.clone_from(&cause.members);
+        }
+        causes.push(cause.with_condition(sample, finding, rows));
+    }
+
+    causes.extend(patterns.duplicates.map(|found| Cause::new(error, Pattern::Duplicates(found.path), found.failed)));
+    for (outage, rows) in patterns.outages {
+        let pattern = if patterns.is_confined { Pattern::FailingPartitions(outage) } else { Pattern::Outage(outage) };
+        causes.push(Cause::new(error, pattern, rows.iter().collect()));
+    }
+    if causes.is_empty() && error.is_some() {
+        causes.push(Cause::new(error, Pattern::None, group.iter().collect()));
+    }
+    causes.retain(|cause| !cause.members.is_empty());
+    causes
+}
+
+impl Cause {
+    fn new(error: Option<usize>, pattern: Pattern, members: Vec<usize>) -> Self {
+        Self { error, pattern, certain: members.clone(), members, matching: BTreeSet::new(), neighbors: 0 }
+    }
+
+    /// Matching messages succeed before a cause begins and after it ends. If any did, only the neighbors in between count.
+    fn with_condition(self, sample: &Sample<'_>, finding: &Finding, rows: &Rows) -> Self {
+        let spans = self.spans(sample);
+        let is_within = |at: Position| spans.get(&at.partition).is_some_and(|span| span.contains(&at.offset));
+        let mut neighbors = Vec::from_iter(sample.others.iter().map(|other| other.position).zip(sample.failed.len()..));
+        if finding.others > 0 && neighbors.iter().any(|(at, _)| is_within(*at)) {
+            neighbors.retain(|(at, _)| is_within(*at));
+        }
+
+        let others = neighbors.iter().filter(|(_, row)| rows.contains(*row)).count();
+        Self {
+            pattern: Pattern::Condition(Finding { failed: self.members.len(), others, ..finding.clone() }),
+            matching: rows.iter().take_while(|row| *row < sample.failed.len()).collect(),
+            neighbors: neighbors.len(),
+            ..self
+        }
+    }
+
+    /// The offsets from its first to its last failure in each partition.
+    pub(super) fn spans(&self, sample: &Sample<'_>) -> BTreeMap<usize, RangeInclusive<i64>> {
+        let mut spans = BTreeMap::new();
+        for Position { partition, offset } in self.positions(sample) {
+            let span = spans.entry(partition).or_insert(offset..=offset);
+            *span = *span.start()..=offset;
+        }
+        spans
+    }
+
+    pub(super) fn positions(&self, sample: &Sample<'_>) -> BTreeSet<Position> {
+        self.certain.iter().map(|row| sample.failed[*row].position).collect()
+    }
+}
