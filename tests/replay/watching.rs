@@ -95,7 +95,7 @@ async fn status_lists_unsettled_messages_after_a_return() {
     let scenario = Scenario::with_one_partition("watching-held", 10).await;
     scenario.start_consumer(json!({"default": "RENEW", "rules": [{"then": "REJECT", "offsets": "10"}]})).await;
     scenario.create_replay("try", json!({"action": "Replay"})).await;
-    let status = until_message(&scenario, "9 sent messages have not settled yet").await;
+    let status = until_message(&scenario, "9 sent messages have no result yet").await;
     assert_eq!((reason(&status).as_str(), ranges(&status.unsettled)), ("MessagesReturned", vec!["1-9"]));
     scenario.clients.change_rules(&scenario.name, accept()).await;
     assert_eq!(counts(&until_watch_ends(&scenario).await), (10, 9, 1, Some(0)));
@@ -111,7 +111,7 @@ async fn counts_keep_updating_after_cancel_or_interruption() {
             "Cancelled" => scenario.patch_replay("try", json!({"cancel": true})).await,
             _ => restart_operator(&mut scenario).await,
         }
-        until_message(&scenario, "10 sent messages have not settled yet").await;
+        until_message(&scenario, "10 sent messages have no result yet").await;
         scenario.start_consumer(accept()).await;
         let status = until_watch_ends(&scenario).await;
         assert_eq!((reason(&status).as_str(), counts(&status)), (expected_reason, (10, 10, 0, Some(0))));

@@ -24,6 +24,7 @@ use crate::api::outcome::Reason;
 use crate::api::{self, Action, DLQReplay, DLQReplaySpec, Preview, Problem};
 use crate::backlog::Backlogs;
 use crate::engine::Job;
+use crate::engine::ownership::decision::recreated_replay_outcome;
 use crate::engine::ownership::registry::Ownerships;
 use crate::leadership::Leadership;
 use crate::ledger::{End, Ledger, LedgerEntry, LedgerError, Start};
@@ -148,6 +149,25 @@ pub async fn unfinished_job(
 ) -> Result<Option<Job>, StartError> {
     let spec = effective_spec(&object.spec, Some(referenced));
     resumed_job(env, queue, object, &spec, &object.metadata.uid.clone().unwrap_or_default()).await
+}
+
+/// Returns the outcome for an object that was recreated from a manifest that has already run.
+pub async fn earlier_run(queue: &Queue, object: &DLQReplay) -> Result<Option<(Reason, String)>, StartError> {
+    let Some(ledger) = Ledger::find(&queue.admin, &queue.services().ledger.topic).await? else { return Ok(None) };
+    let lookup = queue.admin.topic(&queue.dead_letter_topic).await?;
+    let Some(topic) = lookup.found() else { return Ok(None) };
+    let history = queue.read_ledger(Some(&ledger)).await?.history(topic.id).await?;
+
+    let namespace = object.metadata.namespace.clone().unwrap_or_default();
+    let manifest = Start { namespace, name: name(object), spec_digest: digest(&object.spec), ..Start::default() };
+    history.load_named(&manifest.name).await?;
+    let earlier = history.named(&manifest.name).find(|earlier| {
+        let start = earlier.start();
+        start.has_manifest_of(&manifest)
+            && object.metadata.uid.as_ref() != Some(&start.uid)
+            && object.spec.preview_token.as_ref().is_none_or(|token| *token == start.token)
+    });
+    Ok(earlier.map(|earlier| recreated_replay_outcome(&earlier, earlier.start())))
 }
 
 /// Records a replay that found nothing to do, so that the ledger recognizes its manifest.

@@ -1,8 +1,9 @@
 //! Sync, prune, replace and force, simulated with the requests and field manager names that Argo CD and Flux use.
 
 use super::*;
+use crate::plugin::user::assert_contains;
 use crate::support::apply::merge_patch;
-use crate::support::{Cluster, Scenario, accept, reason, until};
+use crate::support::{Cluster, Scenario, accept, message, reason, until};
 use redrive::api::dlq_query::{ActivityQuestion, GroupsQuestion};
 
 const FLUX: &str = "apply --server-side --force-conflicts --field-manager=kustomize-controller";
@@ -81,6 +82,27 @@ async fn recreated_replay_sends_only_open_messages() {
     assert_eq!(outcome().await, ("AlreadyReplayed".into(), 2));
     recreate(name, &in_git(100)).await;
     assert_eq!(outcome().await, ("AllSettled".into(), 6));
+    recreate(name, &in_git(100)).await;
+    assert_contains(&message(&scenario.until_finished("fix").await.1), &["has already run"]);
+}
+
+#[tokio::test]
+async fn replay_starts_from_the_fields_that_its_preview_gives_and_runs_once() {
+    let name = "gitops-commit";
+    let scenario = Scenario::with_one_partition(name, 3).await;
+    scenario.start_consumer(accept()).await;
+    write(name, FLUX, &replay("fix", name, json!({}))).await;
+    scenario.until_previewed("fix").await;
+
+    let instructions = message(&scenario.replay("fix").await.status.expect("a status"));
+    let fields = instructions.split('`').skip(1).step_by(2).filter_map(|quoted| quoted.split_once(": "));
+    let in_git = replay("fix", name, fields.collect());
+    assert_eq!(write(name, FLUX, &in_git).await["previewToken"], scenario.until_previewed("fix").await.token);
+    assert_eq!(scenario.until_finished("fix").await.0, "AllSettled");
+
+    recreate(name, &in_git).await;
+    assert_eq!(scenario.until_finished("fix").await.0, "AlreadyReplayed");
+    assert_eq!(scenario.replayed(name, "fix", "read_uncommitted").await.len(), 3);
 }
 
 #[tokio::test]

@@ -1,15 +1,14 @@
-//! Decides whether the consumer or the messages are at fault when messages return from a replay.
+//! The tolerance to suggest after a stop, and a guess at who is at fault, which only released clients use.
 
-use super::replay_status::{has_stopped_with_returns, reason};
+use super::replay_status::was_stopped_by_returns;
 use super::{DLQReplay, DLQReplaySpec, DLQReplayStatus, Progress, Tolerance};
-use crate::outcome::Reason;
 
 /// Fewer results than this prove nothing about the consumer.
 const MIN_EVIDENCE: i64 = 5;
 const NEARLY_ALL_PERCENT: i64 = 80;
 const SUGGESTED_PERCENTAGES: [u32; 4] = [5, 10, 20, 50];
 
-/// The likely cause of a replay's returns. The status, the plugin and the dashboard all base their advice on it.
+/// The likely cause of a replay's returns. Counts alone often get it wrong, so Redrive's advice does not rest on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Diagnosis {
     /// Nearly all messages returned, overall or in the last step.
@@ -34,8 +33,7 @@ impl Diagnosis {
 
     /// Returns `None` unless returned messages stopped the replay. Tolerated returns do not explain a stop for another reason.
     pub fn of_stopped(replay: &DLQReplay) -> Option<Self> {
-        let is_cause = reason(replay) == Some(Reason::MessagesReturned) || replay.spec.canary.max_returned.is_zero();
-        let status = replay.status.as_ref().filter(|_| is_cause && has_stopped_with_returns(replay))?;
+        let status = replay.status.as_ref().filter(|_| was_stopped_by_returns(replay))?;
         Some(Self::of(&replay.spec, status))
     }
 

@@ -140,9 +140,9 @@ fn tracks_unconfirmed(replay: &DLQReplay) -> bool {
 /// What a user should know and do after a replay.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Advice {
-    /// Whether the consumer or the messages are at fault, as a sentence without its period.
+    /// Always `None`. It remains for released clients.
     pub finding: Option<&'static str>,
-    /// Other things to know or check, in the same form.
+    /// Things to know or check, as sentences without their periods.
     pub notes: Vec<String>,
     /// The recommended step comes first.
     pub steps: Vec<NextStep>,
@@ -167,7 +167,18 @@ impl Advice {
         adviser.advice
     }
 
+    /// Returns the steps to print, which are at most two. The unconfirmed and the other messages each get one, if both need any.
+    pub fn suggested(&self) -> impl Iterator<Item = &NextStep> {
+        use NextStepType::{DismissUnconfirmed, ListSent, ListUnconfirmed, SendUnconfirmed};
+        let later = self.steps.iter().skip(1);
+        let second = later
+            .clone()
+            .find(|step| ![ListSent, ListUnconfirmed, SendUnconfirmed, DismissUnconfirmed].contains(&step.type_));
+        self.steps.first().into_iter().chain(second.or(self.steps.get(1)))
+    }
+
     /// Corrects the advice once a query has shown that the returned messages share a cause in these `fields` with other open ones.
+    #[deprecated(note = "the `causes` of a `why` query say which other messages fail in the same way")]
     pub fn for_other_cause(mut self, queue: &str, returned: i64, fields: &str) -> Self {
         self.finding = None;
         let subject = pluralize(returned, "The returned <message also matches|messages also match>");
@@ -212,7 +223,7 @@ impl Adviser<'_> {
         } else if count > 0 && watch.doubt.is_some() {
             self.note(count, &format!("It is unknown whether {sent} <was|were> processed. Do not send <it|them> again yet: the group may still receive <it|them>"));
         } else if count > 0 {
-            self.note(count, &format!("{sent} <has|have> not settled yet. Do not send <it|them> again: Redrive keeps watching <it|them> and updates this status"));
+            self.note(count, &format!("{sent} <has|have> no result yet. Do not send <it|them> again: Redrive keeps watching <it|them> and updates this status"));
         }
         if let Some(seconds) = status::longer_step_timeout(self.replay) {
             if self.left.unsent > 0 {
@@ -306,10 +317,14 @@ impl Adviser<'_> {
         let mut notes = BTreeSet::new();
         for returned in self.replay.status.iter().flat_map(|status| &status.returned) {
             let Some(topic) = &returned.topic else { continue };
-            notes.insert(match &returned.queue {
-Some(queue) => format!("What failed into {topic} belongs to {} {} now", queue.kind, queue.name),
-None if returned.taken_back => format!("What failed into {topic} is back in this queue, because no queue shows the group's dead letters there"),
-None => format!("New dead letters are in {topic}"), });
+            let note = match &returned.queue {
+                Some(queue) => format!("What failed into {topic} belongs to {} {} now", queue.kind, queue.name),
+                None if returned.taken_back => format!(
+                    "What failed into {topic} is back in this queue, because no queue shows the group's dead letters there"
+                ),
+                None => format!("New dead letters are in {topic}"),
+            };
+            notes.insert(note);
         }
         self.advice.notes.extend(notes);
     }
@@ -336,38 +351,33 @@ None => format!("New dead letters are in {topic}"), });
             self.step(NextStepType::ShowQueue, "See what is open", count, format!("show {}", self.queue));
         } else if returned_as_new > 0 {
             self.returned_as_new();
-        } else if let Some(diagnosis) = Diagnosis::of_stopped(self.replay) {
-            self.after_returns(diagnosis);
-        } else {
-            self.send_others(None);
+        } else if status::was_stopped_by_returns(self.replay) && progress(self.replay).settled == 0 {
+            self.after_no_success();
+        } else if status::was_stopped_by_returns(self.replay) && unsent > 0 {
+            self.send_others(Some(self.next_tolerance()));
+            self.send_rest();
+        } else if unsent > 0 {
             self.send_all_at_once();
+            self.send_others(None);
             self.list_returned();
+        } else {
+            self.list_returned();
+            self.send_rest();
             self.edit_or_dismiss_returned();
         }
     }
 
-    fn after_returns(&mut self, diagnosis: Diagnosis) {
-        match diagnosis {
-            Diagnosis::Consumer => {
-                self.advice.finding = Some("Nearly all of the latest messages returned, so fix the consumer first");
-                self.send_rest();
-                self.inspect_returned();
-            }
-            Diagnosis::Messages { tolerance } => {
-                self.advice.finding =
-                    Some("Nearly all settled, so the fault is probably in the returned messages, not in the consumer");
-                self.send_others(Some(tolerance));
-                self.inspect_returned();
-                self.edit_or_dismiss_returned();
-            }
-            Diagnosis::Unclear => {
-                self.advice.finding = Some("It is unclear whether the consumer or the returned messages are at fault");
-                self.inspect_returned();
-                self.send_rest();
-                self.send_others(Some(Diagnosis::cautious_tolerance(&self.replay.spec, &progress(self.replay))));
-                self.edit_or_dismiss_returned();
-            }
+    fn after_no_success(&mut self) {
+        self.send_rest();
+        // A first step of one or two can hold nothing but bad messages.
+        if progress(self.replay).returned <= 2 && self.returned_here() > 0 {
+            self.send_others(Some(self.next_tolerance()));
         }
+        self.inspect_returned();
+    }
+
+    fn next_tolerance(&self) -> Tolerance {
+        Diagnosis::cautious_tolerance(&self.replay.spec, &progress(self.replay))
     }
 
     /// Sends the returned messages together with the unsent ones, which keeps them in order.
@@ -437,7 +447,6 @@ None => format!("New dead letters are in {topic}"), });
 
     fn list_returned(&mut self) {
         let Some(selection) = self.returned_selection() else { return self.inspect_returned() };
-        self.note(self.left.returned, "The returned <message stays|messages stay> open");
         let command = format!("messages {selection}");
         self.step(NextStepType::InspectReturned, "List <it|them>", self.left.returned, command);
     }
@@ -446,7 +455,8 @@ None => format!("New dead letters are in {topic}"), });
         let count = self.returned_here();
         let Some(selection) = self.returned_selection() else { return };
         if let Some(first) = status::returned_addresses(self.replay).first() {
-            self.step(NextStepType::EditReturned, "Repair <it|one>", count, format!("edit {} {first}", self.queue));
+            let command = format!("edit {} {first}{}", self.queue, self.consents());
+            self.step(NextStepType::EditReturned, "Repair <it|one>", count, command);
         }
         let command = format!("dismiss {selection}");
         self.step(NextStepType::DismissReturned, "Dismiss <it|them>", count, command);
@@ -469,16 +479,18 @@ None => format!("New dead letters are in {topic}"), });
     /// Nothing links these messages to the replay, so neither `rest` nor `--returned` selects them.
     fn returned_as_new(&mut self) {
         let count = self.left.returned_as_new;
-        self.note(count, "The returned <message is|messages are> open as <a new one|new ones>, because <its dead letter does|their dead letters do> not name a source position");
+        self.note(count, "What failed again is open as <a new message|new messages>, because <its dead letter does|their dead letters do> not name a source position");
         let listed = status::returned_addresses(self.replay);
-        if let Some(first) = listed.first() {
-            self.step(NextStepType::InspectNew, "Inspect <it|one>", count, format!("message {} {first}", self.queue));
-        }
-        if listed.len() as i64 == count {
-            let selection = format!("{} --message {}", self.queue, listed.join(","));
+        let selection =
+            (listed.len() as i64 == count).then(|| format!("{} --message {}", self.queue, listed.join(",")));
+        if let Some(selection) = &selection {
             let target = Setting::target_flags(self.replay.spec.target.as_ref());
-            self.step(NextStepType::SendNew, "After the fix", count, format!("replay {selection}{target}"));
-            self.step(NextStepType::DismissNew, "Or dismiss <it|them>", count, format!("dismiss {selection}"));
+            self.step(
+                NextStepType::SendNew,
+                "After the fix",
+                count,
+                format!("replay {selection}{target}{}", self.consents()),
+            );
         }
         if self.left.unsent > 0 {
             self.step(
@@ -488,6 +500,19 @@ None => format!("New dead letters are in {topic}"), });
                 format!("rest {}", self.name),
             );
         }
+        if let Some(first) = listed.first() {
+            self.step(NextStepType::InspectNew, "Inspect <it|one>", count, format!("message {} {first}", self.queue));
+        }
+        if let Some(selection) = selection {
+            self.step(NextStepType::DismissNew, "Or dismiss <it|them>", count, format!("dismiss {selection}"));
+        }
+    }
+
+    /// Leaves them out if they do not fit in a status. The command's preview then asks for them again.
+    fn consents(&self) -> String {
+        Some(Setting::consent_flags(&self.replay.spec))
+            .filter(|flags| flags.len() <= MAX_ADDRESS_BYTES)
+            .unwrap_or_default()
     }
 
     fn step(&mut self, type_: NextStepType, description: &str, messages: i64, command: String) {

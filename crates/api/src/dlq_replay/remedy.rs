@@ -1,7 +1,7 @@
 //! What a user can do about a preview's problem. A status renders a remedy as YAML fields, the plugin as flags, and the dashboard
 //! as a control.
 
-use super::{PartitionRanges, Target};
+use super::{DLQReplaySpec, PartitionRanges, Target};
 use crate::text::shell_quote;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -196,6 +196,24 @@ impl Setting {
             }
         }
         flags
+    }
+
+    /// Formats what the user has allowed for a replay as flags, each with a leading space.
+    pub fn consent_flags(spec: &DLQReplaySpec) -> String {
+        let consents = [
+            (
+                !spec.allow_other_readers.is_empty(),
+                SpecField::AllowOtherReaders.to_all(spec.allow_other_readers.clone()),
+            ),
+            (!spec.trust_sources.is_empty(), SpecField::TrustSources.to_all(spec.trust_sources.clone())),
+            (spec.allow_inexact_copies, SpecField::AllowInexactCopies.to(true)),
+            (spec.allow_uncommitted, SpecField::AllowUncommitted.to(true)),
+        ];
+        consents
+            .iter()
+            .filter(|(is_given, _)| *is_given)
+            .map(|(_, setting)| format!(" {}", setting.as_flags()))
+            .collect()
     }
 
     pub fn needs_value(&self) -> bool {

@@ -29,6 +29,12 @@ pub fn has_stopped_with_returns(replay: &DLQReplay) -> bool {
     is_finished(replay) && progress(replay).returned > 0 && reason(replay) != Some(Reason::WithinTolerance)
 }
 
+/// Like [`has_stopped_with_returns`], but tolerated returns do not explain a stop for another reason.
+pub fn was_stopped_by_returns(replay: &DLQReplay) -> bool {
+    let is_cause = reason(replay) == Some(Reason::MessagesReturned) || replay.spec.canary.max_returned.is_zero();
+    is_cause && has_stopped_with_returns(replay)
+}
+
 /// Returns how many messages the replay sent that may never have been processed.
 pub fn unconfirmed(replay: &DLQReplay) -> i64 {
     let progress = progress(replay);

@@ -1,7 +1,7 @@
 //! Makes one operator the only sender for a dead-letter topic: claim, recovery and takeover.
 
 pub mod claim;
-mod decision;
+pub(crate) mod decision;
 pub mod recovery;
 pub mod registry;
 mod takeover;

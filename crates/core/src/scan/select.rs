@@ -211,10 +211,13 @@ impl Matcher {
         self.offsets.has_record(at) || self.excluded.has_record(at)
     }
 
-    /// Returns the first address of each of those two lists that matches none of the `named` records, which have nil IDs.
+    /// Returns the addresses of those two lists that match none of the `named` records, which have nil IDs.
     pub fn unmatched_addresses(&self, named: &PositionSet) -> Vec<(Filter, Coordinates)> {
         let lists = [(Filter::SourceOffsets, &self.offsets), (Filter::ExcludeSourceOffsets, &self.excluded)];
-        lists.into_iter().filter_map(|(filter, list)| Some((filter, list.first_unmatched(named)?))).collect()
+        lists
+            .into_iter()
+            .flat_map(|(filter, list)| list.unmatched(named).into_iter().map(move |at| (filter, at)))
+            .collect()
     }
 
     fn matches_topic(&self, source: &Source) -> bool {

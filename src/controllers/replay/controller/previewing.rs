@@ -25,7 +25,14 @@ impl Controller {
     ) -> Result<Action, ReconcileError> {
         let referenced = match reference::referenced_from_other(&self.objects.stores, object) {
             Ok(referenced) => referenced,
-            Err(message) => return self.finish(object, Reason::TokenUnknown, &message).await,
+            // A manifest that is applied anew has the token of its own earlier preview.
+            Err(message) => {
+                return match Box::pin(start::earlier_run(queue, object)).await {
+                    Ok(Some((reason, message))) => self.finish(object, reason, &message).await,
+                    Ok(None) => self.finish(object, Reason::TokenUnknown, &message).await,
+                    Err(error) => self.report_preview_error(object, &error).await,
+                };
+            }
         };
         let spec = reference::effective_spec(&object.spec, referenced.as_ref());
         let quoted_preview = referenced.as_ref().map(|referenced| &referenced.preview);
@@ -68,8 +75,12 @@ impl Controller {
         if reason == Reason::NothingSelected && start::could_run_again(object) {
             // The preview is stored first, because a retry would otherwise take a new one that the ledger contradicts.
             let object = self.write(object, status, Reason::Previewing, &message).await?;
-            return match Box::pin(start::record_empty_run(queue, &object, &observed, &preview)).await {
-                Ok(()) => self.finish(&object, reason, &message).await,
+            let record = async {
+                start::record_empty_run(queue, &object, &observed, &preview).await?;
+                start::earlier_run(queue, &object).await
+            };
+            return match Box::pin(record).await {
+                Ok(earlier) => self.finish(&object, reason, &earlier.map_or(message, |(_, message)| message)).await,
                 Err(error) => self.report_start_error(&object, &error).await,
             };
         }

@@ -66,8 +66,7 @@ fn sentences(replay: &DLQReplay, advice: &Advice) -> Vec<String> {
     if replay.status.as_ref().is_some_and(|status| status.watch.as_ref().is_some_and(|watch| watch.doubt.is_some())) {
         sentences.push("status.watch says what is unknown".into());
     }
-    sentences.extend(advice.finding.map(String::from));
-    for step in &advice.steps {
+    for step in advice.suggested() {
         let mark = if step.recommended && advice.steps.len() > 1 { " (recommended)" } else { "" };
         let alternative = without_plugin(replay, step).unwrap_or_default();
         sentences.push(format!("{}{mark}: {}{alternative}", step.description, command(replay, &step.command)));
@@ -80,11 +79,10 @@ fn sentences(replay: &DLQReplay, advice: &Advice) -> Vec<String> {
         sentences.push(format!("DLQReplay {later} has since taken over the messages that this one left"));
     }
     if let Some(count @ 1..) = progress.other_open {
+        let open =
+            pluralize(count, &format!("{count} other <message was|messages were> open when this replay finished"));
         let show = command(replay, &format!("show {}", queue_argument(replay)));
-        sentences.push(pluralize(
-            count,
-            &format!("{count} other <message was|messages were> open when this replay finished: {show}"),
-        ));
+        sentences.push(if advice.steps.is_empty() { format!("{open}: {show}") } else { open });
     }
     sentences
 }
@@ -109,7 +107,7 @@ fn without_plugin(replay: &DLQReplay, step: &NextStep) -> Option<String> {
         NextStepType::SendRest => {
             ", or create a new DLQReplay, because the spec of this one can no longer change".into()
         }
-        NextStepType::SendOthers | NextStepType::DismissReturned
+        NextStepType::SendOthers
             if replay_status::returned_filter(replay) != Some(replay_status::ReturnedFilter::Returned) =>
         {
             return None;
@@ -117,8 +115,7 @@ fn without_plugin(replay: &DLQReplay, step: &NextStep) -> Option<String> {
         NextStepType::SendOthers => {
             " (in a DLQReplay: selection.remainderOf with selection.returned false, and canary.maxReturned)".into()
         }
-        NextStepType::EditReturned => " (in a DLQReplay: spec.edit)".into(),
-        NextStepType::DismissReturned => " (in a DLQReplay: selection.returned with selection.remainderOf)".into(),
+        NextStepType::ListUnconfirmed => " (in a DLQReplay: selection.unconfirmed with selection.remainderOf)".into(),
         NextStepType::ListSent => " (in a DLQReplay: selection.offsets with selection.includeReplayed)".into(),
         NextStepType::SendUnconfirmed => {
             format!(" (in a DLQReplay: the same {same}, and selection.unconfirmed with selection.remainderOf)")
@@ -161,9 +158,9 @@ mod tests {
             Progress { settled: 119, returned: 1, remaining: 30, other_open: Some(291), ..Progress::default() };
         let (message, status) = finish(Reason::MessagesReturned, "stopped", progress);
         for part in [
-            "stopped. Nearly all settled",
+            "stopped. Send the others",
             "(recommended): kubectl redrive rest try --skip-returned --tolerate 5% -n shop",
-            "kubectl redrive dismiss q --returned --remainder-of try -n shop",
+            "After the fix: kubectl redrive rest try -n shop",
             "291 other",
         ] {
             assert!(message.contains(part), "{part} in {message}");

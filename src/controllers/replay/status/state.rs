@@ -90,18 +90,20 @@ pub fn start_instructions(object: &DLQReplay, preview: &Preview) -> String {
     let namespace = object.namespace().unwrap_or_default();
     let name = object.name_any();
     let token = &preview.token;
-    let patch = start_patch(token, if object.spec.reopen { "Dismiss" } else { "Replay" });
+    let action = if object.spec.reopen { "Dismiss" } else { "Replay" };
+    let patch = start_patch(token, action);
     let command =
         format!("kubectl -n {namespace} patch dlqreplay {name} {FIELD_MANAGER_FLAG} --type json -p \"{patch}\"");
     let plugin_command = format!("kubectl redrive start {name} -n {namespace}{}", preview.token_flag());
+    let ways = format!(
+        "run `{plugin_command}`, commit `action: {action}` and `previewToken: {token}` to its spec in Git or, without the plugin: {command}"
+    );
     if let Some(reopening) = preview.reopening.filter(|_| object.spec.reopen) {
         let notes = reopening.notes().join(". ");
         let scope = preview.scope.as_deref().unwrap_or_default();
-        return format!(
-            "{scope}. {notes}. To reopen exactly these messages, run `{plugin_command}` or, without the plugin: {command}"
-        );
+        return format!("{scope}. {notes}. To reopen exactly these messages, {ways}");
     }
-    let start = format!("To replay exactly these messages, run `{plugin_command}` or, without the plugin: {command}");
+    let start = format!("To replay exactly these messages, {ways}");
     let blocking = preview.problems.iter().filter(|problem| problem.blocking);
     let types: Vec<String> = blocking.map(|problem| problem.name()).collect();
     if types.is_empty() {

@@ -30,18 +30,18 @@ fn types(replay: &DLQReplay) -> Vec<NextStepType> {
 }
 
 #[test]
-fn steps_after_returns_follow_the_diagnosis() {
+fn steps_after_returns_depend_on_what_succeeded_and_is_left() {
     let table: [(_, &[_]); 4] = [
         (returns(120, 0, 120, 30), &[SendRest, InspectReturned]),
-        (returns(120, 119, 1, 30), &[SendOthers, InspectReturned, EditReturned, DismissReturned]),
-        (returns(120, 119, 1, 0), &[InspectReturned, EditReturned, DismissReturned]),
-        (returns(1, 0, 1, 19), &[InspectReturned, SendRest, SendOthers, EditReturned, DismissReturned]),
+        (returns(120, 119, 1, 30), &[SendOthers, SendRest]),
+        (returns(120, 119, 1, 0), &[InspectReturned, SendRest, EditReturned, DismissReturned]),
+        (returns(1, 0, 1, 19), &[SendRest, SendOthers, InspectReturned]),
     ];
     for (progress, expected) in table {
         assert_eq!(types(&ended(Reason::MessagesReturned, progress.clone())), expected, "{progress:?}");
     }
     let first_of_twenty = advice(&ended(Reason::MessagesReturned, returns(1, 0, 1, 19)));
-    assert_eq!(first_of_twenty.steps[2].command, "rest try --skip-returned --tolerate 5%");
+    assert_eq!(first_of_twenty.steps[1].command, "rest try --skip-returned --tolerate 5%");
 }
 
 #[test]
@@ -107,9 +107,22 @@ fn messages_that_returned_only_from_an_earlier_replay_are_not_dismissed_or_skipp
     let mut replay = ended(Reason::MessagesReturned, returns(1, 0, 1, 49));
     replay.status.as_mut().unwrap().preview = serde_json::from_value(preview).unwrap();
     let commands: Vec<_> = advice(&replay).steps.into_iter().map(|step| step.command).collect();
-    assert_eq!(commands[2..], ["rest try --exclude 0@200 --tolerate 5%", "edit q 0@200", "dismiss q --message 0@200"]);
+    assert_eq!(commands, ["rest try", "rest try --exclude 0@200 --tolerate 5%", "message q 0@200"]);
 
     // The status lists only one of these two.
     replay.status.as_mut().unwrap().progress = Some(returns(2, 0, 2, 48));
-    assert_eq!(types(&replay), [InspectReturned, SendRest]);
+    assert_eq!(types(&replay), [SendRest, InspectReturned]);
+}
+
+#[test]
+fn unconfirmed_and_unsent_messages_get_one_suggestion_each() {
+    let replay = ended(Reason::Unconfirmed, Progress { unconfirmed: Some(2), ..returns(10, 8, 0, 5) });
+    assert_eq!(Vec::from_iter(advice(&replay).suggested().map(|step| step.type_)), [ListUnconfirmed, SendRest]);
+}
+
+#[test]
+fn edit_keeps_the_consents() {
+    let mut replay = ended(Reason::WithinTolerance, returns(10, 9, 1, 0));
+    replay.spec.allow_other_readers = vec!["cache-*".into()];
+    assert_eq!(advice(&replay).steps[2].command, "edit q 0@200 --allow-reader 'cache-*'");
 }

@@ -123,7 +123,7 @@ fn decide_new(history: &History, run: &RunState<'_>) -> Decision {
 }
 
 /// The outcome of a DLQReplay that was recreated after it ran. It is `AlreadyReplayed` only if the first run left nothing to send.
-fn recreated_replay_outcome(first_run: &ReplayHistory, start: &Start) -> (Reason, String) {
+pub fn recreated_replay_outcome(first_run: &ReplayHistory, start: &Start) -> (Reason, String) {
     let mut remaining = start.selected.clone();
     for handled in [first_run.sent(), first_run.uncertain_offsets(), first_run.dismissed(), first_run.reopened()] {
         remaining.subtract(&handled);

@@ -65,9 +65,10 @@ impl Addresses {
         false
     }
 
-    /// Returns the start of the first source range that has none of the `seen` records. An open-ended range is ignored, because
+    /// Returns the start of each source range that has none of the `seen` records. An open-ended range is ignored, because
     /// it is meant for future messages.
-    pub fn first_unmatched(&self, seen: &PositionSet) -> Option<Coordinates> {
+    pub fn unmatched(&self, seen: &PositionSet) -> Vec<Coordinates> {
+        let mut unmatched = Vec::new();
         for (topic, partitions) in &self.records {
             for (&partition, ranges) in partitions {
                 let seen = seen.get(Partition { topic, id: TopicId::nil(), partition });
@@ -75,12 +76,12 @@ impl Addresses {
                     *range.end() < i64::MAX - 1
                         && seen.is_none_or(|seen| seen.within(*range.start(), range.end() + 1).is_empty())
                 };
-                if let Some(range) = ranges.iter().find(is_unmatched) {
-                    return Some(Coordinates::new(topic, partition, *range.start()));
-                }
+                unmatched.extend(
+                    ranges.iter().filter(is_unmatched).map(|range| Coordinates::new(topic, partition, *range.start())),
+                );
             }
         }
-        None
+        unmatched
     }
 
     /// The parts of the dead-letter topic's `spans` that are named.

@@ -1,7 +1,10 @@
 //! Problems with messages that a user or a script may have handled without Redrive.
 
 use super::rule::{MessageProblem, RuleInput, if_any, problem};
-use crate::api::{Problem, ProblemSubtype, ProblemType, QueueKind, Remedy, SpecField, addresses, text::pluralize};
+use crate::api::{
+    Problem, ProblemSubtype, ProblemType, QueueKind, Remedy, Selection, SpecField, addresses, text::pluralize,
+};
+use crate::kafka::offset_set::PartitionSets;
 use crate::preview::left_out::first_ranges;
 use crate::scan::newer_records::MAX_MESSAGES;
 use crate::time::to_second;
@@ -29,10 +32,17 @@ pub(super) fn predates_queue(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         return Vec::new();
     };
     let skip = Remedy::set("leave out what was copied back to the source", [SpecField::SkipRepublished.to(true)]);
-    let until = format!("--until {}", to_second(adoption.declared_at));
-    let dismiss =
-        Remedy::run("close <it|them all>, if nothing that old is still needed", dismiss_command(input, &until));
-    vec![found.with_subtype(ProblemSubtype::PredatesQueue).with_remedy(skip).with_remedy(dismiss)]
+    let found = found.with_subtype(ProblemSubtype::PredatesQueue).with_remedy(skip);
+    // A status cannot quote the user's filters, and a time alone would close the messages that they leave out.
+    let filter = if input.request.spec.selection.as_ref().is_some_and(|selection| *selection != Selection::default()) {
+        message_flag(&scan.before_queue)
+    } else {
+        Some(format!("--until {}", to_second(adoption.declared_at)))
+    };
+    let dismiss = filter.map(|filter| {
+        Remedy::run("close <it|them all>, if nothing that old is still needed", dismiss_command(input, &filter))
+    });
+    vec![dismiss.into_iter().fold(found, MessageProblem::with_remedy)]
 }
 
 /// A dismissal often means that the message was handled by hand, and nothing watched the group for it in the meantime.
@@ -63,14 +73,19 @@ pub(super) fn republished(input: &RuleInput<'_>) -> Vec<Problem> {
         );
         let found = problem(ProblemType::AlreadyReplayed, count, pluralize(count, &message))
             .with_subtype(ProblemSubtype::Republished);
-        match first_ranges(&republished.dead_letters) {
-            (ranges, true) if addresses(&ranges).len() <= MAX_ADDRESS_BYTES => {
-                let command = dismiss_command(input, &format!("--message {}", addresses(&ranges)));
-                found.with_remedy(Remedy::run("close <it|them> once you have checked the application", command))
-            }
-            _ => found,
-        }
+        let Some(filter) = message_flag(&republished.dead_letters) else { return found };
+        found.with_remedy(Remedy::run(
+            "close <it|them> once you have checked the application",
+            dismiss_command(input, &filter),
+        ))
     })
+}
+
+/// Returns `None` if the addresses are too many for a command.
+fn message_flag(dead_letters: &PartitionSets) -> Option<String> {
+    let (ranges, is_complete) = first_ranges(dead_letters);
+    let addresses = addresses(&ranges);
+    (is_complete && addresses.len() <= MAX_ADDRESS_BYTES).then(|| format!("--message {addresses}"))
 }
 
 fn dismiss_command(input: &RuleInput<'_>, filter: &str) -> String {

@@ -95,12 +95,19 @@ pub(super) fn exclusion_unused(input: &RuleInput<'_>) -> Vec<Problem> {
 
 /// Reports a mistyped source address. It shares the problem type of exclusions, because older plugins know no further types.
 pub(super) fn source_address_unmatched(input: &RuleInput<'_>) -> Vec<Problem> {
-    let describe = |(filter, address): &(Filter, _)| {
-        let verb = if *filter == Filter::ExcludeSourceOffsets { "excluding" } else { "selecting" };
-        format!("no dead letter is for {address}, so {verb} it has no effect; check the topic, partition and offset")
-    };
-    let unmatched = input.observed.scan.matching.unmatched_addresses.iter();
-    unmatched.map(|unmatched| problem(ProblemType::ExclusionUnused, 0, describe(unmatched))).collect()
+    const MAX_NAMED: usize = 3;
+    let mut problems = Vec::new();
+    for unmatched in input.observed.scan.matching.unmatched_addresses.chunk_by(|a, b| a.0 == b.0) {
+        let verb = if unmatched[0].0 == Filter::ExcludeSourceOffsets { "excluding" } else { "selecting" };
+        let mut names = Vec::from_iter(unmatched.iter().take(MAX_NAMED).map(|(_, address)| address.to_string()));
+        names.extend((unmatched.len() > MAX_NAMED).then(|| format!("{} more", unmatched.len() - MAX_NAMED)));
+        let names = names.join(" or ");
+        let message = format!(
+            "no dead letter is for {names}, so {verb} <it|them> has no effect; check the topic, partition and offset"
+        );
+        problems.push(problem(ProblemType::ExclusionUnused, 0, pluralize(unmatched.len(), &message)));
+    }
+    problems
 }
 
 pub(super) fn headers_lost(input: &RuleInput<'_>) -> Vec<MessageProblem> {
