@@ -47,7 +47,7 @@ async function listHasBothKinds() {
   await user.sees("Quiet");
   await declare(NAME, SPRING_TOPIC, { format: "Spring" });
   await declare("sink", CONNECT_TOPIC, { format: "Connect", gracePeriodSeconds: 1 });
-  await user.sees(`${NAME} · consumer group 5`, `${NAME} · share group`, "IllegalStateException 4 of 5", "produced 3 h ago");
+  await user.sees(`${NAME} · consumer group 5`, `${NAME} · share group`, `IllegalStateException: no IBAN in ${MARKUP} 4 of 5`, "produced 3 h ago");
   await user.audit("both-kinds");
 }
 
@@ -61,11 +61,14 @@ async function ambiguousUrlAsks() {
 }
 
 async function exceptionSelectsItsMessages() {
-  await user.press(/^IllegalStateException.*4 failed/);
+  await user.press(/^IllegalStateException.*Filter/);
   await user.sees("Replay 4…");
   assert.equal(JSON.parse(await runCommand(`${await user.command("messages")} -o json`)).items.length, 4);
   await user.press("order-1");
   await user.sees("Failure java.lang.IllegalStateException", /Stack trace java.lang.IllegalStateException: .* at shop.Billing.charge.* Wrapped in: org.spring/);
+  assert.doesNotMatch(await user.text(), /invokeListener/);
+  await user.press("100 framework frames");
+  await user.sees("invokeListener");
   await user.audit("trace");
   await user.page.keyboard.press("Escape");
 }
@@ -73,17 +76,17 @@ async function exceptionSelectsItsMessages() {
 async function inexactCopyNeedsConsent() {
   await request("kafka", "deleteRecords", { topic: SOURCE, partition: 0, before: 1 });
   await user.press("Replay 4…");
-  await user.sees("Inexact copy", "1 first, then", "so every failure shows");
+  await user.sees("Inexact copy", "1 first, then");
   assert.doesNotMatch(await user.text(), /spec\./);
   await user.audit("inexact-copy");
   await user.press("Send the copy anyway");
   await user.press("Replay 4 messages");
-  await user.sees("Done. No messages returned.", "Confirmed:");
+  await user.sees(/Done\. \d+ processed/);
   await user.press(`Show all 1 open in cgdlq/${NAME}`);
-  await user.sees(`Consumer group ${GROUP}`, "All 4 settled");
+  await user.sees(`Consumer group ${GROUP}`, "All 4 processed");
   await user.open(`/queues/${NAME}/sgdlq:${NAME}`);
   await user.sees(`Share group ${NAME}`);
-  assert.doesNotMatch(await user.text(), /All 4 settled/);
+  assert.doesNotMatch(await user.text(), /All 4 processed/);
 }
 
 async function messageWithoutSourceNeedsATarget() {

@@ -62,7 +62,7 @@ async function approverSeesTheWholeDiff() {
   await user.sees("Started by editor", "2 messages: 0@0-1", '.currency: "CHF"', "1 message: 0@2", '.currency: "EUR"');
   await user.audit("approval");
   await user.press("Approve");
-  await user.sees("Settled 3", "Approved by approver");
+  await user.sees("Processed 3", "Approved by approver");
   await user.open("/activity");
   await user.sees("Approved by approver");
   await user.close();

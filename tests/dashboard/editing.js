@@ -51,7 +51,7 @@ async function malformedValueIsReplaced() {
   await user.open(preview);
   await user.check("Leave 1 message in the queue");
   await user.press(`Replay 5 messages to ${NAME}, 4 edited`);
-  await user.sees("Settled 5");
+  await user.sees("Processed 5");
   await user.open("/activity");
   await user.sees("Edited replay of 6 messages");
   await user.close();

@@ -64,7 +64,7 @@ async function replayBeforeFixStopsAtFirstStep() {
   await user.sees("5 new since the preview");
   assert.equal((await getReplay()).spec.action, "Preview", "Enter in a text field must not start the replay");
   await user.press("Replay 630 messages");
-  await user.sees("Fix the consumer first", "Replay 630…", "11 other messages are still open", "Restarted the consumers", "order-2000 returned");
+  await user.sees("Stopped. 10 failed again, 620 not sent", "Replay 630…", "11 other messages are still open", "Restarted the consumers", "order-2000 failed again");
   await user.audit("stopped");
   sentBeforeFix.push(...(await request("replayed", NAME, user.name)));
   assert.ok(sentBeforeFix.length > 0 && sentBeforeFix.length <= 10);
@@ -98,7 +98,7 @@ async function rateCanBeChangedAndReplayPaused() {
   await user.press("Faster: 4 per second");
   await user.sees(/Step [4-6] of 6/);
   await user.press("Slower: 2 per second");
-  await user.sees("Rate 2 per second", /Step \d of 6/, / [1-9]\d+ settled/);
+  await user.sees("Rate 2 per second", /Step \d of 6/, / [1-9]\d+ processed/);
   await user.audit("running");
   await user.press("Pause");
   await user.sees("Paused.", "In progress 0");
@@ -131,7 +131,7 @@ async function restIsSentOnceAfterCancel() {
   await user.sees("Replaying");
   await user.press("Custom rate");
   await user.type("Messages per second", "500", "Enter");
-  await user.sees("Done. No messages returned.");
+  await user.sees(/Done\. \d+ processed/);
   const sentAfterFix = [...(await request("replayed", NAME, canceled)), ...(await request("replayed", NAME, user.name))];
   assert.equal(sentAfterFix.length, 630);
   assert.equal(new Set([...sentBeforeFix, ...sentAfterFix]).size, sentBeforeFix.length + 630);

@@ -16,6 +16,11 @@ async fn incident_is_resolved_by_keyboard_alone() {
 }
 
 #[tokio::test]
+async fn fixed_cause_is_replayed_from_its_row() {
+    BrowserHarness::with_chart("billing").await.run("causes").await;
+}
+
+#[tokio::test]
 async fn poison_messages_are_tolerated_and_dismissed() {
     BrowserHarness::with_chart("dashboard-poison").await.run("poison").await;
 }

@@ -42,11 +42,11 @@ async function findingIsAFilter() {
   await grant(NAME, "admin", `--user ${NAME}`);
   await produce(NAME, ORDERS.map(order));
   user = await BrowserUser.visit(await (await startDashboard(["dashboard", "-n", NAME, "--as", NAME])).loginUrl(0));
-  await user.sees("30 of 41, and 0 of their neighbors");
+  await user.sees("30 of 41");
   await user.press(NAME);
-  await user.sees("41 open", "30 failed 0 others", `${JSON.stringify(MARKUP)} 10 failed`, "$malformed");
+  await user.sees("41 open", /1\. 30 .* \(0 of \d+ others\)/, `2. 10 .channel == ${JSON.stringify(MARKUP)}`, "$malformed");
   assert.equal(await user.page.locator("main img").count(), 0);
-  await user.press("30 failed");
+  await user.press(/"CHF".*Filter/);
   await user.sees("30 of 41", "Filtered");
   finding = parameters().get("where");
   assert.deepEqual(finding.split(" and ").sort(), [".payment.iban == null", '.total.currency == "CHF"']);
@@ -79,7 +79,7 @@ async function messagesAreReadWithKeys() {
   }
   const [selection, messages] = await previewedSelection("Dismiss this message");
   assert.deepEqual([Object.keys(selection), messages], [["offsets"], 1]);
-  await user.press("Timeline and findings");
+  await user.press("Timeline and causes");
   await user.page.waitForURL((url) => !url.searchParams.has("open"));
   await user.page.locator("#value").waitFor({ state: "detached" });
 }

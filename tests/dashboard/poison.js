@@ -38,19 +38,19 @@ async function previewNamesOtherAndCurrentFailures() {
   });
   await request("rules", { default: "ACCEPT", rules: [{ then: "REJECT", header: ["shape", base64("malformed")] }] });
   await user.press("Replay 60…");
-  await user.sees("The newest of these failed", "3 other messages are still open", "Tolerance No returns");
+  await user.sees("The newest of these failed", "3 other messages are still open", "Tolerance None may fail again");
 }
 
-async function stoppedReplayBlamesTheMessage() {
+async function stoppedReplayOffersTheOthers() {
   await user.press("Replay 60 messages");
-  await user.sees("Replay stopped: 1 message returned", "what sets this message apart");
-  await user.sees("order-29 returned", `${NAME}-0@29`, "3 other messages are still open", `Show all 34 open in ${NAME}`);
+  await user.sees("Replay stopped: 1 message failed again");
+  await user.sees("order-29 failed again", `${NAME}-0@29`, "3 other messages are still open", `Show all 34 open in ${NAME}`);
   // The choices follow results that arrive after the replay has stopped.
-  await user.sees("processed 29 others", "Send the others");
-  await until("the suggested tolerance", async () => (await user.page.getByLabel("Tolerate").inputValue()) === "10%");
+  await user.sees("29 processed, 1 failed again, 30 not sent", "Send the others");
+  await until("the suggested tolerance", async () => (await user.page.getByLabel("Tolerate").inputValue()) === "5%");
   await user.audit("stopped-by-message");
   stopped = user.name;
-  assert.equal((await user.command("rest")).split(" -n ")[0], `kubectl redrive rest ${stopped} --skip-returned --tolerate 10%`);
+  assert.equal((await user.command("rest")).split(" -n ")[0], `kubectl redrive rest ${stopped} --skip-returned --tolerate 5%`);
 }
 
 async function restIsSentWithinTolerance() {
@@ -58,9 +58,9 @@ async function restIsSentWithinTolerance() {
   await user.sees("for 'Tolerate': write a count");
   await user.type("Tolerate", "5%");
   await user.press("Replay 30…");
-  await user.sees("Tolerance Up to 5% may return");
+  await user.sees("Tolerance Up to 5% may fail again");
   await user.press("Replay 30 messages");
-  await user.sees("settled. 1 message returned, within the tolerance of 5%", "order-45 returned", "4 other messages are still open");
+  await user.sees("Done. 29 processed, 1 failed again", `Continues ${stopped}`, "order-45 failed again", "4 other messages are still open");
   await user.audit("within-tolerance");
   assert.equal((await request("replayed", NAME, user.name)).length, 30);
 }
@@ -68,7 +68,7 @@ async function restIsSentWithinTolerance() {
 async function stoppedReplayKeepsOnlyChoicesThatApply() {
   const later = user.name;
   await user.open(`/replays/${NAME}/${stopped}`);
-  await user.sees(`${later} took over some of what was left`, "Dismiss the returned message");
+  await user.sees(`${later} took over some of what was left`, "Dismiss what failed again");
   assert.equal(await user.button("Replay 30…").count(), 0);
   await user.press("Dismiss 1…");
   await user.sees("Selected messages", "order-29", `${NAME}-0@29`);
@@ -80,11 +80,11 @@ async function stoppedReplayKeepsOnlyChoicesThatApply() {
 
 async function returnedMessageIsFoundByItsSource() {
   await user.open(`${QUEUE}?open=${NAME}-0@45`);
-  await user.sees(`Source ${NAME}-0@45 Dead letter`, /First failed, .* It returned\. .* Failed again/);
+  await user.sees(`Source ${NAME}-0@45 Dead letter`, /First failed, .* It failed again\. .* Failed again/);
   await user.press("More filters");
-  await user.check("Only returned messages");
+  await user.check("Only those that failed again");
   await user.press("Apply filters");
-  await user.sees("1 of 4", "order-45 returned");
+  await user.sees("1 of 4", "order-45 failed again");
   assert.match(await runCommand(await user.command("messages")), /order-45/);
 }
 
@@ -102,7 +102,7 @@ async function lostMessagesCanBeDismissed() {
 
 flow(
   previewNamesOtherAndCurrentFailures,
-  stoppedReplayBlamesTheMessage,
+  stoppedReplayOffersTheOthers,
   restIsSentWithinTolerance,
   stoppedReplayKeepsOnlyChoicesThatApply,
   returnedMessageIsFoundByItsSource,

@@ -41,7 +41,7 @@ async function replayReachesOnlyTheGroup() {
   await user.sees(`${NAME}-mailer`);
   await preview();
   await user.press(/^Replay 2 messages/);
-  await user.sees("Done. No messages returned.");
+  await user.sees(/Done\. \d+ processed/);
   assert.equal((await request("replayed", REPLAY_TOPIC, user.name)).length, 2);
   await user.close();
 }

@@ -109,7 +109,7 @@ async function replayerSignsInThroughProxy() {
   await other.check("Leave 1 message in the queue");
   await other.type("Reason", MARKUP);
   await other.press("Replay 5 messages");
-  for (const viewer of [user, other]) await viewer.sees("Done. No messages returned.", "Skipped 1", `Reason ${MARKUP}`);
+  for (const viewer of [user, other]) await viewer.sees(/Done\. \d+ processed/, "Skipped 1", `Reason ${MARKUP}`);
   assert.equal((await request("replayed", NAME, preview)).length, 5);
   await other.open(`${QUEUE}?include-replayed=on&key=bidi`);
   await other.press("Replay 1…");

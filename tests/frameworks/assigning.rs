@@ -56,7 +56,7 @@ async fn stop_names_assign_and_a_command_that_sends_the_rest() {
         let rest = user.run(&format!("{} --yes", suggested_command(advice, "rest")), 5).await;
         until_unconfirmed(&scenario, MESSAGES).await;
         for output in [&stop, &rest] {
-            let advice = output.lines().filter(|line| line.contains("--unconfirmed")).collect::<Vec<_>>().join("\n");
+            let advice = user.run(suggested_command(output, "messages"), 0).await;
             user.run(&format!("{} --reason processed --yes", suggested_command(&advice, "dismiss")), 0).await;
         }
         scenario.until_open(0).await;

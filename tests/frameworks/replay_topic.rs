@@ -42,7 +42,7 @@ async fn spring_recovers_automatically_although_it_fails_into_a_second_topic() {
     assert_contains(&created, &["go to the replay topic"]);
     scenario.until_open(FAILED).await;
 
-    user.expect_output(&format!("replay {name} --yes"), 2, &["Stopped: 1 of 1 message returned."]).await;
+    user.expect_output(&format!("replay {name} --yes"), 2, &["Stopped: 1 failed again"]).await;
     scenario.until_open(FAILED).await;
     application.fix();
     user.shell(&format!("kubectl patch cgdlq {name} --type merge -p 'spec: {{autoReplay: {{delay: 1s}}}}'"), 0).await;

@@ -7,7 +7,7 @@ use crate::support::frameworks::Application;
 use crate::support::{GroupScenario, message, until};
 use serde_json::{Value, json};
 
-const STOPPED: &str = "Stopped: 1 of 1 message returned.";
+const STOPPED: &str = "Stopped: 1 failed again";
 
 async fn start(name: &str, settings: &[(&str, &str)], queue: Value) -> (Incident, User) {
     let incident = Incident::start(GroupScenario::start(name).await, "spring", settings, None).await;
@@ -57,7 +57,7 @@ async fn routed_failure_is_open_in_exactly_one_queue() {
 
     incident.application.fix();
     scenario.until_committed().await;
-    user.expect_output(&format!("replay {name} --yes"), 0, &["Confirmed:"]).await;
+    user.expect_output(&format!("replay {name} --yes"), 0, &["Done: 4 processed."]).await;
     incident.assert_resolved(3 + FAILED).await;
 }
 
@@ -122,7 +122,8 @@ async fn failure_without_headers_is_recognized_by_its_content() {
     let (incident, user) = start(name, &[("style", "handwritten")], without_headers("PayloadOnly")).await;
     incident.stop_canary(json!({"allowInexactCopies": true, "target": {"topic": name}})).await;
     incident.application.fix();
-    user.expect_output(&format!("replay {name} --to {name} --allow-inexact-copies --yes"), 0, &["Confirmed:"]).await;
+    user.expect_output(&format!("replay {name} --to {name} --allow-inexact-copies --yes"), 0, &["Done: 4 processed."])
+        .await;
     assert_eq!(incident.application.processed(), Vec::from_iter(0..ORDERS));
     incident.scenario.until_open(0).await;
 }

@@ -110,10 +110,10 @@ async fn envelope_without_position_is_found_by_name_and_its_return_is_seen() {
     let created = user.run(&format!("create {name} {flags}"), 0).await;
     assert_contains(&created, &["field .raw_value, as text", "match byte for byte, so the queue trusts them"]);
     shorten_waits(&user, &name).await;
-    user.expect_output(&format!("why {name}"), 0, &["--error-contains 'order has no IBAN'"]).await;
+    user.expect_output(&format!("why {name} -o wide"), 0, &["--error-contains 'order has no IBAN'"]).await;
     let failures = service.failures("faust");
     let stopped = user.shell(&format!("kubectl redrive replay {name} --yes || true"), 0).await;
-    assert_contains(&stopped, &["1 returned"]);
+    assert_contains(&stopped, &["1 failed again"]);
     assert_eq!(service.failures("faust"), failures + 1, "only the canary was sent");
 
     service.fix("faust");

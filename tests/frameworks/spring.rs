@@ -3,7 +3,7 @@
 use super::incident::{EXCEPTION_CLASS, EXCEPTION_TEXT, FAILED, Incident, ORDERS, fast_queue, order};
 use super::{counts, run_query};
 use crate::plugin::user::User;
-use crate::support::{GroupScenario, Kafka, KafkaOptions, KafkaVersion, Operator, message, until};
+use crate::support::{GroupScenario, Kafka, KafkaOptions, KafkaVersion, Operator, base64, message, until};
 use redrive::api::SettlementStrength::{Confirmed, NoFailureSeen};
 use redrive::api::conditions;
 use redrive::api::dlq_query::{
@@ -59,6 +59,27 @@ async fn retry_topics_settle_only_after_the_last_hop() {
 
     scenario.replay("after-fix", json!({}), "AllSettled").await;
     incident.assert_resolved(1 + FAILED).await;
+}
+
+#[tokio::test]
+async fn records_in_a_retry_topic_are_no_sign_of_a_fix() {
+    let scenario = GroupScenario::start("fw-waiting").await;
+    let Incident { scenario, application, .. } =
+        &Incident::start(scenario, "spring", &[("style", "retryTopics")], None).await;
+    scenario.apply_queue(json!({"format": "SpringRetryTopics"})).await;
+    scenario.until_open(FAILED).await;
+
+    application.hold_retries();
+    let bad_orders = Vec::from_iter((50..250).map(|id| json!({"value": base64(&order(2 * id + 1))})));
+    scenario.base.clients.request("produce", json!({"topic": "fw-waiting", "records": bad_orders})).await;
+    scenario.until_committed().await;
+    let user = User::in_namespace("fw-waiting").await;
+    let recovery = async || user.json("why fw-waiting", 0).await["causes"][0]["recovery"].take();
+    assert_eq!(recovery().await["successes"], 0);
+
+    application.fix();
+    application.release_retries();
+    until("the retries to succeed", recovery, |recovery| recovery["state"] == "LooksFixed").await;
 }
 
 #[tokio::test]

@@ -49,7 +49,7 @@ async fn start_incident(kafka: &Kafka, user: &User) -> Clients {
         |index| json!({"key": base64(&format!("card-{}", card(index))), "value": base64(&payment(index, "chf"))});
     clients.request("produce", json!({"topic": NAME, "records": Vec::from_iter((0..40).map(record))})).await;
     clients.start_share_consumer(NAME, NAME, NAME, accept_except("0,5,10,15,20,25,30,35", "REJECT")).await;
-    until("the finding", || user.run("why cards", 0), |output| contains_phrase(output, "8 0 .currency")).await;
+    until("the finding", || user.run("why cards", 0), |output| contains_phrase(output, "1 8 when .currency")).await;
     clients.change_rules(NAME, accept()).await;
     clients
 }
@@ -175,7 +175,7 @@ async fn edit_waits_for_a_second_person(user: &User, clients: &Clients) {
         ["Started by: editor", "Reason: PAY-18", "7 messages: 0@0-6", r#"- .currency: "chf" + .currency: "CHF""#];
     assert_contains(&review.wait_for("Send 7 messages to cards, 7 edited? [y/N]").await, &facts);
     review.press("y\n");
-    assert_contains(&review.wait_for_exit(0).await, &["approved by approver", "Done: 7 messages."]);
+    assert_contains(&review.wait_for_exit(0).await, &["approved by approver", "Done: 7 processed."]);
     assert_eq!(replayed(clients).await, Vec::from_iter((0..7).map(|index| payment(index * 5, "CHF"))));
     let entry = &user.json("log cards", 0).await["items"][0];
     assert_eq!(

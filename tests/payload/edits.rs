@@ -87,7 +87,7 @@ async fn json_schema_and_encrypt_rule_stop_an_edit() {
     }
     assert_eq!(replayed(&shop).await.len(), 0);
 
-    shop.user.expect_output(&format!("replay {topic} --edit '.id = 2' --yes"), 0, &["Done: 2 messages."]).await;
+    shop.user.expect_output(&format!("replay {topic} --edit '.id = 2' --yes"), 0, &["Done: 2 processed."]).await;
     let sent = replayed(&shop).await;
     assert_eq!(serde_json::from_slice::<Value>(&sent[0][5..]).expect("JSON"), order(2, "CHF"));
     assert_eq!(registry.deserialize_avro(topic, [sent[1].as_slice()].into_iter()).await, [order(2, "CHF")]);
@@ -118,7 +118,7 @@ async fn branch_of_an_avro_union_is_found_and_kept() {
     let filter = findings[0]["where"].as_str().expect("a finding");
     assert_contains(filter, &["@type", "shop.Cancelled"]);
     let replay = format!("replay {topic} --where '{filter}' --edit '.last = .event' --first-step 30 --yes");
-    shop.user.expect_output(&replay, 0, &["Done: 30 messages."]).await;
+    shop.user.expect_output(&replay, 0, &["Done: 30 processed."]).await;
     assert_eq!(Vec::from_iter(replayed(&shop).await.iter().map(|value| &value[5..])), [[2, 2, 2, 2]; 30]);
 }
 

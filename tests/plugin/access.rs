@@ -56,7 +56,7 @@ async fn roles_limit_commands_and_denials_name_the_missing_role() {
     user.expect_output(
         &suggested_command(&preview, "start").replace("previewer", "replayer"),
         0,
-        &["Done: 3 messages."],
+        &["Done: 3 processed."],
     )
     .await;
 }
@@ -98,5 +98,5 @@ async fn watch_survives_expired_credentials_and_a_hung_connection() {
     scenario.start_consumer(accept()).await;
     terminal.wait_for("The cluster is not responding").await;
     proxy.thaw();
-    assert_contains(&terminal.wait_for_exit(0).await, &["Done: 12 messages."]);
+    assert_contains(&terminal.wait_for_exit(0).await, &["Done: 12 processed."]);
 }

@@ -1,6 +1,6 @@
 //! The plugin with ConsumerGroupDLQs. The tests write the dead letters themselves, in the frameworks' formats.
 
-use super::user::{User, assert_contains, contains_phrase, suggested_command};
+use super::user::{User, assert_contains, cause_filters, contains_phrase, suggested_command};
 use crate::support::{Cluster, Scenario, base64, until};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
@@ -83,12 +83,15 @@ async fn spring_queue_is_replayed_beside_a_share_group_of_the_same_name() {
     };
     until("both queues to be counted", || user.run("", 0), lists_both).await;
 
-    let why = user.run("why cgdlq/kr-spring", 0).await;
-    assert_contains(&why, &["3 java.lang.IllegalStateException", "1 java.net.SocketTimeoutException"]);
-    let listed = user.run(suggested_command(&why, "messages"), 0).await;
+    let why = user.run("why cgdlq/kr-spring -o wide", 0).await;
+    assert_contains(&why, &["1 3 IllegalStateException", "2 1 SocketTimeoutException"]);
+    let listed = user.run(&format!("messages cgdlq/kr-spring {}", cause_filters(&why)), 0).await;
     assert_eq!(listed.matches("IllegalStateException: ").count(), 3, "{listed}");
     let shown = user.run("show consumergroupdlq/kr-spring", 0).await;
-    assert_contains(&shown, &["3 IllegalStateException kr-spring", "1 SocketTimeoutException"]);
+    assert_contains(
+        &shown,
+        &["would also reach kr-spring, so it will be blocked", "3 IllegalStateException", "1 SocketTimeoutException"],
+    );
     let message = user.run("message cgdlq/kr-spring kr-spring-0@1", 0).await;
     assert_contains(&message, &["Exception: java.lang.IllegalStateException", "v1", "at shop.Billing.charge"]);
     let csv = user.run("export cgdlq/kr-spring -o csv --message 0@3", 0).await;
@@ -104,18 +107,13 @@ async fn spring_queue_is_replayed_beside_a_share_group_of_the_same_name() {
     scenario.clients.request("deleteRecords", json!({"topic": "kr-spring", "partition": 0, "before": 1})).await;
     user.expect_output("message cgdlq/kr-spring 0@0", 0, &["can differ from the original", "copy0"]).await;
     let preview = user.run("preview cgdlq/kr-spring --allow-reader kr-spring", 4).await;
-    assert!(preview.contains("add --allow-inexact-copies") && !preview.contains("Sends 1 first"), "{preview}");
+    assert!(preview.contains("add --allow-inexact-copies"), "{preview}");
     let start = format!("{} --allow-inexact-copies", suggested_command(&preview, "start"));
-    user.expect_output(
-        &start,
-        0,
-        &["Sends 1 first", "so every failure shows", "Done: 4 messages. None returned.", "Confirmed:"],
-    )
-    .await;
+    user.expect_output(&start, 0, &["1 processed 2 processed 1 processed", "Done: 4 processed."]).await;
     assert_eq!(scenario.clients.read("kr-spring", "read_committed").await.len(), 5 + 4);
 
     user.expect_output("status sgdlq/kr-spring", 1, &["has no started replay"]).await;
-    user.expect_output("log", 0, &["all 4 settled", "cgdlq/kr-spring"]).await;
+    user.expect_output("log", 0, &["all 4 processed", "cgdlq/kr-spring"]).await;
     assert_eq!(user.json("log sgdlq/kr-spring", 0).await["items"], json!([]));
     one_kind_is_enough(&user).await;
 }
@@ -193,8 +191,8 @@ async fn connect_queue_without_headers_needs_a_target_and_claims_no_more_than_it
         .request("startConsumer", json!({"name": app.name, "group": app.name, "topics": ["kr-sink"]}))
         .await;
     let done = user.run(&format!("{retry} --yes"), 0).await;
-    assert_contains(&done, &["so a failure may not show", "Done: 1 message. No failure seen in"]);
-    assert_lacks(&done, &["stay open", "Confirmed"]);
+    assert_contains(&done, &["so a failure may not show", "Done: 1 sent. No failure seen in"]);
+    assert_lacks(&done, &["stay open", "processed"]);
     let rest = user.json(&format!("{} --yes", suggested_command(&stopped, "rest")), 0).await;
     assert_eq!((&rest["spec"]["canary"], &rest["status"]["progress"]["sent"]), (canary, &json!(1)));
     user.expect_output("show sink", 0, &["Nothing is open in sink.", "all 1 with no failure seen"]).await;

@@ -72,7 +72,12 @@ async fn one_command_covers_a_cluster() {
         "kubectl redrive {create_all} --dry-run -o yaml 2>/dev/null | kubectl create --dry-run=server -o name -f -"
     );
     assert_eq!(user.shell(&for_git, 0).await.lines().count(), GROUPS);
-    user.expect_output(&format!("{create_all} --yes"), 0, &["Ready: 23 of 23."]).await;
+    user.expect_output(
+        &format!("{create_all} --yes"),
+        0,
+        &["Ready: 23 of 23.", "A replay of team-02 would also reach"],
+    )
+    .await;
     assert_eq!(user.json("", 0).await["groupsWithoutDLQCount"], 0);
     assert_eq!(user.shell("kubectl redrive --no-headers 2>/dev/null", 0).await.lines().count(), GROUPS + 2);
     user.expect_output("create --all", 0, &["nothing to create", "Already covered: 24 groups"]).await;

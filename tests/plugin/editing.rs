@@ -62,7 +62,7 @@ async fn truncated_message_is_repaired_without_exposing_its_value() {
 
     scenario.start_consumer(reject()).await;
     user.write("fixed.json", &format!("{repaired}\n"));
-    assert_contains(&user.shell(&edit("cp fixed.json"), 2).await, &["1 of 1 message returned"]);
+    assert_contains(&user.shell(&edit("cp fixed.json"), 2).await, &["Stopped: 1 failed again"]);
     let open = user.json("messages kr-edit", 0).await;
     assert_eq!(
         (open["items"].as_array().map(Vec::len), &open["items"][0]["value"]["text"]),

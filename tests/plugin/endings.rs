@@ -16,7 +16,11 @@ async fn recommended(scenario: &Scenario, user: &User, ending: &str, expected: N
     assert!(step.recommended && status.next_steps.iter().filter(|step| step.recommended).count() == 1, "{status:?}");
     assert_contains(&message(&status), &[&format!("kubectl redrive {} -n {}", step.command, scenario.name)]);
     let printed = user.shell("kubectl redrive status try || true", 0).await;
-    assert_eq!(suggested_command(&printed, ""), step.command, "{printed}");
+    assert!(printed.matches("kubectl redrive").count() <= 2, "{printed}");
+    // The plugin lists the messages itself, and goes on to what can be done about them.
+    if expected != NextStepType::InspectReturned {
+        assert_eq!(suggested_command(&printed, ""), step.command, "{printed}");
+    }
     step.command.clone()
 }
 
@@ -44,7 +48,7 @@ async fn broken_consumer() {
     scenario.until_replay("try", "the returns", all_returned).await;
     let command = recommended(&scenario, &user, "MessagesReturned", NextStepType::SendRest).await;
     scenario.clients.change_rules(&scenario.name, accept()).await;
-    user.expect_output(&format!("{command} --yes"), 0, &["Done: 15 messages."]).await;
+    user.expect_output(&format!("{command} --yes"), 0, &["Done: 15 processed."]).await;
     assert_eq!(times_sent(&scenario, 15).await, [vec![2; 10], vec![1; 5]].concat());
 }
 
@@ -53,8 +57,7 @@ async fn first_of_twenty_returns() {
     let (scenario, user) = set_up("end-first", 20).await;
     scenario.start_consumer(accept_except("20", "REJECT")).await;
     start(&scenario, json!({"initialStepSize": 1})).await;
-    let command = recommended(&scenario, &user, "MessagesReturned", NextStepType::InspectReturned).await;
-    user.expect_output(&command, 0, &["k0"]).await;
+    recommended(&scenario, &user, "MessagesReturned", NextStepType::SendRest).await;
     let others = "rest try --skip-returned --tolerate 5%";
     user.expect_output("status try", 2, &[others]).await;
     send_the_rest(&scenario, &user, others, 20).await;
@@ -73,12 +76,12 @@ async fn messages_that_returned_earlier_are_not_blamed_on_a_later_replay() {
     user.run("replay end-again --yes", 2).await;
     until("the returns", || scenario.dead_letters(), |records| records.len() == 25).await;
     start(&scenario, json!({"initialStepSize": 1})).await;
-    recommended(&scenario, &user, "MessagesReturned", NextStepType::InspectReturned).await;
+    recommended(&scenario, &user, "MessagesReturned", NextStepType::SendRest).await;
     let printed = user.run("status try", 2).await;
     let others = printed.lines().find_map(|line| line.split_once("kubectl redrive rest try --")).expect("a step").1;
     scenario.clients.change_rules(&scenario.name, accept()).await;
-    user.expect_output(&format!("rest try --{others} --yes"), 0, &["Done: 14 messages."]).await;
-    user.expect_output(&format!("{} --yes", suggested_command(&printed, "dismiss")), 0, &["1 of 1 dismissed."]).await;
+    user.expect_output(&format!("rest try --{others} --yes"), 0, &["Done: 14 processed."]).await;
+    user.expect_output("rest try --yes", 0, &["Done: 1 processed."]).await;
     user.expect_output("show end-again", 0, &["Nothing is open"]).await;
 }
 
@@ -167,7 +170,7 @@ async fn unconfirmed_after_an_edit() {
     let steps = scenario.replay("try").await.status.expect("a status").next_steps;
     let resend = steps.iter().find(|step| step.type_ == NextStepType::SendUnconfirmed).expect("a step that resends");
     scenario.start_consumer(accept()).await;
-    user.expect_output(&format!("{} --yes", resend.command), 0, &["Done: 5 messages."]).await;
+    user.expect_output(&format!("{} --yes", resend.command), 0, &["Done: 5 processed."]).await;
     let records = scenario.clients.read(&scenario.name, "read_committed").await;
     assert_eq!(records.iter().filter(|record| record.header("fixed").is_some()).count(), 10);
 }

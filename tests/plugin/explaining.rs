@@ -1,6 +1,6 @@
 //! `why` on a real incident, and the commands that it prints.
 
-use super::user::{User, assert_contains, contains_phrase, suggested_command};
+use super::user::{User, assert_contains, cause_filters, contains_phrase};
 use crate::support::registry::{Framing, Registry, Schema};
 use crate::support::{Kafka, Scenario, accept, accept_except, base64, until};
 use serde_json::{Value, json};
@@ -53,15 +53,15 @@ async fn why_names_the_cause_and_replay_sends_exactly_those() {
         [&answer["sampled"], &answer["unexplained"], &answer["outages"]],
         [&json!(false), &json!(2), &json!([])]
     );
-    assert_contains(&user.run("show kr-why", 0).await, &[&format!("200 0 {CAUSE}")]);
+    assert_contains(&user.run("show kr-why", 0).await, &[&format!("1 200 {CAUSE}")]);
     // A filter applies to the neighbors too, so it is not itself a finding.
     let narrowed = user.json(r#"why kr-why --where '.total.currency == "CHF"'"#, 0).await;
     assert_eq!(narrowed["findings"], json!([{"where": ".iban == null", "failed": 200, "others": 0}]));
     assert!(!scenario.operator.log().contains("CHF"));
 
-    let output = user.run("why kr-why", 0).await;
+    let output = user.run("why kr-why -o wide", 0).await;
     scenario.clients.change_rules(NAME, accept()).await;
-    user.run(&format!("{} --yes --first-step 200 --rate 1000", suggested_command(&output, "replay")), 0).await;
+    user.run(&format!("replay kr-why {} --yes --first-step 200 --rate 1000", cause_filters(&output)), 0).await;
     let replayed = scenario.clients.read(NAME, "read_committed").await.split_off(records.len());
     let keys: Vec<_> = replayed.into_iter().map(|record| record.key.expect("a key")).collect();
     assert_eq!(keys, Vec::from_iter(affected.iter().map(|id| format!("k{id}").into_bytes())));
@@ -77,10 +77,12 @@ async fn unbroken_failures_in_a_large_queue_are_a_sampled_outage() {
         [&answer["messages"], &answer["sampled"], &answer["findings"]],
         [&json!(1500), &json!(true), &json!([])]
     );
+    user.expect_output("why kr-outage", 0, &["1 ~1,500 probably an outage"]).await;
     assert_eq!(answer["outages"][0]["failed"], answer["failed"]);
-    let output = user.run("why kr-outage --source-partition 1", 0).await;
+    let output = user.run("why kr-outage --source-partition 1 -o wide", 0).await;
+    let list = format!("messages kr-outage {}", cause_filters(&output));
     // The plugin omits the total if the operator could not count it within one query.
-    let matching = async || user.json(suggested_command(&output, "messages"), 0).await["matching"].take();
+    let matching = async || user.json(&list, 0).await["matching"].take();
     assert_eq!(until("the total", matching, |total| !total.is_null()).await, 750);
 }
 
@@ -88,7 +90,8 @@ async fn unbroken_failures_in_a_large_queue_are_a_sampled_outage() {
 async fn outage_is_ongoing_until_a_message_succeeds() {
     let scenario = Scenario::with_one_partition("kr-ongoing", 30).await;
     let user = User::in_namespace("kr-ongoing").await;
-    user.expect_output("why kr-ongoing", 0, &["30 messages failed in a row", "with no success seen since"]).await;
+    user.expect_output("why kr-ongoing", 0, &["1 30 probably an outage", "After a fix:"]).await;
+    assert_eq!(user.json("why kr-ongoing", 0).await["outages"][0]["ongoing"], true);
 
     scenario.start_consumer(accept()).await;
     scenario.clients.produce("kr-ongoing", 1, 1).await;
@@ -121,9 +124,9 @@ async fn failing_partition_is_named() {
     let record = |id: usize| json!({"partition": id % 3, "value": base64(&json!({"id": id / 3}).to_string())});
     let rules = json!({"default": "ACCEPT", "rules": [{"then": "REJECT", "partition": 1}]});
     let (_scenario, user) = start_incident("kr-partition", 3, (0..90).map(record).collect(), rules, 30).await;
-    let output = user.run("why kr-partition", 0).await;
-    assert_contains(&output, &["Only one partition fails: 30 of 30 failures are in kr-partition-1"]);
-    assert_eq!(user.json(suggested_command(&output, "messages"), 0).await["matching"], 30);
+    let output = user.run("why kr-partition -o wide", 0).await;
+    assert_contains(&output, &["1 30 only in partition kr-partition-1"]);
+    assert_eq!(user.json(&format!("messages kr-partition {}", cause_filters(&output)), 0).await["matching"], 30);
 }
 
 #[tokio::test]
@@ -137,21 +140,15 @@ async fn message_with_two_causes_is_not_blamed_when_it_returns() {
         |ids: Vec<usize>| accept_except(&Vec::from_iter(ids.iter().map(usize::to_string)).join(","), "REJECT");
     let rules = rejecting((0..200).filter(|id| is_lowercase(id) || lacks_tenant(id)).collect());
     let (scenario, user) = start_incident("kr-overlap", 1, (0..200).map(record).collect(), rules, 18).await;
-    let output = user.run("why kr-overlap", 0).await;
-    assert_contains(
-        &output,
-        &[r#"replay kr-overlap --where '.currency == "chf"'"#, "replay kr-overlap --where '.tenant == null'"],
-    );
+    let output = user.run("why kr-overlap -o wide", 0).await;
+    assert_contains(&output, &[r#"Filters: --where '.currency == "chf"'"#, "Filters: --where '.tenant == null'"]);
     // A list does without the fields of the findings if those are slow.
     let list = || user.run("messages kr-overlap", 0);
     until("the fields of the findings", list, |list| contains_phrase(list, "KEY .currency .tenant")).await;
 
     let still_broken = json!({"default": "ACCEPT", "rules": [{"then": "REJECT", "value": record(3)["value"]}]});
     scenario.clients.change_rules("kr-overlap", still_broken).await;
-    let ended = user.run(&format!("{} --yes --tolerate 1", suggested_command(&output, "replay")), 0).await;
-    assert_contains(
-        &ended,
-        &["The returned message also matches another finding, in .tenant", "kubectl redrive why kr-overlap"],
-    );
+    let ended = user.run(&format!("replay kr-overlap {} --yes --tolerate 1", cause_filters(&output)), 0).await;
+    assert_contains(&ended, &["It has a cause in .tenant, like 8 other open messages.", "After the fix:"]);
     assert!(!ended.contains("dismiss"), "{ended}");
 }

@@ -50,12 +50,12 @@ async fn messages_are_decoded_listed_and_exported() {
     assert_contains(
         &output,
         &[
-            "KEY .orderId .total.currency 0@3",
-            "KEY .total.currency VALUE 0@0",
+            "KEY .orderId .total.currency kr-export-0@3",
+            "KEY .total.currency VALUE kr-export-0@0",
             r#""k1 " =1+1 null"#,
-            "Key of 0@1: Ends with whitespace.",
-            "Value of 0@1: Starts with a byte-order mark.",
-            "Value of 0@2: Cannot be decoded: JSON ends early",
+            "Key of kr-export-0@1: Ends with whitespace.",
+            "Value of kr-export-0@1: Starts with a byte-order mark.",
+            "Value of kr-export-0@2: Cannot be decoded: JSON ends early",
             r#"Value: JSON, 22 bytes Starts with a byte-order mark. { "orderId": "=1+1" }"#,
             "Exported 4 messages. 1 value could not be decoded.",
         ],

@@ -3,6 +3,7 @@
 use super::user::{User, assert_contains, suggested_command};
 use crate::compat::dashboard::Dashboard;
 use crate::compat::queue::Queue;
+use crate::support::Scenario;
 use redrive::api::QueueKind;
 use serde_json::{Value, json};
 
@@ -26,7 +27,8 @@ async fn assert_message_is_followed(name: &str, kind: QueueKind) {
     queue.until_committed().await;
     let found = user.json("find id-1", 0).await;
     assert_eq!((found["items"].as_array().map(Vec::len), &found["unsearched"]), (Some(1), &json!([])));
-    user.expect_output("find k1", 0, &["open, returned once"]).await;
+    user.expect_output("find k1", 0, &["open, failed again once key: k1"]).await;
+    user.expect_output("find k1 --no-headers", 0, &["open, returned once"]).await;
     // Only the dead-letter topic has the second failure.
     assert_eq!(events(&user.json(&format!("message {name} 0@1"), 0).await), ["Failed", "SentReturned", "Failed"]);
 
@@ -41,7 +43,7 @@ async fn assert_message_is_followed(name: &str, kind: QueueKind) {
     let found = user.run("find id-1", 0).await;
     let last = queue.source_records().await.pop().expect("the replayed record").offset;
     assert_contains(&found, &["ago processed", &format!("ago, as {name}-0@{last} ({name}-")]);
-    assert_eq!(found.matches(&origin).count(), 1, "{found}");
+    assert_eq!(found.lines().filter(|line| line.starts_with(name)).count(), 1, "{found}");
     let history = suggested_command(&found, "message");
     user.expect_output(history, 0, &["First failed", "ago) Reopened", "with an edit (1 rule", "It was processed."])
         .await;
@@ -67,4 +69,12 @@ async fn message_is_followed_to_its_end_in_a_share_group() {
 #[tokio::test]
 async fn message_is_followed_to_its_end_in_a_consumer_group() {
     assert_message_is_followed("kr-find-group", QueueKind::ConsumerGroupDLQ).await;
+}
+
+#[tokio::test]
+async fn whole_value_comes_before_more_partial_matches_than_the_limit() {
+    let _scenario = Scenario::with_one_partition("kr-whole", 130).await;
+    let found = User::in_namespace("kr-whole").await.run("find v1", 0).await;
+    assert_contains(&found, &["NOW kr-whole kr-whole-0@1 ", "open v1 kr-whole kr-whole-0@129", "leaves out 21 more"]);
+    assert_eq!(suggested_command(&found, "message"), "message kr-whole kr-whole-0@1");
 }

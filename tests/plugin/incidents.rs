@@ -19,27 +19,25 @@ async fn delete_source_records(scenario: &Scenario, before: i64) {
 async fn malformed_messages_are_tolerated_and_dismissed() {
     let (scenario, user) = set_up("kr-poison", 40).await;
     scenario.start_consumer(reject_keys(&["k29", "k35"])).await;
-    user.run("replay kr-poison --yes", 2).await;
+    let stopped = user.run("replay kr-poison --yes", 2).await;
     let first = replay_names(&scenario).await.remove(0);
-    // Messages of the last step can still settle after the stop.
-    let blames_messages = |output: &String| contains_phrase(output, "not in the consumer");
-    let stopped = until("the diagnosis", || user.run("status kr-poison", 2), blames_messages).await;
+    assert_contains(&stopped, &["Stopped: 29 processed, 1 failed again, 10 not sent."]);
     let rest = suggested_command(&stopped, "rest");
     assert_contains(rest, &["--skip-returned --tolerate"]);
 
     let finished = user.run(&format!("{rest} --yes"), 0).await;
     assert_contains(
         &finished,
-        &["1 other message is still open.", "Done: 9 of 10 messages settled. 1 returned, within --tolerate"],
+        &["1 other message is still open.", "Done: 9 processed, 1 failed again. kr-poison-0@35 rejected"],
     );
-    user.expect_output(suggested_command(&finished, "messages"), 0, &["kr-poison-0@35 k35"]).await;
     user.expect_output(
         "message kr-poison kr-poison-0@35",
         0,
-        &["0@41 (returned): from kr-poison-0@35, replayed as kr-poison-0@", "ago) First failed, on delivery"],
+        &["0@41 (failed again): from kr-poison-0@35, replayed as kr-poison-0@", "ago) First failed, on delivery"],
     )
     .await;
-    user.expect_output(&format!("status {first}"), 2, &["has since taken over all but 1"]).await;
+    let stopped = user.run(&format!("status {first}"), 2).await;
+    assert_contains(&stopped, &["has since taken over all but 1"]);
 
     for output in [&finished, &stopped] {
         user.expect_output(&format!("{} --yes", suggested_command(output, "dismiss")), 0, &["1 of 1 dismissed."]).await;
@@ -73,12 +71,21 @@ async fn source_addresses_select_the_logged_message() {
         assert_eq!(listed.trim().replace('\n', " "), expected, "{filter}");
     }
     user.expect_output("message kr-address kr-address-0@3", 1, &["no dead letter for kr-address-0@3"]).await;
+    let mistyped = "kr-address --message 0@1 0@99 kr-address-0@3 kr-address-0@5";
+    user.expect_output(
+        &format!("messages {mistyped}"),
+        0,
+        &["No message matches 0@99, kr-address-0@3, kr-address-0@5."],
+    )
+    .await;
+    user.expect_output(&format!("preview {mistyped}"), 0, &["matches 0@99.", "for kr-address-0@3 or kr-address-0@5"])
+        .await;
 
     // A confused address shows which message it really is, and an empty one selects nothing.
-    user.expect_output("dismiss kr-address --message 0@6", 1, &["0@6 kr-address-0@11 rejected k10"]).await;
+    user.expect_output("dismiss kr-address --message 0@6", 1, &["kr-address-0@11 rejected k10"]).await;
     user.run("dismiss kr-address --message '' --yes", 1).await;
     let mut terminal = user.run_on_terminal("dismiss kr-address --message kr-address-0@6");
-    terminal.wait_for("0@1 kr-address-0@6 rejected k5 v5 7 other messages are still open.").await;
+    terminal.wait_for("kr-address-0@6 rejected k5 v5 7 other messages are still open.").await;
     terminal.wait_for("[y/N]").await;
     terminal.press("y\n");
     terminal.wait_for_exit(0).await;
@@ -93,12 +100,12 @@ async fn skipped_messages_stay_open_until_sent_again() {
     let skip = json!({"group": scenario.name, "topic": scenario.name, "partition": 0, "offset": 10});
     scenario.clients.request("alterShareOffsets", skip).await;
     let ended = user.run("status unread --watch", 5).await;
-    assert_contains(&ended, &["Needs attention:", "5 messages are unconfirmed.", "dismiss kr-skipped --unconfirmed"]);
+    assert_contains(&ended, &["Needs attention:", "5 messages are unconfirmed.", "messages kr-skipped --unconfirmed"]);
     user.expect_output("show kr-skipped", 0, &["5 open in kr-skipped.", "5 open messages are unconfirmed"]).await;
     user.expect_output("", 0, &["kr-skipped needs attention: 5 unconfirmed"]).await;
 
     scenario.start_consumer(accept()).await;
-    user.expect_output(&format!("{} --yes", suggested_command(&ended, "rest")), 0, &["Done: 5 messages."]).await;
+    user.expect_output(&format!("{} --yes", suggested_command(&ended, "rest")), 0, &["Done: 5 processed."]).await;
     assert!(!user.run("status unread", 5).await.contains("--unconfirmed"));
 }
 
@@ -114,7 +121,7 @@ async fn newer_and_lost_messages_are_counted() {
     scenario.start_consumer(accept()).await;
     let rest = user.run("rest stopped --yes", 0).await;
     assert_contains(&rest, &["7 other messages are still open. The newest of these failed"]);
-    assert_contains(&rest, &["Done: 12 messages. None returned. 7 other messages are still open."]);
+    assert_contains(&rest, &["Done: 12 processed. 7 other messages are still open."]);
 
     // The seven newer messages are at offsets 23 to 29, after a transaction marker.
     delete_source_records(&scenario, 26).await;

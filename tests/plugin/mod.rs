@@ -2,6 +2,7 @@
 
 mod access;
 mod auto_replay;
+mod causes;
 mod connections;
 mod consumer_groups;
 mod creating;

@@ -131,15 +131,15 @@ async fn returned_message_keeps_its_origin_and_schema() {
     shop.subscribe(reject()).await;
 
     let stopped = user.run(&format!("replay {name} --first-step 1 --yes"), 2).await;
-    assert_contains(&stopped, &["Stopped: 1 of 1 message returned."]);
+    assert_contains(&stopped, &["Stopped: 1 failed again"]);
     let returned = user.json(&format!(r#"messages {name} --where '.id == "o1"'"#), 0).await;
     assert_eq!(returned["items"].as_array().map(Vec::len), Some(1));
-    user.expect_output(&format!("message {name} {name}-1@0"), 0, &["It returned.", r#""id": "o1""#]).await;
+    user.expect_output(&format!("message {name} {name}-1@0"), 0, &["It failed again.", r#""id": "o1""#]).await;
     shop.queue.until_backlog("notReplayed", 2).await;
 
     scenario.clients.change_rules(name, accept()).await;
     user.run(&format!(r#"replay {name} --where '.id == "o1"' --edit '.id = "ok"' --yes"#), 0).await;
-    user.expect_output(&format!("{} --yes", suggested_command(&stopped, "rest")), 0, &["Done: 1 message."]).await;
+    user.expect_output(&format!("{} --yes", suggested_command(&stopped, "rest")), 0, &["Done: 1 processed."]).await;
     assert_eq!(scenario.clients.accepted(name).await, ["\u{4}ok", "\u{4}o2"]);
     shop.queue.until_backlog("notReplayed", 0).await;
     assert_eq!(shop.queue.source_records().await.len(), 2);

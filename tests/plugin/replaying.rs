@@ -33,9 +33,9 @@ async fn suggested_commands_resolve_an_incident() {
     terminal.wait_for("Send 40 messages to kr-incident? [y/N]").await;
     terminal.press("y\n");
     let stopped = terminal.wait_for_exit(2).await;
-    assert_contains(&stopped, &["Stopped: 1 of 1 message returned. Not sent: 39. 0@40 rejected"]);
+    assert_contains(&stopped, &["Stopped: 1 failed again, 39 not sent. kr-incident-0@0 rejected"]);
     assert!(terminal.raw_output().contains("\x1b[31mStopped"));
-    user.expect_output(suggested_command(&stopped, "message"), 0, &["\"a guess\"). It returned.", "Key: k0"]).await;
+    user.expect_output("message kr-incident kr-incident-0@0", 0, &["\"a guess\"). It failed again.", "Key: k0"]).await;
     let mut plain = user.on_terminal("NO_COLOR=1 kubectl redrive status kr-incident");
     plain.wait_for_exit(2).await;
     assert!(!plain.raw_output().contains('\x1b'));
@@ -46,13 +46,15 @@ async fn suggested_commands_resolve_an_incident() {
     terminal.wait_for("Send 40 messages to kr-incident? [y/N]").await;
     terminal.press("yes\n");
     let screen = terminal.wait_for_exit(0).await;
-    let progress: Vec<_> = screen.lines().skip_while(|line| !line.ends_with("[y/N] yes")).skip(3).collect();
-    let steps = ["  10   ██████████   settled", "  20   ██████████   settled", "  10   ██████████   settled"];
-    assert_eq!(progress, [&steps[..], &["Done: 40 messages. None returned.", "No other messages are open."]].concat());
+    let progress: Vec<_> = screen.lines().skip_while(|line| !line.ends_with("[y/N] yes")).skip(2).collect();
+    assert_eq!(progress, ["Done: 40 processed.", "No other messages are open."]);
+    let steps = "10 ██████████ processed 20 ██████████ processed 10 ██████████ processed";
+    assert_contains(&user.run_on_terminal("status kr-incident").wait_for_exit(0).await, &[steps]);
     assert_eq!(times_sent(&scenario, 40).await, [vec![2], vec![1; 39]].concat());
 
     user.shell("kubectl delete dlqreplays --all", 0).await;
-    user.expect_output("log", 0, &["all 40 settled fixed", "stopped, 1 returned a guess"]).await;
+    user.expect_output("log", 0, &["all 40 with no failure seen", "stopped, 1 failed again"]).await;
+    user.expect_output("log --no-headers", 0, &["all 40 settled fixed", "stopped, 1 returned a guess"]).await;
 }
 
 #[tokio::test]
@@ -62,23 +64,27 @@ async fn replay_does_not_depend_on_an_identical_earlier_preview() {
     scenario.until_previewed("earlier").await;
     scenario.start_consumer(reject()).await;
     let stopped = user.run("replay kr-twin --first-step 1 --yes", 2).await;
-    assert_contains(&stopped, &["0@4 rejected"]);
-    user.expect_output("message kr-twin 0@0", 0, &["It returned.", "Failed again, on delivery 1 (dead letter 0@4)."])
-        .await;
+    assert_contains(&stopped, &["kr-twin-0@0 rejected"]);
+    user.expect_output(
+        "message kr-twin 0@0",
+        0,
+        &["It failed again.", "Failed again, on delivery 1 (dead letter 0@4)."],
+    )
+    .await;
     user.shell("kubectl delete dlqreplay earlier", 0).await;
     scenario.clients.change_rules(&scenario.name, accept()).await;
-    user.expect_output(&format!("{} --yes", suggested_command(&stopped, "rest")), 0, &["Done: 4 messages."]).await;
+    user.expect_output(&format!("{} --yes", suggested_command(&stopped, "rest")), 0, &["Done: 4 processed."]).await;
     user.expect_output("message kr-twin 0@4", 0, &["It was processed."]).await;
 }
 
 #[tokio::test]
-async fn returned_message_is_shown_by_its_offset_in_this_queue() {
+async fn returned_message_is_shown_by_its_address_in_this_queue() {
     let (scenario, user) = set_up("kr-named", 3).await;
     scenario.start_consumer(reject()).await;
     scenario.create_replay("quoted", json!({"selection": {"limit": 1}})).await;
     let token = scenario.until_previewed("quoted").await.token;
     scenario.create_replay("quoting", json!({"action": "Replay", "previewToken": token})).await;
-    user.expect_output("status quoting --watch", 2, &["0@3 rejected"]).await;
+    user.expect_output("status quoting --watch", 2, &["kr-named-0@0 rejected"]).await;
 
     // Another group rejects message 0@2, which becomes the first dead letter in that group's queue.
     let other = "kr-named-other";
@@ -109,7 +115,7 @@ async fn rest_sends_only_the_remaining_messages_once() {
     scenario.reject_until(140).await;
     user.run("status kr-rest --watch", 2).await;
     scenario.start_consumer(accept()).await;
-    user.expect_output(&format!("rest {first} --yes"), 0, &["Done: 70 messages."]).await;
+    user.expect_output(&format!("rest {first} --yes"), 0, &["Done: 70 processed."]).await;
     user.run(&format!("rest {first} --yes"), 0).await;
     user.expect_output("rest kr-rest --yes", 0, &["has no remaining messages"]).await;
     assert_eq!(times_sent(&scenario, 80).await, [vec![2; 60], vec![1; 10], vec![0; 10]].concat());
@@ -142,7 +148,7 @@ async fn nothing_is_sent_without_confirmation_or_the_matching_token() {
     assert_contains(&user.shell("echo y | kubectl redrive replay kr-consent", 1).await, &["3 messages", "Add --yes"]);
     for keys in ["\n", "no\n", "\x04", CTRL_C] {
         let mut terminal = user.run_on_terminal("replay kr-consent >log");
-        terminal.wait_for("up to 100 per second. Send 3 messages to kr-consent? [y/N]").await;
+        terminal.wait_for("Send 3 messages to kr-consent? [y/N]").await;
         terminal.press(keys);
         assert_contains(&terminal.wait_for_exit(5).await, &["Nothing was changed."]);
     }
@@ -166,7 +172,7 @@ async fn nothing_is_sent_without_confirmation_or_the_matching_token() {
 async fn replay_survives_ctrl_c_and_is_controlled_by_queue_name() {
     let (scenario, user) = set_up("kr-control", 30).await;
     let mut terminal = user.run_on_terminal("replay kr-control --yes --step-timeout 10m");
-    terminal.wait_for("10 of 30 sent, 0 settled, none returned.").await;
+    terminal.wait_for("10 of 30 sent, 0 processed.").await;
     terminal.wait_for("Group kr-control has no consumer").await;
     terminal.press(CTRL_C);
     let screen = terminal.wait_for_exit(3).await;
@@ -248,7 +254,7 @@ async fn queue_name_never_resolves_to_an_idle_replay_or_a_dismissal() {
     user.run("cancel kr-names", 0).await;
     user.run("dismiss kr-names --message 0@29 --yes", 0).await;
     scenario.start_consumer(accept()).await;
-    user.expect_output("rest kr-names --yes", 0, &["Done: 19 messages."]).await;
+    user.expect_output("rest kr-names --yes", 0, &["Done: 19 processed."]).await;
 }
 
 #[tokio::test]
@@ -332,7 +338,7 @@ async fn uncertain_messages_are_reported_until_sent_or_dismissed() {
     let _successor = Operator::start(&scenario.namespace, &[]).await;
     assert_eq!(scenario.until_finished("cut").await.0, "Interrupted");
     scenario.start_consumer(accept()).await;
-    user.expect_output("rest cut --yes", 0, &["left 10 messages unconfirmed", "Done: 2 messages."]).await;
+    user.expect_output("rest cut --yes", 0, &["left 10 messages unconfirmed", "Done: 2 processed."]).await;
     user.expect_output("preview kr-crash", 0, &["No other dead letter matches", "messages kr-crash --unconfirmed"])
         .await;
     user.expect_output(
@@ -346,8 +352,11 @@ async fn uncertain_messages_are_reported_until_sent_or_dismissed() {
     user.run("dismiss kr-crash --include-replayed --message 0@4 --yes", 0).await;
     let queue = user.run("show kr-crash", 0).await;
     assert_contains(&queue, &["9 open in kr-crash.", "9 open messages are unconfirmed"]);
-    let sent = user.run(&format!("{} --yes", suggested_command(&queue, "replay")), 0).await;
-    assert_contains(&sent, &["9 messages were possibly processed already", "Done: 9 messages."]);
+    let two = user.run("messages kr-crash --unconfirmed --message '0@0 0@1'", 0).await;
+    user.expect_output(suggested_command(&two, "dismiss"), 1, &["2 messages would be dismissed"]).await;
+    let listed = user.run(suggested_command(&queue, "messages"), 0).await;
+    let sent = user.run(&format!("{} --yes", suggested_command(&listed, "replay")), 0).await;
+    assert_contains(&sent, &["9 messages were possibly processed already", "Done: 9 processed."]);
     assert!(!sent.contains("SECOND TIME"), "{sent}");
     assert_eq!(user.json("show kr-crash", 0).await["uncertain"], Value::Null);
     user.expect_output("preview kr-crash --include-replayed --message 0@0", 0, &["A SECOND TIME"]).await;

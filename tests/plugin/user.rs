@@ -170,3 +170,10 @@ pub fn suggested_command<'t>(text: &'t str, subcommand: &str) -> &'t str {
     let mut commands = text.lines().filter_map(|line| Some(line.split_once("kubectl redrive ")?.1));
     commands.find(|args| args.starts_with(subcommand)).unwrap_or_else(|| panic!("no {subcommand} command in:\n{text}"))
 }
+
+/// Returns the filters of the first cause in the output of `why -o wide`.
+pub fn cause_filters(text: &str) -> &str {
+    text.lines()
+        .find_map(|line| line.trim().strip_prefix("Filters: "))
+        .unwrap_or_else(|| panic!("no filters in:\n{text}"))
+}

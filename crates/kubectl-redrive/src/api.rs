@@ -1,6 +1,8 @@
 //! All calls to Kubernetes, shared by the commands and the dashboard. Nothing here prints or renders.
 
+mod addresses;
 mod approval;
+pub mod causes;
 mod check;
 mod cluster;
 pub mod connect;
@@ -22,6 +24,7 @@ mod queue_id;
 mod remainder;
 mod replay;
 mod report;
+mod returns;
 pub mod status;
 mod unmask;
 mod watch;
@@ -39,3 +42,4 @@ pub use queue_id::QueueId;
 pub use redrive_api::successor::{Successor, successor};
 pub use remainder::narrow_remainder;
 pub use replay::Control;
+pub use returns::{FailedAgain, Returns};

@@ -7,6 +7,7 @@ mod create;
 mod dashboard;
 mod edit;
 mod filters;
+mod help;
 pub mod mistakes;
 mod name;
 mod replay;
@@ -15,7 +16,7 @@ pub mod unmask;
 mod values;
 mod why;
 
-pub use address::{Address, OffsetRange, by_partition, offset_ranges, resolve_dead_letter_topic};
+pub use address::{Address, OffsetRange, by_partition, comma_separated, offset_ranges, resolve_dead_letter_topic};
 pub use columns::ColumnsFlag;
 pub use connection::{ConnectionFlags, invalid_kubeconfig};
 pub use create::{CreateArgs, KafkaFlags, Retention, is_topic_name};
@@ -25,7 +26,7 @@ pub use filters::Filters;
 pub use name::{QUEUE_KINDS, TypedName, queue_kind, short_name};
 pub use replay::{Overrides, StepFlags, TargetFlags};
 pub use values::distinct;
-pub use why::{TypedFilters, WhyArgs};
+pub use why::{TypedFilters, WhyArgs, flag_with_value};
 
 use clap::{Arg, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum, value_parser};
 use name::replay_name;
@@ -44,7 +45,7 @@ Examples:
   kubectl redrive find 4711 -A
   kubectl redrive replay payments -n shop --reason 'fixed in 2.4.1'
 
-Exit codes: 0 success, 1 usage or access error, 2 messages returned to the queue,
+Exit codes: 0 success, 1 usage or access error, 2 stopped by new failures,
 3 replay still running, 4 waiting for a user, 5 ended without success.";
 
 const EXPORT_HELP: &str = "\
@@ -91,7 +92,9 @@ impl Cli {
     }
 
     pub fn from_command_line() -> Result<Self, clap::Error> {
-        let matches = Self::parser().try_get_matches()?;
+        let words = address::join_lists(std::env::args_os());
+        let parser = help::apply(Self::parser(), words.iter().any(|word| word == "-h"));
+        let matches = parser.try_get_matches_from(words)?;
         let mut cli = Self::from_arg_matches(&matches)?;
         let mut levels = matches.subcommand().map(|(_, matches)| matches).into_iter().chain([&matches]);
         cli.connection.token = levels.find_map(|level| level.try_get_one(BEARER_TOKEN).ok()?.cloned());
@@ -121,7 +124,7 @@ pub enum Command {
     /// Show a queue's open messages by cause, and its replays
     #[command(aliases = ["get", "describe"])]
     Show(QueueArg),
-    /// Show what failed messages have in common, compared with neighbors that did not fail
+    /// Show each cause of the failures, and whether it looks fixed
     Why(WhyArgs),
     /// List a queue's open messages, newest first
     Messages(MessagesArgs),
@@ -150,7 +153,7 @@ pub enum Command {
         #[command(flatten)]
         script: ScriptFlags,
     },
-    /// Replay the unsent and returned messages of a finished replay
+    /// Replay what a finished replay did not send, and what failed again
     #[command(after_help = "The edit, rate, step and tolerance flags default to the values of the finished replay.")]
     Rest(RestArgs),
     /// Replace one message's value in $KUBE_EDITOR or $EDITOR, and send it
@@ -232,6 +235,9 @@ pub struct MessagesArgs {
     pub before: Option<String>,
     #[command(flatten)]
     pub columns: ColumnsFlag,
+    // This comes before `filters`, which removes the values that it parses.
+    #[command(flatten)]
+    pub typed: TypedFilters,
     #[command(flatten)]
     pub filters: Filters,
 }
@@ -263,7 +269,7 @@ pub struct ExportArgs {
 pub struct MessageArgs {
     #[command(flatten)]
     pub queue: QueueArg,
-    /// The message as in the MESSAGE column (0@4711), or as in a consumer's log (orders-1@81)
+    /// The message's origin (orders-1@81), or the position of its dead letter (0@4711)
     #[arg(value_name = "P@OFFSET")]
     pub address: Address,
     /// Print only the value's exact bytes, for a file or a pipe

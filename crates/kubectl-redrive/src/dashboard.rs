@@ -40,6 +40,7 @@ mod routes;
 mod security;
 mod syntax;
 mod timeline;
+mod trace;
 mod unmask;
 mod value;
 mod view;

@@ -1,6 +1,7 @@
 //! The commands. Each calls the [`Cluster`] and prints the result as a [`Page`] or as structured data.
 
 mod approve;
+mod causes;
 mod check;
 pub mod complete;
 mod control;
@@ -12,7 +13,9 @@ mod export;
 mod filter_notes;
 mod find;
 mod follow;
+mod going_on;
 mod hints;
+mod launch;
 mod log;
 mod lost;
 mod message;
@@ -20,9 +23,11 @@ mod messages;
 mod output;
 mod page;
 mod preview;
+mod previewing;
 mod progress;
 mod queues;
 mod replay;
+mod returns;
 mod sample;
 mod show;
 mod stale;
@@ -32,11 +37,11 @@ mod why;
 
 pub use page::{Page, Tone};
 pub use stream::{LiveView, Stream};
-use stream::{can_prompt, confirm};
+use stream::{ask, can_prompt, confirm, is_yes};
 use table::{Column, Table};
 
-use crate::api::{Cluster, Control, Liveness, Scope, connect, status};
-use crate::args::{Cli, Command, ConnectionFlags, Output};
+use crate::api::{Cluster, Control, Liveness, QueueView, Scope, connect, status};
+use crate::args::{Address, Cli, Command, ConnectionFlags, Output};
 use crate::dashboard;
 use crate::failure::Failure;
 use crate::views::text::{number, sentence};
@@ -180,6 +185,12 @@ impl Session {
             }
         };
         stale::warning(cluster, replay, liveness)
+    }
+
+    async fn warn_about_addresses(&self, queue: &QueueView, addresses: &[Address]) -> Result<(), Failure> {
+        // The command's own request reports what is wrong with the queue.
+        let Ok(Some(warning)) = self.cluster.address_warning(queue, addresses).await else { return Ok(()) };
+        Stream::Err.show(Page::new().colored(Tone::Warning, format!("Warning: {warning}")))
     }
 
     /// Runs a query and returns its result and continuation cursor. Shows scan progress on a terminal.

@@ -5,6 +5,7 @@ pub mod activity;
 pub mod application;
 pub mod approval;
 pub mod auto_replay;
+pub mod cause_entry;
 pub mod causes;
 pub mod check;
 pub mod columns;
@@ -20,6 +21,7 @@ pub mod problems;
 pub mod progress;
 pub mod queue;
 pub mod queue_list;
+pub mod returns;
 pub mod settlement;
 pub mod summary;
 pub mod text;
@@ -29,6 +31,27 @@ pub mod why;
 pub mod yaml;
 
 use redrive_api::outcome::{Reason, Stage};
+
+/// Scripts may match the states in `--no-headers` rows, so those keep the names that they were released with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Words {
+    Screen,
+    Script,
+}
+
+impl Words {
+    pub fn failed_again(self) -> &'static str {
+        if self == Self::Screen { "failed again" } else { "returned" }
+    }
+
+    pub fn sent(self) -> &'static str {
+        if self == Self::Screen { "sent" } else { "replayed" }
+    }
+
+    pub fn processed(self) -> &'static str {
+        if self == Self::Screen { "processed" } else { "settled" }
+    }
+}
 
 /// The meaning of a color, most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

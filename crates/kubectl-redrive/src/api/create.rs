@@ -18,6 +18,13 @@ const PROBE: &str = "redrive-probe";
 const READY_TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
+impl QueueView {
+    /// Whether it is the temporary queue of another `create`, which is about to delete it.
+    pub fn is_probe(&self) -> bool {
+        self.group_id() == PROBE
+    }
+}
+
 impl Cluster {
     /// Returns the settings from the flags, or else those that all of this namespace's `queues` share.
     pub async fn template(&self, flags: &KafkaFlags, queues: &[QueueView]) -> Result<Template, Failure> {
@@ -27,7 +34,7 @@ impl Cluster {
         if let Some(like) = &flags.like {
             return Ok(self.find_queue(like).await?.template());
         }
-        let mut queues: Vec<_> = queues.iter().filter(|queue| queue.group_id() != PROBE).collect();
+        let mut queues: Vec<_> = queues.iter().filter(|queue| !queue.is_probe()).collect();
         // Only a share group's queue has a provisioner.
         queues.sort_by_key(|queue| queue.id().is_consumer_group());
         let Some(first) = queues.first() else {

@@ -45,7 +45,7 @@ impl MessageToEdit {
             MessageState::Open => return Ok(()),
             MessageState::Uncertain if self.is_unconfirmed() => return Ok(()),
             MessageState::Uncertain => ("is being sent", " Wait for that replay to end."),
-            MessageState::Replayed => ("was already sent", " If it returned, edit its newer dead letter."),
+            MessageState::Replayed => ("was already sent", " If it failed again, edit its newer dead letter."),
             MessageState::Dismissed => ("was dismissed", ""),
         };
         let last = self.answer.attempts.last().filter(|attempt| !attempt.came_back).map(|attempt| {

@@ -5,19 +5,22 @@ use crate::args::{Address, Filters};
 use crate::failure::Failure;
 use futures::stream::{self, BoxStream, StreamExt};
 use jiff::Timestamp;
-use redrive_api::dlq_query::{Message, MessageState, MessagesQuestion, QueryPager};
+use redrive_api::dlq_query::{Content, MAX_LIMIT, Message, MessageState, MessagesQuestion, QueryPager};
 use redrive_api::{FilterReport, Selection};
 use std::time::{Duration, Instant};
 
 /// The operator runs eight queries at once, and other users need some of them.
 const MAX_CONCURRENT_QUEUES: usize = 6;
 const DEFAULT_LIMIT: i32 = 20;
+/// The search for whole values goes on past this many partial matches at most.
+const MAX_PARTIAL: usize = 2000;
 
 #[derive(Clone)]
 pub struct Search {
     selection: Option<Selection>,
     /// For each queue.
     limit: i32,
+    texts: Vec<redrive_payload::Search>,
     /// After this time, the rest of a queue is left unsearched.
     pub timeout: Option<Duration>,
 }
@@ -28,6 +31,8 @@ pub struct SearchPage {
     pub queue: QueueId,
     /// The new matches, newest first.
     pub messages: Vec<Message>,
+    /// Those that have the text only as a part of a longer word or number. They fill what is left of the limit, on the last page.
+    pub partial: Vec<Message>,
     pub scanned: i64,
     pub states_unknown: bool,
     /// Set on a queue's last page.
@@ -40,6 +45,8 @@ pub struct Coverage {
     /// The older dead letters that were not looked at.
     pub remaining: i64,
     pub is_at_limit: bool,
+    /// The matches that were found beyond the limit.
+    pub omitted: usize,
     pub unsearchable: u64,
     pub filters: Option<FilterReport>,
 }
@@ -59,7 +66,13 @@ impl Search {
             return Err(Failure::new("Specify a text to find, such as an order number, or a filter."));
         }
         filters.include_replayed |= !filters.chooses_state();
-        Ok(Self { selection: filters.selection(now)?, limit, timeout: None })
+        let texts = filters.contains.iter().flat_map(|text| redrive_payload::Search::new(text)).collect();
+        Ok(Self { selection: filters.selection(now)?, limit, texts, timeout: None })
+    }
+
+    fn is_whole(&self, message: &Message) -> bool {
+        let excerpts = || message.matches.iter().filter_map(Content::text);
+        self.texts.iter().all(|text| excerpts().any(|excerpt| text.find_whole(excerpt).is_some()))
     }
 }
 
@@ -71,14 +84,23 @@ impl Cluster {
     }
 
     fn find_in(&self, queue: &QueueView, search: &Search) -> BoxStream<'static, SearchPage> {
-        let pager = queue.resolve(search.selection.clone()).map(|selection| {
-            let limit = Some(search.limit);
-            let question =
-                MessagesQuestion { selection, limit, max_value_bytes: Some(0), ..MessagesQuestion::default() };
-            QueryPager::new(queue.id().dlq_ref.clone(), question)
+        let question = queue.resolve(search.selection.clone()).map(|selection| MessagesQuestion {
+            selection,
+            limit: Some(search.limit),
+            max_value_bytes: Some(0),
+            ..MessagesQuestion::default()
         });
-        let cluster = self.in_namespace(queue.namespace());
-        let state = QueueSearch { cluster, queue: queue.id().clone(), pager, timeout: search.timeout, started: None };
+        let state = QueueSearch {
+            cluster: self.in_namespace(queue.namespace()),
+            queue: queue.id().clone(),
+            search: search.clone(),
+            question,
+            started: None,
+            found: Vec::new(),
+            room: search.limit as usize,
+            partial: Vec::new(),
+            coverage: Coverage::default(),
+        };
         stream::unfold(Some(state), next_page).boxed()
     }
 }
@@ -86,9 +108,15 @@ impl Cluster {
 struct QueueSearch {
     cluster: Cluster,
     queue: QueueId,
-    pager: Result<QueryPager<MessagesQuestion>, Failure>,
-    timeout: Option<Duration>,
+    search: Search,
+    /// Asks for the next page.
+    question: Result<MessagesQuestion, Failure>,
     started: Option<Instant>,
+    found: Vec<Message>,
+    /// What is left of the limit.
+    room: usize,
+    partial: Vec<Message>,
+    coverage: Coverage,
 }
 
 async fn next_page(state: Option<QueueSearch>) -> Option<(SearchPage, Option<QueueSearch>)> {
@@ -97,11 +125,15 @@ async fn next_page(state: Option<QueueSearch>) -> Option<(SearchPage, Option<Que
         namespace: state.cluster.namespace.clone(),
         queue: state.queue.clone(),
         messages: Vec::new(),
+        partial: Vec::new(),
         scanned: 0,
         states_unknown: false,
         end: None,
     };
     page.end = state.fill(&mut page).await.transpose();
+    if page.end.is_some() {
+        page.partial = state.partial.drain(..).take(state.room).collect();
+    }
     let next = page.end.is_none().then_some(state);
     Some((page, next))
 }
@@ -110,24 +142,38 @@ impl QueueSearch {
     /// Returns `None` if more pages follow.
     async fn fill(&mut self, page: &mut SearchPage) -> Result<Option<Coverage>, Failure> {
         let started = *self.started.get_or_insert_with(Instant::now);
-        let pager = self.pager.as_mut().map_err(|failure| failure.clone())?;
-        let earlier = pager.answer.as_ref().map_or(0, |answer| answer.messages.len());
-        let scanned = pager.scanned;
-        let has_more = self.cluster.query_page(pager, |_| ()).await?;
-        let answer = pager.answer.as_ref().ok_or_else(|| self.cluster.operator_timeout())?;
-        let new = answer.messages[earlier..].iter();
-        page.messages = new.filter(|message| !has_later_attempt(message, &answer.messages)).cloned().collect();
-        page.scanned = pager.scanned - scanned;
+        let question = self.question.clone()?;
+        let mut pager = QueryPager::new(self.queue.dlq_ref.clone(), question.clone());
+        self.cluster.query_page(&mut pager, |_| ()).await?;
+        let answer = pager.answer.ok_or_else(|| self.cluster.operator_timeout())?;
+        page.scanned = pager.scanned;
         page.states_unknown = answer.states_unknown;
-        if has_more && self.timeout.is_none_or(|timeout| started.elapsed() < timeout) {
+        self.coverage.unsearchable += answer.unsearchable;
+        FilterReport::join(&mut self.coverage.filters, answer.filters);
+
+        self.found.extend_from_slice(&answer.messages);
+        for message in answer.messages.into_iter().filter(|message| !has_later_attempt(message, &self.found)) {
+            if !self.search.is_whole(&message) {
+                self.partial.push(message);
+            } else if self.room > 0 {
+                self.room -= 1;
+                page.messages.push(message);
+            } else {
+                self.coverage.omitted += 1;
+            }
+        }
+
+        let is_at_limit = self.room == 0 || self.partial.len() >= MAX_PARTIAL.max(self.room);
+        if pager.cursor.is_some()
+            && !is_at_limit
+            && self.search.timeout.is_none_or(|timeout| started.elapsed() < timeout)
+        {
+            let limit = if self.partial.is_empty() { self.room as i32 } else { MAX_LIMIT };
+            self.question = Ok(MessagesQuestion { cursor: pager.cursor, limit: Some(limit), ..question });
             return Ok(None);
         }
-        Ok(Some(Coverage {
-            remaining: pager.remaining,
-            is_at_limit: !has_more && pager.cursor.is_some(),
-            unsearchable: answer.unsearchable,
-            filters: answer.filters.clone(),
-        }))
+        self.coverage.omitted += self.partial.len().saturating_sub(self.room);
+        Ok(Some(Coverage { remaining: pager.remaining, is_at_limit, ..std::mem::take(&mut self.coverage) }))
     }
 }
 

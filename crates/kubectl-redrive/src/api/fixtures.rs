@@ -66,3 +66,23 @@ pub fn returned_message_list() -> MessagesAnswer {
     let fields = json!({"returns": 1, "firstSource": {"topic": "orders", "partition": 1, "offset": 5}});
     MessagesAnswer { messages: vec![message(fields).message], ..MessagesAnswer::default() }
 }
+
+/// The first cause looks fixed, and eleven of its messages match the second too.
+pub fn two_causes() -> redrive_api::dlq_query::WhyAnswer {
+    let cause = |messages: u64, [class, text, condition, ranges, also, state]: [&str; 6]| {
+        json!({
+            "messages": messages, "neighbors": 410, "first": "2026-11-30T07:55:00Z", "last": "2026-11-30T08:20:00Z",
+            "exception": {"class": class, "failed": messages, "example": {"size": text.len(), "text": text}},
+            "condition": {"where": condition, "failed": messages, "others": 0},
+            "selection": {"where": [condition], "errorContains": class},
+            "offsets": [{"partition": 0, "ranges": ranges}], "alsoMatches": [{"partition": 0, "ranges": also}],
+            "recovery": {"state": state, "since": "2026-11-30T08:20:00Z", "checked": 400, "successes": 41},
+        })
+    };
+    let causes = json!([
+        cause(157, ["shop.NoRate", "No rate for CHF", r#".currency == "CHF""#, "0-156", "249", "LooksFixed"]),
+        cause(93, ["KeyError", "'code'", r#".payment.method == "voucher""#, "157-249", "0-10", "StillFailing"]),
+    ]);
+    let causes = serde_json::from_value(causes).expect("causes");
+    redrive_api::dlq_query::WhyAnswer { messages: 250, failed: 250, others: 410, causes, ..Default::default() }
+}

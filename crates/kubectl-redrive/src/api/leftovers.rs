@@ -1,17 +1,10 @@
 //! Counts which of a finished replay's messages are open now, because they may have been handled since it ended.
 
 use super::{Cluster, status};
-use crate::args::{by_partition, distinct, offset_ranges};
 use crate::failure::Failure;
 use kube::ResourceExt;
 use redrive_api::dlq_query::{GroupsAnswer, GroupsQuestion, OpenCount};
-use redrive_api::{DLQReplay, Diagnosis, DlqRef, Leftovers, Selection};
-use redrive_payload::Filter;
-use redrive_payload::filter::Path;
-use std::time::Duration;
-use tokio::time::timeout;
-
-const OTHER_CAUSE_TIMEOUT: Duration = Duration::from_secs(5);
+use redrive_api::{DLQReplay, DlqRef, Leftovers, Selection};
 
 /// Returns whether a query can count the leftovers. That needs the replay's ledger entries, and a query knows no target
 /// and no other queue.
@@ -51,39 +44,6 @@ impl Cluster {
             unconfirmed: unconfirmed.messages.cast_signed(),
         };
         Ok((Some(left), remainder.open.or(unconfirmed.open)))
-    }
-
-    /// Returns the fields of a finding that the replay did not select, if the returned messages and other open ones match it. It
-    /// leaves out the values, because the result goes to logs. This only refines advice, so a slow or failed query finds none.
-    pub async fn other_cause(&self, replay: &DLQReplay) -> Option<String> {
-        let returned = replay.status.iter().flat_map(|status| &status.returned);
-        let ranges = offset_ranges(returned.clone().map(|entry| status::returned_dead_letter(replay, entry)));
-        let count = returned.count() as u64;
-        let selected = replay.spec.selection.clone().unwrap_or_default().r#where;
-        // Otherwise the finding is probably the very cause that the user meant to have fixed.
-        let has_another_cause = status::progress(replay).settled > 0 || !selected.is_empty();
-        if count == 0 || !has_another_cause || Diagnosis::of_stopped(replay) == Some(Diagnosis::Consumer) {
-            return None;
-        }
-        let queue = &replay.spec.dlq_ref;
-        let search = async {
-            let findings = self.why(queue, None).await.ok()??.findings;
-            for finding in
-                findings.into_iter().filter(|finding| finding.failed > count && !selected.contains(&finding.expression))
-            {
-                let offsets = by_partition(ranges.iter().map(|range| range.ranges()));
-                let selection =
-                    Selection { offsets, r#where: vec![finding.expression.clone()], ..Selection::default() };
-                if self.count_matching(queue, selection, 1).await.ok()??.messages == count {
-                    let paths = distinct(&Vec::from_iter(
-                        Filter::parse(&finding.expression).ok()?.paths().iter().map(Path::redacted),
-                    ));
-                    return Some(if paths.is_empty() { "their value".into() } else { paths.join(" and ") });
-                }
-            }
-            None
-        };
-        timeout(OTHER_CAUSE_TIMEOUT, search).await.ok()?
     }
 
     /// Returns `None` if the scan did not finish. No scan is needed if nothing matched when the replay ended.

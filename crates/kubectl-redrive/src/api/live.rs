@@ -1,14 +1,15 @@
 //! Quick queries that add to a screen. Each gives up after a few seconds, because the screen is useful without it.
 
-use super::Cluster;
+use super::{Cluster, QueueView};
 use crate::args::{OffsetRange, QUEUE_KINDS};
 use crate::failure::{Failure, FailureKind};
-use redrive_api::dlq_query::{ActivityQuestion, MessagesQuestion, OpenCount, QueryPager};
+use redrive_api::dlq_query::{ActivityQuestion, GroupsQuestion, MessagesQuestion, OpenCount, QueryPager};
 use redrive_api::{DlqRef, Selection};
 use std::time::Duration;
 use tokio::time::timeout;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
+const READERS_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Liveness {
@@ -61,14 +62,28 @@ impl Cluster {
 
     /// Returns the operator's current count, or `None` if the caller has to fall back to the queue's status.
     pub async fn live_count(&self, queue: &DlqRef) -> Option<OpenCount> {
-        // The count ignores the selection, so selecting a single offset avoids a scan.
-        let offsets = vec![OffsetRange { partition: 0, first: 0, last: 0 }.ranges()];
         let question = MessagesQuestion {
-            selection: Some(Selection { offsets, ..Selection::default() }),
+            selection: Some(without_scan()),
             limit: Some(1),
             max_value_bytes: Some(0),
             ..MessagesQuestion::default()
         };
         timeout(TIMEOUT, self.query(queue, question)).await.ok()?.ok()?.open
     }
+
+    /// Returns the other groups that would block a replay. Every preview repeats the check, so a slow or failed query finds none.
+    pub async fn other_readers(&self, queue: &QueueView) -> Vec<String> {
+        if queue.replay_topic().is_some() {
+            return Vec::new();
+        }
+        let question =
+            GroupsQuestion { selection: Some(without_scan()), other_readers: true, ..GroupsQuestion::default() };
+        let answer = timeout(READERS_TIMEOUT, self.query(queue.id(), question)).await;
+        answer.into_iter().flatten().flat_map(|answer| answer.other_readers).collect()
+    }
+}
+
+/// Selects a single offset, for the parts of an answer that ignore the selection.
+fn without_scan() -> Selection {
+    Selection { offsets: vec![OffsetRange { partition: 0, first: 0, last: 0 }.ranges()], ..Selection::default() }
 }

@@ -4,6 +4,7 @@ use super::is_topic_name;
 use crate::failure::Failure;
 use redrive_api::{PartitionRanges, Selection, SourceRanges};
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fmt;
 use std::str::FromStr;
 
@@ -33,9 +34,8 @@ impl FromStr for OffsetRange {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        Self::parse(text).ok_or(
-            "expected PARTITION@OFFSET as in the MESSAGE column, such as 0@4711, or an ascending range such as 0@3-9",
-        )
+        Self::parse(text)
+            .ok_or("expected PARTITION@OFFSET of a dead letter, such as 0@4711, or an ascending range such as 0@3-9")
     }
 }
 
@@ -72,7 +72,7 @@ impl FromStr for Address {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         Self::parse(text).ok_or(
-            "expected PARTITION@OFFSET as in the MESSAGE column, such as 0@4711, TOPIC-PARTITION@OFFSET as in a consumer's \
+            "expected PARTITION@OFFSET of a dead letter, such as 0@4711, TOPIC-PARTITION@OFFSET as in a consumer's \
              log, such as orders-1@81, or an ascending range such as 0@3-9. To find a message by its key or content, list \
              messages with --key or --contains",
         )
@@ -86,6 +86,34 @@ impl fmt::Display for Address {
         }
         write!(f, "{}@{}", self.range.partition, self.range.ranges().ranges)
     }
+}
+
+/// Rewrites a list of addresses with spaces or newlines, as `-o name` prints it.
+pub fn comma_separated(list: &str) -> String {
+    Vec::from_iter(list.split(|c: char| c == ',' || c.is_whitespace()).filter(|word| !word.is_empty())).join(",")
+}
+
+/// Makes one value of each list after `--message` or `--exclude`, even if the shell has split it. clap would take the name of
+/// a queue that follows for an address too.
+pub(super) fn join_lists(words: impl Iterator<Item = OsString>) -> Vec<OsString> {
+    let is_list = |word: &OsString| {
+        comma_separated(&word.to_string_lossy()).split(',').all(|text| Address::parse(text).is_some())
+    };
+    let mut words = words.peekable();
+    let mut joined = Vec::new();
+    while let Some(word) = words.next() {
+        let text = word.to_string_lossy();
+        let (flag, value) = text.split_once('=').unwrap_or((&text, ""));
+        let mut list = String::new();
+        if matches!(flag, "--message" | "--offsets" | "--exclude" | "--exclude-offsets") {
+            list += value;
+            while let Some(next) = words.next_if(is_list) {
+                list += &format!(",{}", next.to_string_lossy());
+            }
+        }
+        joined.push(if list.is_empty() { word } else { format!("{flag}={}", comma_separated(&list)).into() });
+    }
+    joined
 }
 
 /// Returns the addresses that name no topic.
@@ -158,6 +186,17 @@ mod tests {
             let address = Address::parse(text).expect(text);
             assert_eq!((address.topic.as_deref(), address.range.partition), (topic, partition));
             assert_eq!(address.to_string(), text);
+        }
+    }
+
+    #[test]
+    fn lists_may_have_spaces_and_newlines() {
+        for (typed, expected) in [
+            ("--message|0@1 0@2,\r\na-1@3\n|orders", "--message=0@1,0@2,a-1@3|orders"),
+            ("--exclude=0@1,|0@2|--yes", "--exclude=0@1,0@2|--yes"),
+            ("--message| |--reason|0@1 0@2", "--message| |--reason|0@1 0@2"),
+        ] {
+            assert_eq!(join_lists(typed.split('|').map(OsString::from)), Vec::from_iter(expected.split('|')));
         }
     }
 

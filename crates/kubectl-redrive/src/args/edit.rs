@@ -36,7 +36,7 @@ pub struct HeaderFlags {
 pub struct EditArgs {
     #[command(flatten)]
     pub queue: QueueArg,
-    /// The message as in the MESSAGE column (0@4711), or as in a consumer's log (orders-1@81)
+    /// The message's origin (orders-1@81), or the position of its dead letter (0@4711)
     #[arg(value_name = "P@OFFSET")]
     pub address: Address,
     /// Read the new value from this file, or from stdin for -, instead of opening an editor

@@ -25,12 +25,16 @@ impl TypedFilters {
     /// Returns the flags, each with a leading space, except those with these names.
     pub fn flags_without(&self, omitted: &[&str]) -> String {
         let flag = |(name, value): &(String, Option<String>)| match value {
-            Some(value) if value.starts_with('-') => format!(" --{name}={}", shell_quote(value)),
-            Some(value) => format!(" --{name} {}", shell_quote(value)),
+            Some(value) => flag_with_value(name, value),
             None => format!(" --{name}"),
         };
         self.0.iter().filter(|(name, _)| !omitted.contains(&name.as_str())).map(flag).collect()
     }
+}
+
+/// Formats a flag for a shell, with a leading space.
+pub fn flag_with_value(name: &str, value: &str) -> String {
+    format!(" --{name}{}{}", if value.starts_with('-') { '=' } else { ' ' }, shell_quote(value))
 }
 
 impl FromArgMatches for TypedFilters {

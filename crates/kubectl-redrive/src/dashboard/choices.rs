@@ -91,24 +91,24 @@ fn card(step: &NextStep, replay: &DLQReplay) -> Option<(&'static str, &'static s
         NextStepType::SendOthers => (
             "others",
             "Send the others",
-            format!("Replay the {messages} that <was|were> not sent. Those that returned from this replay stay open."),
+            format!("Replay the {messages} that <was|were> not sent. Those that failed again stay open."),
             Control::Preview(verb, others),
         ),
         NextStepType::InspectReturned | NextStepType::InspectNew => (
             "inspect",
-            "Inspect the returned message<|s>",
+            "Inspect what failed again",
             "Compare the payload with the consumer's log.".into(),
             Control::Link(returned_filters(replay)),
         ),
         NextStepType::EditReturned => (
             "edit-returned",
-            "Edit the returned message<|s>",
+            "Edit what failed again",
             "Correct <it|them> by a rule, or open one to replace its whole value.".into(),
             Control::Preview("Edit", returned),
         ),
         NextStepType::DismissReturned => (
             "dismiss-returned",
-            "Dismiss the returned message<|s>",
+            "Dismiss what failed again",
             "Only if no consumer should ever process <it|them>. The ledger records who and why.".into(),
             Control::Preview("Dismiss", returned),
         ),

@@ -6,13 +6,14 @@ use super::context::RequestContext;
 use super::page::{Fragment, render};
 use super::params::Params;
 use super::{queue, view};
-use crate::api::{Permission, QueueId, QueueView, Scope, Successor, is_countable, status, successor};
+use crate::api::{Permission, QueueId, QueueView, Returns, Scope, Successor, is_countable, status, successor};
 use crate::failure::{Failure, FailureKind, unless_forbidden};
 use crate::views::open::OpenSummary;
-use crate::views::{open, summary, text};
+use crate::views::returns::ReturnEvidence;
+use crate::views::{application, open, summary, text};
 use askama::Template;
 use kube::ResourceExt;
-use redrive_api::{Action, Advice, DLQReplay, Diagnosis, Leftovers};
+use redrive_api::{Action, Advice, DLQReplay, Leftovers, NextStepType};
 
 pub struct Ending {
     /// Whether later replays have taken everything that this one left.
@@ -27,6 +28,9 @@ pub struct Ending {
 #[template(path = "next_steps.html")]
 pub struct NextSteps {
     later: Option<LaterReplay>,
+    /// How the errors compare with the earlier ones, and the first of them.
+    error: Option<(&'static str, String)>,
+    evidence: Vec<String>,
     notes: Vec<String>,
     choices: Vec<Choice>,
     /// Whether the replay left messages, and all of them are closed now.
@@ -78,9 +82,9 @@ pub async fn from_objects(context: &RequestContext, replay: &DLQReplay) -> Resul
             let version = format!("{} {:?}", queue::version(queue, &neighbors.replays), status::progress(replay));
             // Results that arrive after the end can change the advice. A new URL replaces the choices at once, whereas a new
             // version waits, and until then they would contradict the headline.
-            let is_consumer_at_fault = Diagnosis::of_stopped(replay) == Some(Diagnosis::Consumer);
+            let has_successes = status::progress(replay).settled > 0;
             let is_settling = status::progress(replay).unsettled.unwrap_or(0) > 0;
-            let query = format!("consumer-fault={is_consumer_at_fault}&settling={is_settling}");
+            let query = format!("successes={has_successes}&settling={is_settling}");
             Some((format!("{}/ending?{query}", view::replay_path(replay)), version))
         }
         _ => None,
@@ -94,7 +98,7 @@ pub async fn from_objects(context: &RequestContext, replay: &DLQReplay) -> Resul
     Ok(Some(Ending {
         is_taken_over: at_end.unconfirmed + at_end.returned_as_new == 0 && later.is_some_and(|later| later.left == 0),
         live,
-        next: next_steps(context, replay, left, later, None).await?,
+        next: next_steps(context, replay, left, later, &Returns::default()).await?,
         others: OtherOpen::at_end(replay, &context.cluster.queue_of(replay)),
     }))
 }
@@ -108,9 +112,9 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         tokio::try_join!(neighbors(&context, &replay), context.cluster.count_leftovers(&replay))?;
     let later = successor(&replay, &neighbors.replays);
     let at_end = Leftovers::at_end(&replay);
-    let other_cause = context.cluster.other_cause(&replay).await;
+    let returns = context.cluster.returns(std::slice::from_ref(&replay)).await;
     let mut next =
-        next_steps(&context, &replay, counted.unwrap_or(at_end).without_taken(later), later, other_cause).await?;
+        next_steps(&context, &replay, counted.unwrap_or(at_end).without_taken(later), later, &returns).await?;
     next.is_resolved = at_end.total() > 0 && counted.is_some_and(|left| left.total() == 0) && later.is_none();
     let open = neighbors.queue.and_then(|queue| queue.open(live.as_ref(), false));
     let id = context.cluster.queue_of(&replay);
@@ -138,7 +142,7 @@ async fn next_steps(
     replay: &DLQReplay,
     left: Leftovers,
     later: Option<Successor<'_>>,
-    other_cause: Option<String>,
+    returns: &Returns,
 ) -> Result<NextSteps, Failure> {
     let queue = &replay.spec.dlq_ref;
     let (preview_denial, dismiss_denial) = tokio::try_join!(
@@ -147,9 +151,10 @@ async fn next_steps(
     )?;
     let name = context.cluster.queue_of(replay).to_string();
     let mut advice = Advice::new(replay, &name, left);
-    if let Some(fields) = &other_cause {
-        advice = advice.for_other_cause(&name, left.returned, fields);
-    }
+    let evidence = ReturnEvidence::new(returns, true);
+    advice.steps.retain(|step| {
+        evidence.are_alone || !matches!(step.type_, NextStepType::EditReturned | NextStepType::DismissReturned)
+    });
     let queue_path = context.queue_path_of(replay);
     let choices: Vec<_> = advice.steps.iter().filter_map(|step| choices::render(step, replay, &queue_path)).collect();
     Ok(NextSteps {
@@ -159,8 +164,12 @@ async fn next_steps(
             share: if later.left == 0 { "what was left" } else { "some of what was left" },
             brief: summary::brief(later.replay),
         }),
+        error: evidence
+            .error_change
+            .zip(returns.messages.first().map(|failed| application::exception_line(&failed.message))),
+        evidence: evidence.sentences,
         notes: advice.notes.iter().map(|note| text::sentence(note)).collect(),
-        commands: advice.steps.iter().map(|step| context.cluster.command(&step.command)).collect(),
+        commands: advice.suggested().map(|step| context.cluster.command(&step.command)).collect(),
         is_resolved: false,
         preview_denial,
         dismiss_denial: if choices.iter().any(|choice| choice.is_dismissal) { dismiss_denial } else { None },

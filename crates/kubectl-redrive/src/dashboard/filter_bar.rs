@@ -24,7 +24,7 @@ const FIELDS: [(&str, &str, &str); 7] = [
 ];
 /// The name and label of each checkbox under "More filters".
 const SWITCHES: [(&str, &str); 3] = [
-    ("returned", "Only returned messages"),
+    ("returned", "Only those that failed again"),
     ("unconfirmed", "Only unconfirmed messages"),
     ("include-replayed", "Include replayed and dismissed messages"),
 ];

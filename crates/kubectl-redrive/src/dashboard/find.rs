@@ -8,11 +8,13 @@ use super::{flags, view};
 use crate::api::{QueueView, Search, SearchPage};
 use crate::args::Filters;
 use crate::failure::Failure;
+use crate::views::Words;
 use crate::views::find::{self, FoundMessage};
 use crate::views::text::{counted, number};
 use askama::Template;
 use futures::StreamExt;
 use jiff::Timestamp;
+use redrive_api::dlq_query::Message;
 use std::time::Duration;
 
 const QUEUES_PER_FRAGMENT: usize = 12;
@@ -72,7 +74,8 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let searched = queues.len().min(from + QUEUES_PER_FRAGMENT);
     let mut pages: Vec<_> = context.cluster.find(&queues[from..searched], &search).collect().await;
     pages.sort_by_cached_key(queue_label);
-    let rows: Vec<_> = pages.iter().flat_map(rows).collect();
+    let whole = pages.iter().flat_map(|page| rows(page, &page.messages));
+    let rows: Vec<_> = whole.chain(pages.iter().flat_map(|page| rows(page, &page.partial))).collect();
     let mut gaps = Vec::new();
     for page in &pages {
         gaps.extend(find::gaps(page).into_iter().map(|gap| (queue_label(page), gap)));
@@ -112,11 +115,11 @@ fn queue_label(page: &SearchPage) -> String {
     format!("{}/{}", page.namespace, page.queue.label())
 }
 
-fn rows(page: &SearchPage) -> Vec<Row> {
+fn rows(page: &SearchPage, messages: &[Message]) -> Vec<Row> {
     let path = view::queue_path(&page.namespace, &page.queue);
     let mut rows = Vec::new();
-    for message in &page.messages {
-        let found = FoundMessage::new(message, page.states_unknown, Timestamp::now());
+    for message in messages {
+        let found = FoundMessage::new(message, page.states_unknown, Timestamp::now(), Words::Screen);
         let position = &found.label.position;
         let link = Params::default().with("message", position).with("include-replayed", "on").with("open", position);
         rows.push(Row { queue: queue_label(page), link: link.url(&path), found });

@@ -1,27 +1,46 @@
-//! What the failed messages have in common. Each exception, finding and outage is a link that filters by it.
+//! The causes of a queue's or a preview's messages. On the queue's page, each filters the list and has a Replay button.
 
 use super::context::RequestContext;
 use super::page::{Fragment, render};
 use super::params::Params;
 use super::syntax::Code;
-use super::view;
+use crate::api::Permission;
+use crate::api::causes::CauseSelection;
 use crate::failure::FailureKind;
-use crate::views::why::{ExceptionRow, FindingRow, OutageRow, Share, TopFinding, WhyReport};
+use crate::views::cause_entry::{self, CauseEntry};
+use crate::views::text::number;
+use crate::views::why::WhyReport;
 use askama::Template;
 use jiff::Timestamp;
-
-/// More positions than this make a URL too long for some proxies.
-const MAX_LINKED_OFFSETS_BYTES: usize = 1500;
+use redrive_api::dlq_query::WhyAnswer;
 
 #[derive(Template)]
 #[template(path = "queue_findings.html")]
 struct Findings<'a> {
     report: &'a WhyReport<'a>,
-    exceptions: Vec<(&'a ExceptionRow<'a>, Option<FilterLink>)>,
-    findings: Vec<(&'a FindingRow<'a>, FilterLink)>,
-    outages: Vec<(&'a OutageRow<'a>, FilterLink)>,
-    duplicates_url: Option<String>,
-    unexplained_url: Option<String>,
+    rows: Vec<Row<'a>>,
+    denial: Option<String>,
+}
+
+struct Row<'a> {
+    cause: &'a CauseEntry,
+    link: Option<FilterLink>,
+    /// The error says why there is no button.
+    replay: Result<ReplayButton, &'static str>,
+}
+
+struct ReplayButton {
+    count: String,
+    url: String,
+    /// The addresses, which can be too long for a URL.
+    messages: String,
+    left_out: String,
+}
+
+#[derive(Template)]
+#[template(path = "preview_causes.html")]
+struct PreviewCauses {
+    causes: Vec<CauseEntry>,
 }
 
 /// Applies a filter, or removes it if it is applied.
@@ -40,10 +59,13 @@ struct TooOld;
 #[derive(Template)]
 #[template(
     ext = "html",
-    source = r#"<span class="cut">{% if let Some(text) = top.expression %}<code>{{ Code::colored(text)|safe }}</code>{% endif %}{{ top.headline }}</span> <small>{{ top.detail }}</small>"#
+    source = r#"<span class="cut">{% if is_condition %}<code>{{ Code::colored(title)|safe }}</code>{% else %}{{ title }}{% endif %}</span> <small>{{ detail }}</small>"#
 )]
-struct TopFindingCell<'a> {
-    top: TopFinding<'a>,
+#[derive(Default)]
+struct TopCause {
+    title: String,
+    is_condition: bool,
+    detail: String,
 }
 
 pub async fn fragment(context: RequestContext) -> Fragment {
@@ -52,114 +74,102 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         Ok((_, None)) => return render(&TooOld),
         Err(failure) => return Err(failure.kind.with_message(format!("No findings. {}", failure.message))),
     };
-    render(&Findings::new(&WhyReport::new(&answer, &queue, false, with_zone), &context.params, &context.queue_path()))
+    let report = WhyReport::new(&answer, &queue, false, Timestamp::now());
+    let denial = context.missing_permission(Permission::Preview, &context.queue).await?;
+    render(&Findings { denial, ..Findings::new(&report, &context.params, &context.queue_path()) })
 }
 
-/// Renders the largest exception, finding or outage, for a row in the list of queues.
+/// Renders the largest cause, for a row in the list of queues.
 pub async fn top(context: RequestContext) -> Fragment {
-    let explanation = context.explanation(&context.queue).await;
-    let top = match &explanation {
-        Ok((queue, Some(answer))) => WhyReport::new(answer, queue, false, with_zone).top(),
+    render(&match context.explanation(&context.queue).await {
+        Ok((queue, Some(answer))) => TopCause::new(&WhyReport::new(&answer, &queue, false, Timestamp::now())),
         Err(failure) if failure.kind != FailureKind::Forbidden => {
-            TopFinding { detail: failure.message.clone(), ..TopFinding::default() }
+            TopCause { detail: failure.message, ..TopCause::default() }
         }
-        _ => TopFinding::default(),
-    };
-    render(&TopFindingCell { top })
+        _ => TopCause::default(),
+    })
+}
+
+pub async fn of_preview(context: RequestContext) -> Fragment {
+    let answer = context.cluster.causes_of_preview(&context.cluster.replay(&context.name).await?).await?;
+    render(&PreviewCauses { causes: CauseEntry::list(&answer.unwrap_or_default(), Timestamp::now()) })
+}
+
+impl TopCause {
+    fn new(report: &WhyReport<'_>) -> Self {
+        let Some(cause) = report.causes.first() else {
+            return Self {
+                detail: report.verdict.as_ref().map_or("", |verdict| verdict.headline).into(),
+                ..Self::default()
+            };
+        };
+        let detail = format!("{} of {}. {}", cause.count, number(report.answer.messages.cast_signed()), cause.state);
+        Self { title: cause.title(&[]), is_condition: cause.error.is_empty() && !cause.condition.is_empty(), detail }
+    }
 }
 
 impl<'a> Findings<'a> {
     fn new(report: &'a WhyReport<'a>, params: &Params, path: &str) -> Self {
-        // One finding replaces another, because few messages match both.
+        // One cause replaces another, because few messages match both.
         let mut unfiltered = params.clone();
-        for finding in &report.findings {
-            unfiltered = unfiltered.without_value("where", finding.expression);
+        for (name, value) in report.causes.iter().flat_map(|cause| &cause.filters) {
+            unfiltered = unfiltered.without_value(name, value);
         }
-        for outage in report.outages.iter().filter(|outage| params.includes(&outage.filters)) {
-            unfiltered = unfiltered.without(&outage.filters.each_ref().map(|(name, _)| *name));
-        }
-        let exceptions = report.exceptions.iter().map(|row| {
-            let link = row.term.map(|term| {
-                let is_applied = params.get("error-contains") == Some(term);
-                FilterLink {
-                    url: params.with("error-contains", if is_applied { "" } else { term }).url(path),
-                    is_applied,
-                }
-            });
-            (row, link)
+        let rows = report.causes.iter().enumerate().map(|(index, cause)| {
+            let is_applied = params.includes(&cause.filters);
+            let mut target = unfiltered.clone();
+            for (name, value) in cause.filters.iter().filter(|_| !is_applied) {
+                target = if *name == "where" { target.and(name, value) } else { target.with(name, value) };
+            }
+            let link = (!cause.filters.is_empty()).then(|| FilterLink { url: target.url(path), is_applied });
+            Row { cause, link, replay: ReplayButton::new(report.answer, index, path) }
         });
-        let findings = report.findings.iter().map(|row| {
-            let is_applied = params.includes(&[("where", row.expression)]);
-            let target = if is_applied { unfiltered.clone() } else { unfiltered.and("where", row.expression) };
-            (row, FilterLink { url: target.url(path), is_applied })
-        });
-        let outages = report.outages.iter().map(|row| {
-            let is_applied = params.includes(&row.filters);
-            let target = if is_applied { unfiltered.clone() } else { unfiltered.with_all(&row.filters) };
-            (row, FilterLink { url: target.url(path), is_applied })
-        });
-        let list = |addresses: &str| {
-            (1..=MAX_LINKED_OFFSETS_BYTES)
-                .contains(&addresses.len())
-                .then(|| unfiltered.with("message", addresses).url(path))
-        };
-        Self {
-            report,
-            exceptions: exceptions.collect(),
-            findings: findings.collect(),
-            outages: outages.collect(),
-            duplicates_url: report.duplicates.as_ref().and_then(|(_, addresses)| list(addresses)),
-            unexplained_url: list(&report.answer.unexplained_addresses()),
-        }
+        Self { report, rows: rows.collect(), denial: None }
     }
 }
 
-impl Share {
-    /// Returns the width of its bar in percent. A share that is not zero stays visible.
-    fn width(self) -> String {
-        let percent =
-            if self.count == 0 { 0.0 } else { (self.count as f64 * 100.0 / self.total.max(1) as f64).max(1.5) };
-        format!("{percent:.1}")
+impl ReplayButton {
+    /// Like its row, the button disregards the page's filters.
+    fn new(answer: &WhyAnswer, index: usize, path: &str) -> Result<Self, &'static str> {
+        if answer.causes.is_empty() {
+            return Err("Filter by this cause to replay it.");
+        }
+        let selection = CauseSelection::new(answer, &[index].into())?;
+        let filters = Params::default().with_all(&cause_entry::filter_flags(&selection.filters));
+        let in_url = if filters.has("message") { Params::default().with("ticked", "on") } else { filters.clone() };
+        Ok(Self {
+            count: cause_entry::count(selection.messages, answer.sampled),
+            url: in_url.url(&format!("{path}/preview")),
+            messages: filters.text("message").into(),
+            left_out: cause_entry::left_out(&selection, answer),
+        })
     }
-}
-
-fn with_zone(time: Timestamp) -> String {
-    format!("{} UTC", view::utc_time(time))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::api::fixtures;
-    use redrive_api::dlq_query::WhyAnswer;
     use serde_json::json;
 
     fn links(query: &str) -> Vec<String> {
-        let answer = WhyAnswer {
-            findings: serde_json::from_value(json!([
-                {"where": ".a", "failed": 9, "others": 0},
-                {"where": ".b", "failed": 5, "others": 1},
-            ]))
-            .expect("findings"),
-            outages: serde_json::from_value(json!([
-                {"from": "2026-12-24T12:00:00.700Z", "until": "2026-12-24T12:05:00.200Z", "failed": 4, "hints": []},
-            ]))
-            .expect("outages"),
-            ..WhyAnswer::default()
-        };
-        let report = WhyReport::new(&answer, &fixtures::queue("orders", json!({})), false, with_zone);
-        let Findings { findings, outages, .. } = Findings::new(&report, &Params::parse(query), "");
-        let links = findings.iter().map(|(_, link)| link).chain(outages.iter().map(|(_, link)| link));
-        links.map(|link| link.url.replace("%3A", ":")).collect()
+        let outage = json!({"deadLettered": {"from": "2026-12-24T12:00:00Z", "until": "2026-12-24T12:05:01Z"}});
+        let causes = [json!({"where": [".a"]}), json!({"where": [".b"]}), outage]
+            .map(|selection| json!({"selection": selection, "exception": {"class": "E", "failed": 1}}));
+        let answer =
+            WhyAnswer { causes: serde_json::from_value(json!(causes)).expect("causes"), ..WhyAnswer::default() };
+        let report = WhyReport::new(&answer, &fixtures::queue("orders", json!({})), false, Timestamp::now());
+        let rows = Findings::new(&report, &Params::parse(query), "").rows;
+        rows.into_iter().map(|row| row.link.expect("a link").url.replace("%3A", ":")).collect()
     }
 
     #[test]
     fn one_or_two_failures_are_too_few_to_compare() {
         for (failed, others) in [(1, 0), (2, 200)] {
             let answer = WhyAnswer { messages: failed, failed, unexplained: failed, others, ..WhyAnswer::default() };
-            let report = WhyReport::new(&answer, &fixtures::queue("orders", json!({})), false, with_zone);
+            let report = WhyReport::new(&answer, &fixtures::queue("orders", json!({})), false, Timestamp::now());
             let page = Findings::new(&report, &Params::default(), "").render().expect("HTML");
-            let cell = TopFindingCell { top: report.top() }.render().expect("HTML");
+            let cell = TopCause::new(&report).render().expect("HTML");
             for html in [page, cell] {
                 assert!(html.contains("There are too few messages to compare."), "{html}");
             }

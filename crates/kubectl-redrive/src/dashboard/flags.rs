@@ -2,7 +2,7 @@
 
 use super::params::Params;
 use super::view;
-use crate::args::{EditFlags, Filters, Overrides, StepFlags, TargetFlags, time};
+use crate::args::{EditFlags, Filters, Overrides, StepFlags, TargetFlags, comma_separated, time};
 use crate::failure::Failure;
 use crate::views::text::shell_quote;
 use clap::{Arg, Args, Command};
@@ -23,7 +23,7 @@ const FIELD_LABELS: [(&str, &str); 21] = [
     ("--source-partition", "Source partition"),
     ("--message", "Message"),
     ("--state", "Closed as"),
-    ("--returned", "Only returned messages"),
+    ("--returned", "Only those that failed again"),
     ("--tolerate", "Tolerate"),
     ("--group", "Target group"),
     ("--to", "Target topic"),
@@ -54,7 +54,9 @@ pub fn known<T: Args>(params: &Params) -> Vec<Flag<'_>> {
     for parameter @ (name, value) in params.pairs() {
         let Some(arg) = command.get_arguments().find(|arg| has_name(arg, name)) else { continue };
         let name = arg.get_long().unwrap_or(name).to_owned();
-        if arg.get_action().takes_values() {
+        if matches!(name.as_str(), "message" | "exclude") {
+            flags.push(Flag { value: Some(comma_separated(value)), name, parameter });
+        } else if arg.get_action().takes_values() {
             flags.push(Flag { value: Some(in_utc(&name, value).unwrap_or(value.clone())), name, parameter });
         } else if matches!(value.as_str(), "on" | "true") {
             flags.push(Flag { value: None, name, parameter });
@@ -105,7 +107,7 @@ fn with_field_labels(message: &str) -> String {
         let quote = if labeled.ends_with('\'') { "" } else { "'" };
         labeled.extend([quote, label, quote, rest]);
     }
-    labeled.replace("the MESSAGE column", "the column Message")
+    labeled
 }
 
 /// Returns `None` if `name` is not a flag, but part of what the user typed.

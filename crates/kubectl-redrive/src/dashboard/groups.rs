@@ -130,7 +130,7 @@ async fn count(context: &RequestContext, selection: &Selection, window: &Window)
     let question = GroupsQuestion {
         selection: is_filtered(selection).then(|| selection.clone()),
         bucket_seconds: Some(window.bucket_seconds()),
-        cursor: None,
+        ..GroupsQuestion::default()
     };
     let search = context.cluster.search(&context.queue, question).await?;
     Ok(Counts { uncounted: search.cursor.map(|_| search.remaining), answer: search.answer.unwrap_or_default() })

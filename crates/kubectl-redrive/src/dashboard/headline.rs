@@ -6,7 +6,7 @@ use crate::views::text::{duration, number};
 use crate::views::{settlement, summary};
 use jiff::Timestamp;
 use redrive_api::outcome::Reason;
-use redrive_api::{Action, DLQReplay, Diagnosis, Progress, SettlementStrength, Step};
+use redrive_api::{Action, DLQReplay, Progress, Step};
 
 pub struct Headline {
     pub tone: Tone,
@@ -31,8 +31,8 @@ pub fn title(replay: &DLQReplay) -> String {
         (Action::Dismiss, false) => format!("Dismissing {}", view::messages(selected)),
         (Action::Dismiss, true) => format!("Dismissed {}", view::messages(dismissed.unwrap_or(0))),
         (_, false) => format!("Replaying {}{to}", view::messages(selected - skipped)),
-        (_, true) if Diagnosis::of_stopped(replay).is_some() => {
-            format!("Replay stopped: {} returned", view::messages(returned))
+        (_, true) if status::was_stopped_by_returns(replay) => {
+            format!("Replay stopped: {} failed again", view::messages(returned))
         }
         (_, true) if is_unconfirmed(replay) => {
             format!("Replay stopped: {} unconfirmed", view::messages(status::unconfirmed(replay)))
@@ -58,9 +58,9 @@ pub fn explains_ending(replay: &DLQReplay) -> bool {
 impl Headline {
     pub fn new(replay: &DLQReplay, now: Timestamp) -> Self {
         let progress = status::progress(replay);
-        let is_unproven = status::settlement(replay) == Some(SettlementStrength::NoFailureSeen);
-        if let Some(diagnosis) = Diagnosis::of_stopped(replay) {
-            return Self::advice(diagnosis, &progress, is_unproven);
+        let results = format!("{}.", summary::results(replay, &progress));
+        if status::was_stopped_by_returns(replay) {
+            return Self { tone: Tone::Attention, lead: "Stopped.".into(), detail: results };
         }
         let plain = |lead: &str, detail: &str| (lead.to_owned(), detail.to_owned());
         let (lead, detail) = match (status::reason(replay), status::steps(replay).last()) {
@@ -76,19 +76,10 @@ impl Headline {
                 plain("Waiting for approval.", "Nothing changes until a second person has given it.")
             }
             (Some(Reason::Suspended), _) => plain("Paused.", "Nothing more is sent until the replay is resumed."),
-            (Some(Reason::AllSettled), _) if is_unproven => plain("Done.", &settlement::no_failure_seen(replay)),
-            (Some(Reason::AllSettled), _) => plain("Done.", "No messages returned."),
-            (Some(Reason::WithinTolerance), _) => {
-                let returned = view::messages(progress.returned);
-                plain(
-                    "Done.",
-                    &format!(
-                        "{} settled. {returned} returned, within the tolerance of {}.",
-                        number(progress.settled),
-                        replay.spec.canary.max_returned
-                    ),
-                )
+            (Some(Reason::AllSettled), _) if settlement::is_unproven(replay) => {
+                plain("Done.", &settlement::no_failure_seen(replay))
             }
+            (Some(Reason::AllSettled | Reason::WithinTolerance), _) => plain("Done.", &results),
             (Some(Reason::Unconfirmed), _) => plain("They may never have been processed.", &unconfirmed_cause(replay)),
             (Some(Reason::Expired), _) => plain(
                 "Kafka deleted them before the group processed them.",
@@ -101,29 +92,6 @@ impl Headline {
             (None, _) => (format!("{}.", view::capitalize(&summary::brief(replay))), String::new()),
         };
         Self { tone: Tone::for_reason(status::reason(replay)), lead, detail }
-    }
-
-    fn advice(diagnosis: Diagnosis, progress: &Progress, is_unproven: bool) -> Self {
-        let processed = if is_unproven { "reported no failure for" } else { "processed" };
-        let [settled, returned] = [progress.settled, progress.returned].map(number);
-        let these = if progress.returned == 1 { "this message" } else { "these messages" };
-        let (lead, detail) = match diagnosis {
-            Diagnosis::Messages { .. } => {
-                (format!("Find out what sets {these} apart."), format!("The consumer {processed} {settled} others."))
-            }
-            Diagnosis::Consumer if progress.settled > progress.returned => (
-                "Fix the consumer first.".into(),
-                format!("It {processed} {settled}, but nearly all messages of the last step returned."),
-            ),
-            Diagnosis::Consumer => {
-                ("Fix the consumer first.".into(), format!("{returned} returned, and it {processed} {settled}."))
-            }
-            Diagnosis::Unclear => (
-                format!("The problem may be the consumer or {these}."),
-                format!("{returned} returned, and it {processed} {settled}. Its log should show why."),
-            ),
-        };
-        Self { tone: Tone::Attention, lead, detail }
     }
 
     /// Replaces the advice once later replays have taken everything that it was about.
@@ -176,15 +144,14 @@ mod tests {
     }
 
     #[test]
-    fn advice_follows_the_ratio() {
-        for (settled, returned, expected) in [
-            (119, 1, "Find out what sets this message apart."),
-            (0, 10, "Fix the consumer first."),
-            (5, 5, "The problem may be the consumer or these messages."),
-        ] {
-            let progress = json!({"sent": settled + returned, "settled": settled, "returned": returned});
-            assert_eq!(headline(json!({}), "MessagesReturned", progress), (Tone::Attention, expected.into()));
-        }
+    fn stop_gives_the_counts_and_blames_nobody() {
+        let stopped = replay(
+            "a",
+            json!({}),
+            "MessagesReturned",
+            json!({"sent": 7, "settled": 6, "returned": 1, "remaining": 298}),
+        );
+        assert_eq!(Headline::new(&stopped, Timestamp::UNIX_EPOCH).detail, "6 processed, 1 failed again, 298 not sent.");
     }
 
     #[test]

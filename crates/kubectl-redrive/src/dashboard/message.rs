@@ -20,7 +20,7 @@ use redrive_api::dlq_query::{
     Content, Finding, Message, MessageAnswer, MessageQuestion, MessageState, MessagesQuestion, Origin, QueryPager,
 };
 use redrive_api::{Selection, clip};
-use redrive_payload::{Column, Filter};
+use redrive_payload::Filter;
 
 const MAX_HEADERS: usize = 100;
 const MAX_HEADER_NAME_CHARS: usize = 200;
@@ -59,12 +59,13 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         context.missing_permission(Permission::Dismiss, id)
     )?;
     // The operator evaluates each finding as a column.
-    let as_column = |finding: Finding| Some((Column::parse(&format!("({})", finding.expression)).ok()?, finding));
+    let as_column = |finding: Finding| Some((columns::test_of(&finding)?, finding));
     let (tests, candidates): (Vec<_>, Vec<_>) = candidates.into_iter().filter_map(as_column).unzip();
     let answer = read_start(&context, MessageQuestion { columns: columns::names(&tests), ..question }).await?;
     let message = &answer.message;
     let results = candidates.iter().zip(&message.columns);
-    let findings: Vec<_> = results.filter(|(_, result)| is_true(result.as_ref())).map(|(finding, _)| finding).collect();
+    let findings: Vec<_> =
+        results.filter(|(_, result)| columns::is_true(result.as_ref())).map(|(finding, _)| finding).collect();
     let path = context.queue_path();
     let mut details = MessageDetails::new(&answer, id.kind, queue.as_ref());
     details.label.key = clip(&details.label.key, MAX_LINE_CHARS);
@@ -151,12 +152,6 @@ async fn read_start(context: &RequestContext, question: MessageQuestion) -> Resu
         None => answer.message.decoded_value = None,
     }
     Ok(answer)
-}
-
-/// Returns whether a finding's column has a true result. Like a filter, it has one for each item of an array.
-fn is_true(result: Option<&Content>) -> bool {
-    let json = result.and_then(Content::text).unwrap_or_default();
-    json.split(['[', ',', ']']).any(|item| item == "true")
 }
 
 /// Returns the filters that select exactly this message in its current state.

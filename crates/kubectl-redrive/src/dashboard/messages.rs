@@ -6,6 +6,7 @@ use super::params::Params;
 use super::syntax::Code;
 use super::{flags, view};
 use crate::api::{Permission, names_topics};
+use crate::args::Filters;
 use crate::failure::Failure;
 use crate::views::messages::{MessageList, MessageRow};
 use crate::views::{columns, payload, text};
@@ -79,6 +80,9 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let answer = search.answer.unwrap_or_default();
     let list = MessageList::new(&answer, queue.kind, &columns::names(&chosen));
     notes.extend_from_slice(&list.warnings);
+    if let Some(view) = &view {
+        notes.extend(context.cluster.address_warning(view, &flags::parse::<Filters>(params)?.message).await?);
+    }
     let path = context.queue_path();
     // The selected rows replace the filters, except for those that decide which states can be selected.
     let ticked = params.only(&["include-replayed", "unconfirmed", "state", "dismissed-by"]).with("ticked", "on");
@@ -182,7 +186,7 @@ mod tests {
             let list = MessageList::new(&answer, QueueKind::ShareGroupDLQ, &[]);
             let table = MessageTable { list, named: Vec::new(), has_checkboxes, params: &Params::default(), path: "/" };
             let html = table.render().expect("HTML");
-            assert!([">0@7<", ">orders-1@5<", ">returned<"].iter().all(|cell| html.contains(cell)), "{html}");
+            assert!([">orders-1@5<", ">failed again<"].iter().all(|cell| html.contains(cell)), "{html}");
             assert!(!html.contains("orders-1@81"), "{html}");
         }
     }

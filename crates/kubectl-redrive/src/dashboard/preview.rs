@@ -257,7 +257,7 @@ fn steps(spec: &DLQReplaySpec, messages: i64) -> String {
         [_, second, third, _] => format!("{second}, {third} and so on"),
         [_, rest @ ..] => rest.join(" and "),
     };
-    let limit = if spec.canary.max_returned.is_zero() { "a message returns" } else { "more return than tolerated" };
+    let limit = if spec.canary.max_returned.is_zero() { "a message fails again" } else { "more fail than tolerated" };
     format!("{} first, then {then}. If {limit}, nothing more is sent.", sizes[0])
 }
 

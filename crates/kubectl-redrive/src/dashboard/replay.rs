@@ -8,13 +8,14 @@ use super::params::Params;
 use super::progress::{self, StepRow};
 use super::view::{self, Tone};
 use super::{actions, choices, events, messages, preview};
-use crate::api::{OPERATOR_TIMEOUT, Permission, status};
-use crate::failure::Failure;
+use crate::api::{OPERATOR_TIMEOUT, Permission, Scope, status};
+use crate::failure::{Failure, unless_forbidden};
 use crate::views::problems::ProblemView;
-use crate::views::settlement;
 use crate::views::text::{duration, number};
+use crate::views::{settlement, summary};
 use askama::Template;
 use jiff::Timestamp;
+use kube::ResourceExt;
 use redrive_api::{Action, DLQReplay};
 use std::collections::BTreeSet;
 
@@ -36,6 +37,8 @@ struct ReplayPage<'a> {
     strength: Option<String>,
     returned: Option<Returned>,
     ending: Option<Ending>,
+    /// The replay that this one continues.
+    earlier: Option<DLQReplay>,
     /// The URL and version of the fragment in which a second person approves.
     review: Option<(String, &'a str)>,
     counts: Vec<(Tone, &'static str, String)>,
@@ -106,6 +109,7 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
         strength: settlement::in_result(replay),
         returned: returned(replay, &context.queue_path_of(replay), read_denial.is_none()),
         ending,
+        earlier: earlier(context, replay).await?,
         review: awaited
             .map(|id| (context.params.only(&["unmask"]).url(&format!("{}/approval", view::replay_path(replay))), id)),
         counts: if awaited.is_some() { Vec::new() } else { progress::counts(replay) },
@@ -126,6 +130,14 @@ async fn progress_page(context: &RequestContext, replay: &DLQReplay) -> Result<P
         controls,
     };
     Page::new(&page.title, events::url_for_replay(&context.cluster, replay), &page)
+}
+
+async fn earlier(context: &RequestContext, replay: &DLQReplay) -> Result<Option<DLQReplay>, Failure> {
+    let Some(name) = replay.spec.selection.as_ref().and_then(|selection| selection.remainder_of.clone()) else {
+        return Ok(None);
+    };
+    let all = unless_forbidden(context.cluster.replays(Scope::Namespace).await)?.unwrap_or_default();
+    Ok(all.into_iter().find(|other| other.name_any() == name || other.uid().as_ref() == Some(&name)))
 }
 
 fn message(context: &RequestContext, replay: &DLQReplay, now: Timestamp) -> Option<String> {

@@ -60,6 +60,7 @@ fn pages() -> Router<Arc<Auth>> {
         .route("/queues/{namespace}/{name}/lost", post(actions::dismiss_lost))
         .route("/replays/{namespace}/{name}", get(replay::page))
         .route("/replays/{namespace}/{name}/newer", get(preview::newer))
+        .route("/replays/{namespace}/{name}/causes", get(findings::of_preview))
         .route("/replays/{namespace}/{name}/changes", get(edit::changes))
         .route("/replays/{namespace}/{name}/again", post(actions::preview_again))
         .route("/replays/{namespace}/{name}/start", post(actions::start))

@@ -56,7 +56,7 @@ pub fn messages(count: i64) -> String {
 
 pub fn tolerance(spec: &DLQReplaySpec) -> String {
     let tolerance = spec.canary.max_returned;
-    if tolerance.is_zero() { "No returns".into() } else { format!("Up to {tolerance} may return") }
+    if tolerance.is_zero() { "None may fail again".into() } else { format!("Up to {tolerance} may fail again") }
 }
 
 #[derive(askama::Template)]

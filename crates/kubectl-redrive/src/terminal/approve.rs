@@ -1,6 +1,6 @@
 //! The `approve` command, which shows a second person all that a replay would do before it asks.
 
-use super::{Exit, Session, control, diffs, preview, replay, sample};
+use super::{Exit, Session, control, diffs, launch, preview, sample};
 use crate::api::status;
 use crate::args::{ScriptFlags, TypedName};
 use crate::failure::{Failure, FailureKind};
@@ -34,7 +34,7 @@ pub async fn approve(session: &Session, name: &TypedName, script: ScriptFlags) -
     for (label, value) in approval::request(&waiting).iter().filter(|(_, value)| !value.is_empty()) {
         page.text(sanitize(&format!("{label}: {value}")));
     }
-    let shows_payloads = replay::shows_payloads(session, script);
+    let shows_payloads = launch::shows_payloads(session, script);
     let listed = if shows_payloads && waiting.spec.edit.is_none() {
         sample::read(cluster, &waiting, operation).await?
     } else {
@@ -47,13 +47,13 @@ pub async fn approve(session: &Session, name: &TypedName, script: ScriptFlags) -
     } else {
         diffs::add_paths(&mut page, "The edit changes", whole.iter().flat_map(|diff| &diff.changes));
     }
-    let stream = replay::prompt_stream(session, script);
+    let stream = launch::prompt_stream(session, script);
     stream.show(&page)?;
 
     let interrupt = Interrupt::listen();
     if !script.yes && !interrupt.race(terminal::confirm(stream, &question)).await.unwrap_or(Ok(false))? {
-        return replay::report_aborted();
+        return launch::report_aborted();
     }
     stream.show(Page::new().blank_line())?;
-    replay::watch_started(session, cluster.approve(&waiting, &id).await?, script, &interrupt).await
+    launch::watch_started(session, cluster.approve(&waiting, &id).await?, script, &interrupt).await
 }

@@ -110,7 +110,7 @@ fn is_confirmed(replay: &DLQReplay, control: Control) -> bool {
 fn page(cluster: &Cluster, replay: &DLQReplay, control: Control) -> Page {
     let mut page = Page::new();
     let name = replay.name_any();
-    let counts = summary::counts(&status::progress(replay));
+    let counts = summary::counts(replay);
     let watch = cluster.command(&format!("status {name} --watch"));
     match control {
         _ if !is_confirmed(replay, control) => page.colored(

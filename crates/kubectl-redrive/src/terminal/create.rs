@@ -12,12 +12,16 @@ use crate::failure::{Failure, FailureKind};
 use crate::signals::Interrupt;
 use crate::terminal::{self, Page, Stream, Tone};
 use crate::views::text::counted;
-use crate::views::yaml;
+use crate::views::{queue, yaml};
+use futures::{StreamExt, stream};
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoverQuestion, DiscoveredGroup, DiscoveredTopic, TopicContent};
 use redrive_api::{DlqRef, QueueKind, SaslMechanism};
 use serde_json::json;
 
 const DEFAULT_PREFIX: &str = "dlq.";
+/// Each check describes every group of the cluster. `show` checks any queue.
+const MAX_CHECKED_FOR_READERS: usize = 50;
+const MAX_CONCURRENT_QUERIES: usize = 6;
 const NOTHING_CREATED: &str = "Nothing was created.";
 
 pub async fn create(session: &Session, args: &CreateArgs) -> Result<Exit, Failure> {
@@ -101,7 +105,7 @@ async fn discover(
         dead_letter_topic: args.dead_letter_topic.clone(),
         cursor: None,
     };
-    let connected = local.iter().filter(|queue| *queue.kafka() == template.kafka);
+    let connected = local.iter().filter(|queue| *queue.kafka() == template.kafka && !queue.is_probe());
     let is_model = |queue: &&QueueView| args.kafka.like.as_ref().is_some_and(|like| like.name == queue.name());
     if let Some(queue) = connected.max_by_key(is_model) {
         return unless_interrupted(interrupt, query_groups(session, queue.id(), &question, args.all)).await;
@@ -195,7 +199,18 @@ async fn apply(session: &Session, args: &CreateArgs, plan: &Plan, interrupt: &In
         return Ok(Exit::StillRunning);
     };
     printer.stream().show(&page::outcome(cluster, &queues))?;
+    interrupt.race(warn_about_readers(session, &queues)).await.transpose()?;
     Ok(if queues.iter().all(|queue| queue.not_ready_message().is_none()) { Exit::Success } else { Exit::NeedsUser })
+}
+
+async fn warn_about_readers(session: &Session, queues: &[QueueView]) -> Result<(), Failure> {
+    let ready = queues.iter().filter(|queue| queue.not_ready_message().is_none()).take(MAX_CHECKED_FOR_READERS);
+    let check = async |queue: &QueueView| queue::other_readers(queue, &session.cluster.other_readers(queue).await);
+    let mut warnings = stream::iter(ready.map(&check)).buffered(MAX_CONCURRENT_QUERIES);
+    while let Some(warning) = warnings.next().await {
+        session.printer.stream().show(Page::new().colored(Tone::Warning, warning.unwrap_or_default()))?;
+    }
+    Ok(())
 }
 
 /// YAML has one document for each queue, as a file in Git would.

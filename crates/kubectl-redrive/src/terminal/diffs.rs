@@ -31,11 +31,11 @@ pub fn add(page: &mut Page, cluster: &Cluster, spec: &DLQReplaySpec, preview: &P
     for message in failed.iter().take(MAX_FAILURES) {
         page.colored(
             Tone::Warning,
-            sanitize(&format!("{} cannot be edited: {}", message.label.position, message.error)),
+            sanitize(&format!("{} cannot be edited: {}", message.label.address, message.error)),
         );
     }
     if let Some(message) = failed.iter().find(|message| message.can_be_replaced) {
-        let words = format!("edit {} {}", cluster.queue_id(&spec.dlq_ref), message.label.position);
+        let words = format!("edit {} {}", cluster.queue_id(&spec.dlq_ref), message.label.address);
         hints::add(page, cluster, &[("Replace its value", words)]);
     }
 }
@@ -62,7 +62,7 @@ fn without_data(path: &str) -> String {
 }
 
 fn add_diff(page: &mut Page, ChangedMessage { label, diff }: &ChangedMessage<'_>) {
-    page.blank_line().verbatim(format!("{}   {}   {}", label.position, label.source, label.key));
+    page.blank_line().verbatim(format!("{}   {}", label.address, label.key));
     add_changes(page, &diff.changes);
     if diff.omitted > 0 {
         page.text(format!("  and {}", counted(diff.omitted, "more change")));

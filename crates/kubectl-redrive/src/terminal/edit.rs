@@ -3,7 +3,8 @@
 mod file;
 
 use self::file::WorkingFile;
-use super::{Exit, Session, replay};
+use super::launch::Launch;
+use super::{Exit, Session};
 use crate::api::{Checked, MessageToEdit, QueueId, status};
 use crate::args::{EditArgs, ScriptFlags};
 use crate::failure::{Failure, FailureKind};
@@ -12,7 +13,7 @@ use crate::views::payload::position;
 use crate::views::text::shell_quote;
 use crate::views::{edit, uncertain};
 use kube::ResourceExt;
-use redrive_api::{Action, DLQReplay, DLQReplaySpec, Edit, Target};
+use redrive_api::{Action, DLQReplay, DLQReplaySpec, Edit, Operation, Target};
 
 /// How often a value is submitted, if the leader keeps changing.
 const MAX_SUBMISSIONS: usize = 3;
@@ -171,7 +172,7 @@ impl EditSession<'_> {
         spec.target = self.target();
         self.args.overrides.apply(&mut spec);
         let created = cluster.create_preview(spec).await?;
-        let exit = replay::confirm_and_replay(self.session, created.clone(), script).await?;
+        let exit = Launch::new(self.session, Operation::Replay, script).run(created.clone()).await?;
         match cluster.replay(&created.name_any()).await {
             Ok(replay) => Ok((exit, (replay.spec.action == Action::Replay).then_some(replay))),
             Err(failure) if failure.kind == FailureKind::NotFound => Ok((exit, None)),

@@ -1,7 +1,7 @@
 //! Renders how a replay ended, what it left, and what is open now.
 
-use super::{Exit, hints, preview};
-use crate::api::{Cluster, Scope, Successor, status, successor};
+use super::{Exit, hints, preview, returns};
+use crate::api::{Cluster, Returns, Scope, Successor, status, successor};
 use crate::terminal::{Page, Tone};
 use crate::views::open::{Freshness, OpenSummary};
 use crate::views::problems::ProblemView;
@@ -10,12 +10,10 @@ use crate::views::{open, settlement, summary};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
-use redrive_api::{Advice, DLQReplay, Leftovers, Progress, SettlementStrength};
+use redrive_api::{Advice, DLQReplay, Leftovers, NextStepType, Progress, Tolerance};
 
 /// For this long after the end, the replay's own counts still describe the queue.
 const RECENT: SignedDuration = SignedDuration::from_secs(15);
-const MAX_RETURNED_AFTER_STOP: usize = 3;
-const MAX_RETURNED_TOLERATED: usize = 10;
 
 /// What a finished replay's own status cannot say. A part that cannot be read is left out, because the replay's result
 /// and exit code do not depend on it.
@@ -27,11 +25,13 @@ pub struct Aftermath {
     open: Option<OpenSummary>,
     /// The replay's messages that are open now, if they were counted.
     counted: Option<Leftovers>,
-    other_cause: Option<String>,
+    /// The stopped replays that it continued within one command, followed by itself.
+    chain: Vec<DLQReplay>,
+    returns: Returns,
 }
 
 impl Aftermath {
-    pub async fn read(cluster: &Cluster, replay: &DLQReplay) -> Self {
+    pub async fn read(cluster: &Cluster, replay: &DLQReplay, earlier: &[DLQReplay]) -> Self {
         let mut replay = replay.clone();
         if let Ok(previewed) = cluster.previewed_spec(&replay).await {
             replay.spec.target = previewed.target;
@@ -40,14 +40,39 @@ impl Aftermath {
         let ended = replay.status.as_ref().and_then(|status| status.completion_time.as_ref());
         let is_recent = ended.is_some_and(|time| Timestamp::now().duration_since(time.0) < RECENT);
         let is_latest = !replays.iter().any(|other| status::has_started_after(other, &replay));
-        let other_cause = cluster.other_cause(&replay).await;
+
+        let current = earlier.iter().map(|old| replays.iter().find(|new| new.uid() == old.uid()).unwrap_or(old));
+        let chain = Vec::from_iter(current.chain([&replay]).cloned());
+        let returns = Box::pin(cluster.returns(&chain)).await;
         if is_recent && is_latest && status::progress(&replay).other_open.is_some() {
-            return Self { replay, replays, open: None, counted: None, other_cause };
+            return Self { replay, replays, open: None, counted: None, chain, returns };
         }
         let (queue, counts) = tokio::join!(cluster.queue(&replay.spec.dlq_ref), cluster.count_leftovers(&replay));
         let (counted, live) = counts.unwrap_or_default();
         let open = queue.ok().and_then(|queue| queue.open(live.as_ref(), false));
-        Self { replay, replays, open, counted, other_cause }
+        Self { replay, replays, open, counted, chain, returns }
+    }
+
+    /// Returns `None` unless a stop leaves nothing to decide but whether to send the other messages.
+    pub fn tolerance_to_go_on(&self, cluster: &Cluster) -> Option<Tolerance> {
+        self.advice(cluster).steps.first().filter(|step| step.type_ == NextStepType::SendOthers)?.tolerance
+    }
+
+    fn advice(&self, cluster: &Cluster) -> Advice {
+        let left = self.leftovers().without_taken(successor(&self.replay, &self.replays));
+        Advice::new(&self.replay, &cluster.queue_of(&self.replay).to_string(), left)
+    }
+
+    /// Adds up the whole chain.
+    fn progress(&self) -> Progress {
+        let mut total = status::progress(&self.replay);
+        for earlier in self.chain.iter().rev().skip(1).map(status::progress) {
+            total.sent += earlier.sent;
+            total.settled += earlier.settled;
+            total.returned += earlier.returned;
+            total.other_open = total.other_open.map(|others| (others - earlier.returned).max(0));
+        }
+        total
     }
 
     fn leftovers(&self) -> Leftovers {
@@ -59,37 +84,58 @@ impl Aftermath {
     }
 }
 
-pub fn add(page: &mut Page, cluster: &Cluster, aftermath: &Aftermath) {
-    let replay = &aftermath.replay;
-    let own_headline = headline(replay);
+/// Says what happened.
+pub fn result(cluster: &Cluster, aftermath: &Aftermath) -> Page {
+    let (replay, progress) = (&aftermath.replay, aftermath.progress());
+    let own_headline = headline(replay, &progress);
     // The operator's message for a success already says what it proves.
     let has_strength = own_headline.is_none() && status::reason(replay) == Some(Reason::AllSettled);
     let (tone, headline) = own_headline.unwrap_or_else(|| operator_headline(cluster, replay));
+    let mut page = Page::new();
     page.colored(tone, headline);
     for problem in replay.status.iter().flat_map(|status| &status.problems) {
-        preview::add_problem(page, cluster, &ProblemView::new(problem));
+        preview::add_problem(&mut page, cluster, &ProblemView::new(problem));
     }
-    add_returned(page, replay);
-    if let Some(strength) = settlement::in_result(replay).filter(|_| !has_strength) {
-        page.text(strength);
+    returns::add(&mut page, &aftermath.chain, &aftermath.returns, progress.returned);
+    page.text(settlement::in_result(replay).filter(|_| !has_strength).unwrap_or_default());
+    for note in aftermath.advice(cluster).notes {
+        page.text(format!("{}.", text::sentence(&note)));
     }
+    page
+}
+
+/// Says what is open, with at most two commands.
+pub fn advice(cluster: &Cluster, aftermath: &Aftermath) -> Page {
+    let mut page = Page::new();
+    let replay = &aftermath.replay;
     let later = successor(replay, &aftermath.replays);
     if let Some(later) = later {
-        add_successor(page, cluster, later);
+        add_successor(&mut page, later);
     }
-    let left = aftermath.leftovers();
+    let left = aftermath.leftovers().without_taken(later);
     if left.unconfirmed == 0 && Leftovers::at_end(replay).unconfirmed > 0 {
         page.text("None of its messages is unconfirmed any longer.");
     }
-    let queue = cluster.queue_of(replay).to_string();
-    let mut advice = Advice::new(replay, &queue, left.without_taken(later));
-    if let Some(fields) = &aftermath.other_cause {
-        advice = advice.for_other_cause(&queue, left.returned, fields);
+
+    let Progress { settled, returned, .. } = aftermath.progress();
+    let is_done = settled > 0 && left.unsent + left.unconfirmed == 0 && replay.auto_replay_run().is_none();
+    match returns::closing_hints(&cluster.queue_of(replay), &aftermath.chain, &aftermath.returns, returned)
+        .filter(|_| is_done)
+    {
+        Some(hints) => {
+            hints::add(page.text("What failed again stays open, so you can replay it after a fix."), cluster, &hints)
+        }
+        None => hints::add_steps(&mut page, cluster, aftermath.advice(cluster).suggested()),
     }
-    for sentence in advice.notes.iter().map(String::as_str).chain(advice.finding) {
-        page.text(format!("{}.", text::sentence(sentence)));
+    if let Some(later) = later.filter(|_| page.suggestions == 0) {
+        hints::add(&mut page, cluster, &[("See that one", format!("status {}", later.replay.name_any()))]);
     }
-    hints::add_steps(page, cluster, &advice.steps);
+    add_effect(&mut page, cluster, aftermath);
+    page
+}
+
+fn add_effect(page: &mut Page, cluster: &Cluster, aftermath: &Aftermath) {
+    let replay = &aftermath.replay;
     if status::progress(replay).dismissed.is_some() {
         hints::add(page, cluster, &[("To undo", format!("reopen {} {}", cluster.queue_of(replay), replay.name_any()))]);
     }
@@ -126,38 +172,21 @@ fn add_still_open(page: &mut Page, replay: &DLQReplay) {
     });
 }
 
-fn within_tolerance(replay: &DLQReplay, sent: i64) -> String {
-    if replay.auto_replay_run().is_some() {
-        return String::new();
-    }
-    let tolerance = replay.spec.canary.max_returned;
-    format!(", within --tolerate {tolerance}{}", text::tolerance_minimum(tolerance, sent))
-}
-
 /// Returns `None` if only the operator knows the cause.
-fn headline(replay: &DLQReplay) -> Option<(Tone, String)> {
-    let progress = status::progress(replay);
+fn headline(replay: &DLQReplay, progress: &Progress) -> Option<(Tone, String)> {
     let watch = replay.status.as_ref().and_then(|status| status.watch.clone()).unwrap_or_default();
     let is_certain = !watch.group_was_empty && watch.doubt.is_none();
-    let sent = counted(progress.sent, "message");
-    Some(match status::reason(replay) {
-        Some(Reason::AllSettled) if is_certain && progress.settled == progress.selected => {
-            let is_unproven = status::settlement(replay) == Some(SettlementStrength::NoFailureSeen);
-            let result = if is_unproven { settlement::no_failure_seen(replay) } else { "None returned.".into() };
-            (Tone::Good, format!("Done: {sent}. {result}"))
+    let is_complete = is_certain && progress.remaining + progress.skipped == 0;
+    Some(match status::reason(replay)? {
+        Reason::AllSettled if is_complete && settlement::is_unproven(replay) && progress.settled == progress.sent => {
+            (Tone::Good, format!("Done: {} sent. {}", number(progress.sent), settlement::no_failure_seen(replay)))
         }
-        Some(Reason::WithinTolerance) => {
-            let within = within_tolerance(replay, progress.sent);
-            let (settled, returned) = (number(progress.settled), number(progress.returned));
-            (
-                Tone::Good,
-                format!("Done: {settled} of {sent} settled. {returned} returned{within}.{}", details(&progress)),
-            )
-        }
-        Some(Reason::Dismissed) => (Tone::Good, summary::dismissed(&progress)),
-        Some(Reason::Reopened) => (Tone::Good, format!("{} Nothing was sent.", summary::reopened(&progress))),
-        Some(Reason::MessagesReturned) if is_certain => {
-            (Tone::Bad, format!("Stopped: {} of {sent} returned.{}", number(progress.returned), details(&progress)))
+        Reason::AllSettled if is_complete => (Tone::Good, format!("Done: {}.", summary::results(replay, progress))),
+        Reason::WithinTolerance => (Tone::Good, format!("Done: {}.", summary::results(replay, progress))),
+        Reason::Dismissed => (Tone::Good, summary::dismissed(progress)),
+        Reason::Reopened => (Tone::Good, format!("{} Nothing was sent.", summary::reopened(progress))),
+        Reason::MessagesReturned if is_certain => {
+            (Tone::Bad, format!("Stopped: {}.", summary::results(replay, progress)))
         }
         _ => return None,
     })
@@ -176,62 +205,33 @@ fn operator_headline(cluster: &Cluster, replay: &DLQReplay) -> (Tone, String) {
     (if Exit::for_replay(replay) == Exit::Success { Tone::Plain } else { Tone::Warning }, headline)
 }
 
-/// Lists the nonzero counts besides settled and returned, each with a leading space.
-fn details(progress: &Progress) -> String {
-    let counts = [
-        (progress.sent - progress.settled - progress.returned - progress.expired, "Not confirmed settled"),
-        (progress.expired, "Deleted before they settled"),
-        (progress.uncertain + progress.in_doubt, "Possibly sent"),
-        (progress.remaining + progress.skipped, "Not sent"),
-    ];
-    counts
-        .iter()
-        .filter(|(count, _)| *count > 0)
-        .map(|(count, label)| format!(" {label}: {}.", number(*count)))
-        .collect()
-}
-
-fn add_returned(page: &mut Page, replay: &DLQReplay) {
-    let limit = if status::has_stopped_with_returns(replay) { MAX_RETURNED_AFTER_STOP } else { MAX_RETURNED_TOLERATED };
-    let listed: Vec<_> = replay.status.iter().flat_map(|status| &status.returned).take(limit).collect();
-    for returned in &listed {
-        let (partition, offset) = status::returned_dead_letter(replay, returned);
-        // A status does not have the exception.
-        let cause =
-            if replay.spec.dlq_ref.kind.is_default() && (returned.topic.is_none() || !returned.message.is_empty()) {
-                text::cause(returned.cause)
-            } else {
-                ""
-            };
-        page.text(format!("  {partition}@{offset}   {cause}").trim_end());
-    }
-    if let more @ 1.. = status::progress(replay).returned - listed.len() as i64 {
-        page.text(format!("  and {} more", number(more)));
-    }
-}
-
-fn add_successor(page: &mut Page, cluster: &Cluster, successor: Successor<'_>) {
+fn add_successor(page: &mut Page, successor: Successor<'_>) {
     let name = successor.replay.name_any();
     let share =
         if successor.left == 0 { "what this one left".into() } else { format!("all but {}", number(successor.left)) };
     page.text(format!("{name} has since taken over {share} ({}).", summary::brief(successor.replay)));
-    hints::add(page, cluster, &[("See that one", format!("status {name}"))]);
 }
 
 fn add_open(page: &mut Page, cluster: &Cluster, replay: &DLQReplay, aftermath: &Aftermath) {
     let queue = cluster.queue_of(replay);
     let name = queue.label();
-    let (count, sentence) = match (&aftermath.open, status::progress(replay).other_open) {
+    let progress = aftermath.progress();
+    let (count, sentence) = match (&aftermath.open, progress.other_open) {
         (Some(open), _) if open.freshness == Freshness::Live => (open.messages, open::total(open, &name)),
         // After a list of what is left, "no other messages" would read as if the queue were empty.
-        (None, Some(0)) if has_open_messages(&status::progress(replay)) => return,
+        (None, Some(0)) if has_open_messages(&progress) && page.suggestions > 0 => return,
+        (None, Some(0)) if has_open_messages(&progress) => (1, "See what is open:".into()),
         (None, Some(others)) => (others, open::others(others)),
         (Some(_), Some(others)) => (others, format!("When it ended: {} open.", counted(others, "other message"))),
         // The status may not reflect this replay yet.
         (Some(open), None) => (open.messages, format!("At the last count: {} open in {name}.", number(open.messages))),
         (None, None) => return,
     };
-    page.text(if count > 0 { format!("{sentence}   {}", cluster.command(&format!("show {queue}"))) } else { sentence });
+    page.text(if count > 0 && page.suggestions < 2 {
+        format!("{sentence}   {}", cluster.command(&format!("show {queue}")))
+    } else {
+        sentence
+    });
 }
 
 fn has_open_messages(progress: &redrive_api::Progress) -> bool {

@@ -57,6 +57,7 @@ pub async fn export(session: &Session, args: &ExportArgs) -> Result<Exit, Failur
     let selection = Filters { limit: None, ..args.filters.clone() }.selection(Timestamp::now())?;
     let queue = session.cluster.find_queue(&args.queue.name).await?;
     let selection = queue.resolve(selection)?;
+    session.warn_about_addresses(&queue, &args.filters.message).await?;
     let progress = Progress::start(args.filters.limit.map(i64::from));
     let mut export = Export {
         session,

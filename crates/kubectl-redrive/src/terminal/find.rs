@@ -8,6 +8,7 @@ use crate::views::find::{self, FoundMessage};
 use crate::views::text::{counted, number, sanitize, without_unknown_times};
 use futures::StreamExt;
 use jiff::Timestamp;
+use redrive_api::dlq_query::Message;
 use serde_json::{Value, json};
 
 /// Rows are printed before all are known, so these columns start at a width that most values fit.
@@ -35,7 +36,7 @@ pub async fn find(session: &Session, args: &FindArgs) -> Result<Exit, Failure> {
         let page = pages.next().await;
         progress.clear()?;
         let Some(page) = page else { return results.finish() };
-        results.add(&page)?;
+        results.add(page)?;
     }
 }
 
@@ -53,6 +54,8 @@ struct Results<'a> {
     /// What could not be searched, as data and as sentences.
     gaps: Vec<Value>,
     notes: Vec<String>,
+    /// The pages with partial matches, which follow the whole ones of all queues.
+    partial: Vec<SearchPage>,
     exit: Exit,
 }
 
@@ -70,6 +73,7 @@ impl<'a> Results<'a> {
             items: Vec::new(),
             gaps: Vec::new(),
             notes: Vec::new(),
+            partial: Vec::new(),
             exit: Exit::Success,
         }
     }
@@ -79,30 +83,11 @@ impl<'a> Results<'a> {
         format!("Searched {} of {queues}, {}.", number(self.finished as i64), counted(self.scanned, "dead letter"))
     }
 
-    fn add(&mut self, page: &SearchPage) -> Result<(), Failure> {
-        let queue = label(self.session, &page.namespace, &page.queue.label());
-        let place = json!({"namespace": page.namespace, "queue": page.queue.name, "queueKind": page.queue.kind});
-        let with = |field: &str, value: Value| {
-            let mut item = place.clone();
-            item[field] = value;
-            item
-        };
-        for message in &page.messages {
-            let found = FoundMessage::new(message, page.states_unknown, Timestamp::now());
-            if self.session.printer.is_text() {
-                self.print(&queue, &found)?;
-            } else {
-                let mut item = with("message", without_unknown_times(json!(message)));
-                item["statesUnknown"] = json!(page.states_unknown);
-                self.items.push(item);
-            }
-            let cluster = self.session.cluster.in_namespace(&page.namespace);
-            self.first
-                .get_or_insert_with(|| cluster.command(&format!("message {} {}", page.queue, found.label.position)));
-        }
-        for gap in find::gaps(page) {
-            self.notes.push(format!("{queue}: {gap}"));
-            self.gaps.push(with("reason", json!(gap)));
+    fn add(&mut self, page: SearchPage) -> Result<(), Failure> {
+        self.add_matches(&page, &page.messages)?;
+        for gap in find::gaps(&page) {
+            self.notes.push(format!("{}: {gap}", label(self.session, &page.namespace, &page.queue.label())));
+            self.gaps.push(item(&page, "reason", json!(gap)));
         }
         self.scanned += page.scanned;
         match &page.end {
@@ -110,16 +95,41 @@ impl<'a> Results<'a> {
             Some(Err(_)) => self.exit = Exit::Error,
             None => {}
         }
+        self.partial.extend(Some(page).filter(|page| !page.partial.is_empty()));
+        Ok(())
+    }
+
+    fn add_matches(&mut self, page: &SearchPage, messages: &[Message]) -> Result<(), Failure> {
+        let queue = label(self.session, &page.namespace, &page.queue.label());
+        for message in messages {
+            let found = FoundMessage::new(message, page.states_unknown, Timestamp::now(), self.session.printer.words());
+            if self.session.printer.is_text() {
+                self.print(&queue, &found)?;
+            } else {
+                let mut item = item(page, "message", without_unknown_times(json!(message)));
+                item["statesUnknown"] = json!(page.states_unknown);
+                self.items.push(item);
+            }
+            let cluster = self.session.cluster.in_namespace(&page.namespace);
+            self.first
+                .get_or_insert_with(|| cluster.command(&format!("message {} {}", page.queue, found.label.address)));
+        }
         Ok(())
     }
 
     fn print(&mut self, queue: &str, found: &FoundMessage) -> Result<(), Failure> {
-        self.message_width = self.message_width.max(found.label.source.len());
+        let is_for_person = !self.session.printer.no_headers;
+        let address = if is_for_person { &found.label.address } else { &found.label.source };
+        self.message_width = self.message_width.max(address.len());
         let mut page = Page::new();
-        if self.first.is_none() && !self.session.printer.no_headers {
+        if self.first.is_none() && is_for_person {
             page.verbatim(self.line(["QUEUE", "MESSAGE", "FAILED", "NOW"]));
         }
-        Stream::Out.show(page.verbatim(self.line([queue, &found.label.source, &found.failed, &found.now])))
+        page.verbatim(self.line([queue, address, &found.failed, &found.now]));
+        if is_for_person && !found.excerpt.is_empty() {
+            page.verbatim(sanitize(&format!("  {}", found.excerpt)));
+        }
+        Stream::Out.show(&page)
     }
 
     fn line(&self, [queue, message, failed, now]: [&str; 4]) -> String {
@@ -127,7 +137,10 @@ impl<'a> Results<'a> {
         sanitize(&format!("{queue:<queue_width$}   {message:<message_width$}   {failed:<FAILED_WIDTH$}   {now}"))
     }
 
-    fn finish(self) -> Result<Exit, Failure> {
+    fn finish(mut self) -> Result<Exit, Failure> {
+        for page in std::mem::take(&mut self.partial) {
+            self.add_matches(&page, &page.partial)?;
+        }
         let mut page = Page::new();
         page.text(self.progress()).colored(Tone::Warning, self.notes.join("\n"));
         match &self.first {
@@ -144,6 +157,10 @@ impl<'a> Results<'a> {
         self.session.printer.print(&page, &data, [])?;
         Ok(self.exit)
     }
+}
+
+fn item(page: &SearchPage, field: &str, value: Value) -> Value {
+    json!({"namespace": page.namespace, "queue": page.queue.name, "queueKind": page.queue.kind, field: value})
 }
 
 fn label(session: &Session, namespace: &str, queue: &str) -> String {

@@ -10,10 +10,12 @@ use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::DLQReplay;
 use std::time::{Duration, Instant};
-use tokio::time::{sleep, timeout};
+use tokio::time::{sleep, timeout, timeout_at};
 
 /// Delay between reconnect attempts. Each attempt may run the user's credential plugin.
 const RETRY_DELAY: Duration = Duration::from_secs(3);
+/// Covers the usual commit interval and grace period of a consumer group.
+const LAST_STEP_TIMEOUT: Duration = Duration::from_secs(25);
 
 pub async fn status(session: &Session, args: &StatusArgs) -> Result<Exit, Failure> {
     let replay = control::find(&session.cluster, &args.replay.name).await?;
@@ -25,15 +27,28 @@ pub async fn status(session: &Session, args: &StatusArgs) -> Result<Exit, Failur
     }
 }
 
-/// Watches until the replay finishes or needs a user, the timeout of `seconds` expires, or the user presses Ctrl-C.
-/// `idle` is how long the replay has already gone without an update.
 pub async fn follow(
+    session: &Session,
+    replay: DLQReplay,
+    idle: Duration,
+    seconds: Option<i32>,
+    interrupt: &Interrupt,
+) -> Result<Exit, Failure> {
+    match wait(session, replay, idle, seconds, interrupt).await? {
+        Some(replay) => print_result(session, &replay).await,
+        None => Ok(Exit::Incomplete),
+    }
+}
+
+/// Watches until the replay finishes or needs a user, the timeout of `seconds` expires, or the user presses Ctrl-C.
+/// `idle` is how long the replay has already gone without an update. Returns `None`, and says so, if it was deleted.
+pub async fn wait(
     session: &Session,
     mut replay: DLQReplay,
     idle: Duration,
     seconds: Option<i32>,
     interrupt: &Interrupt,
-) -> Result<Exit, Failure> {
+) -> Result<Option<DLQReplay>, Failure> {
     let mut live = LiveView::on(session.printer.stream());
     let timeout_after = seconds.map_or(Duration::MAX, |seconds| Duration::from_secs(seconds.unsigned_abs().into()));
     match interrupt.race(timeout(timeout_after, watch(session, &mut replay, idle, &mut live))).await {
@@ -41,13 +56,10 @@ pub async fn follow(
             let log = session.cluster.command(&format!("log {}", session.cluster.queue_of(&replay)));
             let message = format!("{failure} Deleting a replay cancels it.\nSee what it sent:   {log}");
             session.printer.stream().show(Page::new().text(message))?;
-            Ok(Exit::Incomplete)
+            Ok(None)
         }
         Some(Ok(Err(failure))) => Err(Failure::new(format!("{failure}\n{} keeps running.", replay.name_any()))),
-        _ => {
-            live.clear()?;
-            print_result(session, &replay).await
-        }
+        _ => live.clear().map(|()| Some(replay)),
     }
 }
 
@@ -75,6 +87,7 @@ async fn watch(
     let mut last_update = Instant::now();
     let mut last_error: Option<Failure> = None;
     let mut stale_note = None;
+    let was_running = !status::is_finished(replay);
     while Exit::for_replay(replay) == Exit::StillRunning {
         let retry_note = last_error.as_ref().map(|failure| format!("Retrying; the replay is not affected. {failure}"));
         live.show(&live_page(session, replay, retry_note.or(stale_note.clone())))?;
@@ -95,6 +108,20 @@ async fn watch(
             }
             Err(failure) => return Err(failure),
         }
+    }
+    if was_running && session.printer.is_text() && status::was_stopped_by_returns(replay) {
+        await_last_step(&cluster, replay, live).await?;
+    }
+    Ok(())
+}
+
+/// Sending stops at the first failure. The report waits briefly for the step's other messages, and counts those that take longer.
+async fn await_last_step(cluster: &Cluster, replay: &mut DLQReplay, live: &mut LiveView) -> Result<(), Failure> {
+    let deadline = Instant::now() + LAST_STEP_TIMEOUT;
+    while status::progress(replay).unsettled > Some(0) {
+        live.show(Page::new().text("Sending has stopped. Waiting for the results of the last step."))?;
+        let Ok(Ok(current)) = timeout_at(deadline.into(), cluster.wait_for_change(replay)).await else { break };
+        *replay = current;
     }
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! Lists of suggested commands. None of them skips the confirmation prompt, so a mistyped one shows what it would do.
 
 use crate::api::{Cluster, QueueId};
+use crate::args::MessagesArgs;
 use crate::terminal::{Page, Tone};
 use crate::views::uncertain;
 use redrive_api::NextStep;
@@ -12,32 +13,36 @@ pub type Hint = (&'static str, String);
 
 /// Adds the hints with their commands aligned.
 pub fn add(page: &mut Page, cluster: &Cluster, hints: &[(&str, String)]) {
+    page.suggestions += hints.len();
     let width = hints.iter().map(|(label, _)| label.len() + 1).max().unwrap_or(0);
     for (label, words) in hints {
         page.text(format!("{:<width$}   {}", format!("{label}:"), cluster.command(words)));
     }
 }
 
-pub fn add_steps(page: &mut Page, cluster: &Cluster, steps: &[NextStep]) {
-    let mut labels = Vec::new();
-    for step in steps {
-        let mark = if step.recommended && steps.len() > 1 { " (recommended)" } else { "" };
-        labels.push(format!("{}{mark}", step.description));
-    }
-    let hints: Vec<_> = labels.iter().zip(steps).map(|(label, step)| (label.as_str(), step.command.clone())).collect();
-    add(page, cluster, &hints);
+pub fn add_steps<'s>(page: &mut Page, cluster: &Cluster, steps: impl Iterator<Item = &'s NextStep>) {
+    add(page, cluster, &Vec::from_iter(steps.map(|step| (step.description.as_str(), step.command.clone()))));
 }
 
+/// The count is that of the whole queue, so the only command is one that changes nothing.
 pub fn add_unconfirmed(page: &mut Page, cluster: &Cluster, queue: &QueueId, count: i64) {
     if count > 0 {
-        page.blank_line().colored(Tone::Warning, uncertain::describe(count)).text(CHECK_UNCONFIRMED);
-        let hints = [
-            ("See the cause", format!("messages {queue} --unconfirmed")),
-            ("If processed", format!("dismiss {queue} --unconfirmed")),
-            ("If not processed", format!("replay {queue} --unconfirmed")),
-        ];
-        add(page, cluster, &hints);
+        page.blank_line().colored(Tone::Warning, uncertain::describe(count));
+        add(page, cluster, &[("List them, and decide", format!("messages {queue} --unconfirmed"))]);
     }
+}
+
+/// Follows a list of unconfirmed messages, and selects what its filters do.
+pub fn add_unconfirmed_choice(page: &mut Page, cluster: &Cluster, queue: &QueueId, args: &MessagesArgs) {
+    let flags = |omitted: &[&str]| args.typed.flags_without(omitted) + &cluster.unmask_flags();
+    let selection = format!("{queue}{}", flags(&["limit"]));
+    // Only `rest` repeats the edit, the target and the allowed readers.
+    let send = match &args.filters.remainder_of {
+        Some(replay) => format!("rest {replay}{}", flags(&["limit", "remainder-of"])),
+        None => format!("replay {selection}"),
+    };
+    page.blank_line().text(CHECK_UNCONFIRMED);
+    add(page, cluster, &[("If all were processed", format!("dismiss {selection}")), ("If none was", send)]);
 }
 
 #[cfg(test)]
@@ -79,6 +84,7 @@ mod tests {
             json!({"returned": 40}),
             json!({"returned": 1}),
             json!({"returned": 1, "settled": 39}),
+            json!({"returned": 1, "settled": 39, "remaining": 0}),
             json!({"unconfirmed": 4}),
             json!({"unsettled": 4}),
         ];

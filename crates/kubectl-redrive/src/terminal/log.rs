@@ -1,5 +1,6 @@
 //! The `log` command. It reads the ledger, which also covers replays whose objects were deleted.
 
+use super::output::Printer;
 use super::{Exit, Session, or_dash};
 use crate::api::{Cluster, QueueId, QueueView, Scope};
 use crate::args::TypedName;
@@ -97,12 +98,13 @@ fn table(session: &Session, entries: &[LogEntry], has_several_queues: bool) -> T
         Wide("TO"),
         Wide("EDIT").only_if(entries.iter().any(|entry| entry.row.edit.is_some())),
     ];
-    Table::new(columns, entries.iter().map(|entry| entry.cells(is_wide)), is_wide)
+    Table::new(columns, entries.iter().map(|entry| entry.cells(session.printer)), is_wide)
 }
 
 impl LogEntry {
-    fn cells(&self, is_wide: bool) -> [String; 10] {
-        let row = &self.row;
+    fn cells(&self, printer: Printer) -> [String; 10] {
+        let (row, is_wide) = (&self.row, printer.is_wide());
+        let outcome = if printer.no_headers { &row.outcome_for_scripts } else { &row.outcome };
         let user =
             |name: &Option<String>| or_dash(name.as_deref().map(|name| if is_wide { name } else { short_user(name) }));
         [
@@ -111,7 +113,7 @@ impl LogEntry {
             user(&row.by),
             user(&row.approved_by),
             or_dash(row.started.map(|time| ago(time, Timestamp::now()))),
-            if row.edit.is_some() { format!("{} (edited)", row.outcome) } else { row.outcome.clone() },
+            if row.edit.is_some() { format!("{outcome} (edited)") } else { outcome.clone() },
             or_dash(row.reason.as_ref()),
             row.queue.clone(),
             self.recorded.targets.join(","),
@@ -123,7 +125,7 @@ impl LogEntry {
         let mut data = json!(self.recorded);
         data["queue"] = json!(self.queue.name);
         data["queueKind"] = json!(self.queue.kind);
-        data["outcome"] = json!(summary::json_outcome(&self.row.outcome));
+        data["outcome"] = json!(summary::json_outcome(&self.row.outcome_for_scripts));
         data
     }
 }

@@ -124,7 +124,7 @@ mod tests {
         let mut answer = fixtures::message(json!({}));
         answer.message = fixtures::returned_message_list().messages.remove(0);
         let text = page(&answer, &fixtures::queue("orders", json!({})), false).plain();
-        let start = "0@7 (returned): from orders-1@5, replayed as orders-1@81.
+        let start = "0@7 (failed again): from orders-1@5, replayed as orders-1@81.
 Rejected by the consumer.
 The broker records no reason. Search the consumer's log for orders-1@81.
 

@@ -1,11 +1,12 @@
 //! The `messages` command, which lists a queue's messages one per line.
 
+use super::output::Printer;
 use super::{Exit, Session, filter_notes, hints};
 use crate::api::{Cluster, QueueView};
 use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Table, Tone};
-use crate::views::messages::MessageList;
+use crate::views::messages::{self, MessageList};
 use crate::views::payload::{self, position};
 use crate::views::text::{age, number, shell_quote, without_unknown_times};
 use crate::views::{application, columns, history, uncertain};
@@ -28,6 +29,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     let view = session.cluster.find_queue(&args.queue.name).await?;
     let queue = view.id();
     let selection = view.resolve(selection)?;
+    session.warn_about_addresses(&view, &args.filters.message).await?;
     // Scripts get the same columns whatever the queue holds.
     let is_for_person = session.printer.is_text() && !session.printer.no_headers;
     let (requested, columns_problem) = if columns.is_empty() && is_for_person {
@@ -57,7 +59,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         0 if args.filters.chooses_state() => page.text("No messages match."),
         0 if answer.uncertain.is_some() => page.text("No messages match, except any listed below."),
         0 => page.text("No open messages match. Add --include-replayed to show replayed and dismissed messages."),
-        _ => page.table(table(&list, args.filters.state.is_some(), now, session.printer.is_wide())),
+        _ => page.table(table(&list, args.filters.state.is_some(), now, session.printer)),
     };
     if let Some(selection) = selection.as_ref().filter(|_| shown == 0 && is_complete && session.printer.is_text()) {
         page.colored(Tone::Warning, header_hint(&session.cluster, queue, selection).await.unwrap_or_default());
@@ -72,6 +74,9 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         ));
     }
     add_notes(&mut page, &session.cluster, &view, &args.filters, &answer, &list);
+    if args.filters.unconfirmed && shown > 0 {
+        hints::add_unconfirmed_choice(&mut page, &session.cluster, queue, args);
+    }
     let data = json!({
         "items": without_unknown_times(json!(answer.messages)),
         "columns": answer.columns,
@@ -148,21 +153,29 @@ async fn count(session: &Session, queue: &DlqRef, selection: Option<Selection>) 
 }
 
 /// With `explains_state`, the STATE column says how each message was closed.
-fn table(list: &MessageList<'_>, explains_state: bool, now: Timestamp, is_wide: bool) -> Table {
-    let rows = &list.rows;
+fn table(list: &MessageList<'_>, explains_state: bool, now: Timestamp, printer: Printer) -> Table {
+    let (rows, is_wide, words) = (&list.rows, printer.is_wide(), printer.words());
+    // Several attempts of one message have the same origin.
+    let has_both_addresses = is_wide
+        || printer.no_headers
+        || BTreeSet::from_iter(rows.iter().map(|row| &row.label.address)).len() < rows.len();
     let state = Name("STATE").only_if(rows.iter().any(|row| row.label.state.is_some()));
     // The user needs the first source to recognize a message that has a new dead letter.
-    let from = if rows.iter().any(|row| row.message.first_source.is_some()) { Name("FROM") } else { Wide("FROM") };
+    let from = if has_both_addresses && rows.iter().any(|row| row.message.first_source.is_some()) {
+        Name("FROM")
+    } else {
+        Wide("FROM")
+    };
     let failure = if list.has_causes { Optional("CAUSE") } else { Text("EXCEPTION").only_if(list.has_exceptions) };
     let cells = rows.iter().map(|row| {
         let label = &row.label;
         let state = if explains_state {
-            history::current_state(row.message, now)
+            history::current_state(row.message, now, words)
         } else {
-            label.state.unwrap_or("open").into()
+            messages::state(row.message, words).unwrap_or("open").into()
         };
         [
-            label.position.clone(),
+            if has_both_addresses { label.position.clone() } else { label.address.clone() },
             age(row.first_failed, now),
             row.failure.clone(),
             state,
@@ -217,11 +230,18 @@ mod tests {
     use redrive_api::QueueKind;
 
     #[test]
-    fn returned_message_has_its_position_and_its_first_source() {
+    fn person_sees_one_address_and_a_script_the_released_row() {
         let answer = fixtures::returned_message_list();
         let list = MessageList::new(&answer, QueueKind::ShareGroupDLQ, &[]);
-        let text = Page::new().table(table(&list, false, Timestamp::UNIX_EPOCH, false)).plain();
-        let row: Vec<_> = text.lines().skip(1).flat_map(str::split_whitespace).collect();
-        assert_eq!(row, ["0@7", "0s", "rejected", "returned", "orders-1@5", "(null)", "(null)"]);
+        for (no_headers, expected) in [
+            (false, "orders-1@5 0s rejected failed again (null) (null)"),
+            (true, "0@7 0s rejected returned orders-1@5 (null) (null)"),
+        ] {
+            let text = Page::new()
+                .table(table(&list, false, Timestamp::UNIX_EPOCH, Printer { output: None, no_headers }))
+                .plain();
+            let row: Vec<_> = text.lines().skip(1).flat_map(str::split_whitespace).collect();
+            assert_eq!(row.join(" "), expected);
+        }
     }
 }

@@ -5,7 +5,7 @@ use crate::args::Output;
 use crate::failure::Failure;
 use crate::terminal::{Page, Stream};
 use crate::views::text::escape_json;
-use crate::views::yaml;
+use crate::views::{Words, yaml};
 use serde_json::Value;
 
 #[derive(Clone, Copy)]
@@ -17,6 +17,10 @@ pub struct Printer {
 impl Printer {
     pub fn is_wide(self) -> bool {
         self.output == Some(Output::Wide)
+    }
+
+    pub fn words(self) -> Words {
+        if self.no_headers || !self.is_text() { Words::Script } else { Words::Screen }
     }
 
     pub fn is_text(self) -> bool {

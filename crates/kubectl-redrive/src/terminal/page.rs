@@ -20,7 +20,11 @@ enum Block {
 }
 
 #[derive(Default)]
-pub struct Page(Vec<Block>);
+pub struct Page {
+    blocks: Vec<Block>,
+    /// The number of commands that `hints` has added.
+    pub(super) suggestions: usize,
+}
 
 impl Page {
     pub fn new() -> Self {
@@ -49,7 +53,8 @@ impl Page {
     }
 
     pub fn append(&mut self, other: Self) -> &mut Self {
-        self.0.extend(other.0);
+        self.blocks.extend(other.blocks);
+        self.suggestions += other.suggestions;
         self
     }
 
@@ -58,7 +63,7 @@ impl Page {
     }
 
     fn push(&mut self, block: Block) -> &mut Self {
-        self.0.push(block);
+        self.blocks.push(block);
         self
     }
 
@@ -66,7 +71,7 @@ impl Page {
     pub(super) fn split_rows(&self) -> (Self, Self) {
         let mut rows = Self::new();
         let mut rest = Self::new();
-        for block in &self.0 {
+        for block in &self.blocks {
             match block {
                 Block::Table(table) => rows.verbatim(table.lines(usize::MAX)[1..].join("\n")),
                 Block::Text(tone, text) => rest.colored(*tone, text),
@@ -93,7 +98,7 @@ impl Page {
             };
             lines.into_iter().map(move |line| (tone, line))
         };
-        self.0.iter().flat_map(lines).collect()
+        self.blocks.iter().flat_map(lines).collect()
     }
 }
 

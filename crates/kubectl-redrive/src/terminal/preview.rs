@@ -10,7 +10,8 @@ use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::dlq_query::Message;
 use redrive_api::{
-    DLQReplay, DLQReplaySpec, OnUnsendable, Operation, Preview, Problem, ProblemType, Received, Setting, addresses,
+    DLQReplay, DLQReplaySpec, OnUnsendable, Operation, Preview, Problem, ProblemType, Received, Setting, Strategy,
+    addresses,
 };
 use std::collections::VecDeque;
 
@@ -92,9 +93,21 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, operation: Operation, lis
     add_others(&mut page, cluster, replay);
     page.colored(Tone::Warning, problems::recent_failure(preview, operation).unwrap_or_default());
     if operation == Operation::Replay && !status::is_blocked(preview) {
-        page.text(steps(&replay.spec, preview));
+        if replay.spec.strategy != Strategy::Canary || !replay.spec.canary.max_returned.is_zero() {
+            page.text(steps(&replay.spec, preview));
+        }
         page.text(preview.settlement.map(settlement::in_preview).unwrap_or_default());
     }
+    page
+}
+
+/// Renders only the problems, except for the kinds that the user has just seen in a `wider` preview.
+pub fn warnings(cluster: &Cluster, preview: &Preview, wider: Option<&Preview>) -> Page {
+    let seen = Vec::from_iter(wider.iter().flat_map(|wider| &wider.problems).map(Problem::name));
+    let mut preview = preview.clone();
+    preview.problems.retain(|problem| !seen.contains(&problem.name()));
+    let mut page = Page::new();
+    add_problems(&mut page, cluster, &preview);
     page
 }
 
@@ -115,7 +128,7 @@ fn add_received(page: &mut Page, cluster: &Cluster, queue: &QueueId, received: &
 pub fn add_others(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
     let Some(preview) = status::preview(replay) else { return };
     let queue = cluster.queue_of(replay);
-    if let Some(others) = preview.other_open {
+    if let Some(others) = preview.other_open.filter(|others| *others > 0 || preview.messages == 0) {
         page.text(open::others(others));
     }
     if preview.messages == 0 {
@@ -178,10 +191,10 @@ fn steps(spec: &DLQReplaySpec, preview: &Preview) -> String {
     let sizes: Vec<_> = status::planned_steps(spec, preview.messages).take(2).collect();
     let tolerance = spec.canary.max_returned;
     let unless = if tolerance.is_zero() {
-        "unless a message returns".into()
+        "unless a message fails again".into()
     } else {
         format!(
-            "unless more than {tolerance} return{}",
+            "unless more than {tolerance} fail again{}",
             tolerance_minimum(tolerance, sizes.first().copied().unwrap_or(0))
         )
     };

@@ -19,7 +19,8 @@ pub async fn report(session: &Session, replay: &DLQReplay, show_bars: bool) -> P
     let cluster = &session.cluster;
     let mut page = draw(cluster, replay, show_bars);
     if status::is_finished(replay) && replay.spec.action != Action::Preview && session.printer.is_text() {
-        ending::add(&mut page, cluster, &Aftermath::read(cluster, replay).await);
+        let aftermath = Aftermath::read(cluster, replay, &[]).await;
+        page.append(ending::result(cluster, &aftermath)).append(ending::advice(cluster, &aftermath));
     }
     page
 }
@@ -77,7 +78,7 @@ fn counts(replay: &DLQReplay) -> String {
     match replay.spec.action {
         Action::Dismiss if replay.spec.reopen => summary::reopened(&progress),
         Action::Dismiss => summary::dismissed(&progress),
-        Action::Replay => format!("{}.", summary::counts(&progress)),
+        Action::Replay => format!("{}.", summary::counts(replay)),
         Action::Preview => "The preview is not ready yet.".into(),
     }
 }

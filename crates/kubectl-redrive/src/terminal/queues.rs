@@ -7,7 +7,7 @@ use crate::terminal::{Column::*, Page, Table, Tone};
 use crate::views::queue_list::{self, QueueRow};
 use crate::views::text::{self, age, ago};
 use crate::views::uncovered::Uncovered;
-use crate::views::{causes, summary};
+use crate::views::{Words, causes, summary};
 use futures::future::join_all;
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Group, GroupsQuestion, OpenCount};
@@ -147,7 +147,11 @@ fn table(session: &Session, rows: &[QueriedRow<'_>]) -> Table {
         Wide("GROUP"),
         Wide("TOPIC"),
     ];
-    Table::new(columns, rows.iter().map(|row| row.cells(Timestamp::now())), session.printer.is_wide())
+    Table::new(
+        columns,
+        rows.iter().map(|row| row.cells(Timestamp::now(), session.printer.words())),
+        session.printer.is_wide(),
+    )
 }
 
 fn add_freshness(page: &mut Page, cluster: &Cluster, rows: &[QueriedRow<'_>]) {
@@ -200,7 +204,7 @@ impl QueriedRow<'_> {
         self.view.summary.open.as_ref().is_some_and(|open| open.messages > open.unconfirmed)
     }
 
-    fn cells(&self, now: Timestamp) -> [String; 10] {
+    fn cells(&self, now: Timestamp, words: Words) -> [String; 10] {
         let (queue, summary) = (self.queue(), &self.view.summary);
         let mark = if self.view.is_provisional() { "~" } else { "" };
         let cause = match &self.cause {
@@ -214,7 +218,7 @@ impl QueriedRow<'_> {
             format!("{mark}{}", summary.count()),
             or_dash(summary.open.as_ref().and_then(|open| open.oldest_time).map(|time| age(time, now))),
             cause.into(),
-            or_dash(self.view.replay.map(|replay| last_replay(replay, now))),
+            or_dash(self.view.replay.map(|replay| last_replay(replay, now, words))),
             summary.auto_replay.value.clone(),
             queue.id().kind.to_string(),
             queue.group_id().into(),
@@ -250,9 +254,9 @@ impl QueriedRow<'_> {
     }
 }
 
-fn last_replay(replay: &DLQReplay, now: Timestamp) -> String {
+fn last_replay(replay: &DLQReplay, now: Timestamp, words: Words) -> String {
     match replay.status.as_ref().and_then(|status| status.completion_time.as_ref()) {
-        Some(ended) => format!("{}, {}", summary::brief(replay), ago(ended.0, now)),
-        None => summary::brief(replay),
+        Some(ended) => format!("{}, {}", summary::brief_in(replay, words), ago(ended.0, now)),
+        None => summary::brief_in(replay, words),
     }
 }

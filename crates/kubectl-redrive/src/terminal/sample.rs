@@ -7,6 +7,7 @@ use crate::failure::{Failure, unless_forbidden};
 use crate::terminal::{Column::*, Page, Stream, Table};
 use crate::views::application;
 use crate::views::causes;
+use crate::views::messages::MessageLabel;
 use crate::views::payload::Part;
 use crate::views::text::number;
 use redrive_api::DeadLetterFormat;
@@ -68,7 +69,9 @@ pub fn add(page: &mut Page, preview: &Preview, operation: Operation, messages: &
         let message =
             messages.iter().find(|message| (message.partition, message.offset) == (sample.partition, sample.offset));
         [
-            format!("{}@{}", sample.partition, sample.offset),
+            message.map_or(format!("{}@{}", sample.partition, sample.offset), |message| {
+                MessageLabel::new(message).address
+            }),
             or_dash(sample.origin.as_ref().or(sample.source.as_ref())),
             match preview.format {
                 Some(DeadLetterFormat::Custom) if sample.message.is_empty() => application::NO_CLASS.into(),
@@ -80,7 +83,8 @@ pub fn add(page: &mut Page, preview: &Preview, operation: Operation, messages: &
     };
     let [key, value] = [Text("KEY"), Optional("VALUE")].map(|column| column.only_if(!messages.is_empty()));
     let cause = Optional(if preview.format.is_some() { "EXCEPTION" } else { "CAUSE" });
-    let columns = [Name("MESSAGE"), Name("FROM"), cause, key, value];
+    // A status does not say whether an origin is ambiguous.
+    let columns = [Name("MESSAGE"), Name("FROM").only_if(messages.is_empty()), cause, key, value];
     page.table(Table::new(columns, samples.iter().map(row), false));
     if let more @ 1.. = preview.messages - samples.len() as i64 {
         page.text(format!("and {} more", number(more)));

@@ -11,8 +11,8 @@ use crate::views::application;
 use crate::views::auto_replay::AutoReplaySummary;
 use crate::views::causes::{CauseTable, MAX_CAUSES};
 use crate::views::open::{OpenSummary, STATES_UNKNOWN};
-use crate::views::queue::{QueueSummary, notices, replay_topics};
-use crate::views::text::{ago, exact_time, number, shell_quote, short_user};
+use crate::views::queue::{QueueSummary, notices, other_readers, replay_topics};
+use crate::views::text::{ago, number, shell_quote, short_user};
 use crate::views::why::WhyReport;
 use jiff::Timestamp;
 use kube::ResourceExt;
@@ -40,13 +40,12 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
     if Stream::Err.can_redraw() {
         live.show(Page::new().text("Counting the open messages."))?;
     }
-    let result = session.query(name, GroupsQuestion::default()).await;
+    let (result, readers) = tokio::join!(session.query(name, GroupsQuestion::default()), cluster.other_readers(&queue));
     let has_messages = result.as_ref().is_ok_and(|(answer, _)| answer.messages > 0);
     let explanation = if has_messages { explain(cluster, name).await } else { Ok(None) };
     live.clear()?;
     let answer = explanation.as_ref().ok().and_then(Option::as_ref);
-    let report =
-        answer.map(|answer| WhyReport::new(answer, &queue, false, exact_time)).filter(WhyReport::has_explanation);
+    let causes = answer.map(|answer| WhyReport::new(answer, &queue, false, now).causes).unwrap_or_default();
     let open = match &result {
         Ok((table, cursor)) => OpenSummary::above_table(&queue, table, cursor.is_none()),
         Err(failure) => queue.open(None, failure.kind == FailureKind::Unavailable),
@@ -58,10 +57,18 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
     let groups = result.map(|(answer, _)| answer.groups);
     let replays = queue.replays(&all);
     let mut page = headline(&queue, &summary, are_states_unknown, now);
+    page.colored(Tone::Warning, other_readers(&queue, &readers).unwrap_or_default());
     match &groups {
         Ok(groups) => {
-            let max_rows = if report.is_some() { MAX_CAUSES - why::SUMMARY_LINES } else { MAX_CAUSES };
-            add_causes(&mut page, &queue, &CauseTable::new(&queue, groups, max_rows), now, is_wide);
+            let table = CauseTable::new(&queue, groups, MAX_CAUSES.saturating_sub(causes.len()));
+            // The causes name an application's exceptions, but not their source topics.
+            if causes.is_empty()
+                || is_wide
+                || !name.is_consumer_group()
+                || table.rows.iter().any(|row| !row.detail.is_empty())
+            {
+                add_causes(&mut page, &queue, &table, now, is_wide);
+            }
             if is_truncated {
                 page.text(truncation_note(groups));
             }
@@ -70,8 +77,8 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
             page.blank_line().text(format!("Could not count the causes. {failure}"));
         }
     }
-    if let Some(report) = &report {
-        why::add_summary(&mut page, cluster, name, report);
+    if !causes.is_empty() {
+        why::add_summary(page.blank_line(), &causes);
     }
     if let Err(failure) = &explanation {
         page.text(format!("Could not compare the messages. {failure}"));
@@ -79,13 +86,20 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
     if !replays.is_empty() {
         page.blank_line().table(history(name, &replays, now, is_wide));
     }
-    add_commands(&mut page, cluster, name, groups.as_ref().is_ok_and(|groups| !groups.is_empty()), &replays);
+    for waiting in replays.iter().filter(|replay| status::awaited_approval(replay).is_some()) {
+        hints::add(&mut page, cluster, &[("Review and approve", format!("approve {}", waiting.name_any()))]);
+    }
     add_auto_replay(&mut page, cluster, name, &summary.auto_replay);
     if let Some(open) = summary.open.as_ref().filter(|_| session.printer.is_text()) {
         hints::add_unconfirmed(&mut page, cluster, name, open.unconfirmed);
         lost::add(&mut page, cluster, &summary, groups.is_ok()).await;
     }
+    if page.suggestions == 0 && has_messages {
+        let hints = [("See the causes", format!("why {name}")), ("List them", format!("messages {name}"))];
+        hints::add(page.blank_line(), cluster, &hints);
+    }
     let data = json!({
+    "otherReaders": readers,
         "queue": queue.to_json(),
         "open": summary.open,
         "groups": groups.as_ref().ok(),
@@ -130,15 +144,6 @@ fn headline(queue: &QueueView, summary: &QueueSummary, are_states_unknown: bool,
 fn truncation_note(groups: &[Group]) -> String {
     let counted = number(groups.iter().map(|group| group.count.cast_signed()).sum());
     format!("There are too many distinct causes, so only the newest {counted} messages were counted.")
-}
-
-fn add_commands(page: &mut Page, cluster: &Cluster, queue: &QueueId, has_messages: bool, replays: &[&DLQReplay]) {
-    if has_messages {
-        page.blank_line().text(format!("List them:   {}", cluster.command(&format!("messages {queue}"))));
-    }
-    for waiting in replays.iter().filter(|replay| status::awaited_approval(replay).is_some()) {
-        hints::add(page, cluster, &[("Review and approve", format!("approve {}", waiting.name_any()))]);
-    }
 }
 
 fn add_causes(page: &mut Page, queue: &QueueView, table: &CauseTable<'_>, now: Timestamp, is_wide: bool) {
@@ -197,13 +202,9 @@ fn add_auto_replay(page: &mut Page, cluster: &Cluster, queue: &QueueId, summary:
             hints::add(page, cluster, &[("Details", format!("status {}", shell_quote(replay)))]);
         }
     }
-    let retry = [("List them", "messages"), ("After a fix", "replay"), ("Or give up", "dismiss")];
-    let decide = [("List them", "messages"), ("Close them", "dismiss"), ("Or send them", "replay")];
-    let adopt = [
-        ("List them", "messages"),
-        ("If all were handled", "dismiss"),
-        ("Send those not resent", "replay --skip-republished"),
-    ];
+    let retry = [("After a fix", "replay"), ("Or give up", "dismiss")];
+    let decide = [("Close them", "dismiss"), ("Or send them", "replay")];
+    let adopt = [("If all were handled", "dismiss"), ("Send those not resent", "replay --skip-republished")];
     let held = summary.held.iter().map(|held| (held, if held.may_be_republished { adopt } else { decide }));
     for (parked, verbs) in summary.parked.iter().map(|parked| (parked, retry)).chain(held) {
         let flags: String =

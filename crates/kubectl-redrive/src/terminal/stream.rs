@@ -131,12 +131,21 @@ pub fn can_prompt(stream: Stream) -> bool {
 
 /// Prompts the user and returns whether the answer is yes.
 pub async fn confirm(stream: Stream, question: &str) -> Result<bool, Failure> {
+    Ok(is_yes(&ask(stream, &format!("{question} [y/N]")).await?))
+}
+
+pub fn is_yes(answer: &str) -> bool {
+    matches!(answer, "y" | "yes")
+}
+
+/// Prompts the user and returns the answer, trimmed and in lowercase.
+pub async fn ask(stream: Stream, question: &str) -> Result<String, Failure> {
     if !can_prompt(stream) {
         return Err(Failure::new(
             "Nothing was changed: there is no terminal for the confirmation prompt. Add --yes to skip it.",
         ));
     }
-    let prompt = stream.colorize(&stream.lines(Page::new().text(format!("{question} [y/N]"))));
+    let prompt = stream.colorize(&stream.lines(Page::new().text(question)));
     stream.write(format!("{} ", prompt.trim_end()).as_bytes())?;
     // A blocking tokio task would keep the process from exiting after Ctrl-C, so this uses a plain thread.
     let (sender, receiver) = tokio::sync::oneshot::channel();
@@ -144,5 +153,5 @@ pub async fn confirm(stream: Stream, question: &str) -> Result<bool, Failure> {
     let line = receiver.await.map_err(io::Error::other).flatten();
     let line =
         line.map_err(|error| Failure::new(format!("Nothing was changed: could not read your answer: {error}")))?;
-    Ok(matches!(line.unwrap_or_default().trim().to_lowercase().as_str(), "y" | "yes"))
+    Ok(line.unwrap_or_default().trim().to_lowercase())
 }

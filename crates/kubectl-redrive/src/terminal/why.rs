@@ -1,22 +1,15 @@
-//! The `why` command, which shows what failed messages have in common, and its summary in `show`.
+//! The `why` command, which shows each cause of a queue's failures and whether it is fixed.
 
 use super::{Exit, Session};
-use crate::api::{Cluster, QueueId};
-use crate::args::{TypedFilters, WhyArgs};
+use crate::api::QueueId;
+use crate::args::{TypedFilters, WhyArgs, flag_with_value};
 use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Table, Tone};
-use crate::views::text::{exact_time, number, shell_quote};
-use crate::views::why::{FindingRow, OutageRow, WhyReport};
+use crate::views::cause_entry::CauseEntry;
+use crate::views::why::WhyReport;
 use jiff::Timestamp;
-use redrive_api::dlq_query::WhyQuestion;
+use redrive_api::dlq_query::{FailureCause, WhyQuestion};
 use serde_json::json;
-
-const MAX_SUMMARY_FINDINGS: usize = 3;
-const MAX_SUGGESTED_EXCEPTIONS: usize = 3;
-/// Keeps a command that lists messages by address short enough to paste.
-const MAX_ADDRESS_BYTES: usize = 300;
-/// The most lines that [`add_summary`] adds.
-pub const SUMMARY_LINES: usize = MAX_SUMMARY_FINDINGS + 4;
 
 pub async fn why(session: &Session, args: &WhyArgs) -> Result<Exit, Failure> {
     if args.filters.limit.is_some() {
@@ -26,105 +19,65 @@ pub async fn why(session: &Session, args: &WhyArgs) -> Result<Exit, Failure> {
     let view = cluster.find_queue(&args.queue.name).await?;
     let queue = view.id();
     let selection = view.resolve(args.filters.selection(Timestamp::now())?)?;
+    session.warn_about_addresses(&view, &args.filters.message).await?;
     let too_old = || Failure::new("The installed Redrive is too old for why. Upgrade its CRDs and its operator.");
     let answer = match session.query(queue, WhyQuestion { selection }).await {
         Err(failure) if failure.is_unknown_query() => return Err(too_old()),
         result => result?.0,
     };
     let command = |words: &str| cluster.command(&format!("{words}{}", cluster.unmask_flags()));
-    let report = WhyReport::new(&answer, &view, !args.typed.flags_without(&[]).is_empty(), exact_time);
+    let report = WhyReport::new(&answer, &view, !args.typed.flags_without(&[]).is_empty(), Timestamp::now());
     let suggestions = Suggestions { queue, filters: &args.typed, command: &command };
-    session.printer.print(&page(&report, &suggestions), &json!(answer), [])?;
+    session.printer.print(&page(&report, &suggestions, session.printer.is_wide()), &json!(answer), [])?;
     Ok(Exit::Success)
 }
 
-pub fn add_summary(page: &mut Page, cluster: &Cluster, queue: &QueueId, report: &WhyReport<'_>) {
-    page.blank_line();
-    if !report.findings.is_empty() {
-        page.table(table(&report.findings[..report.findings.len().min(MAX_SUMMARY_FINDINGS)]));
-    }
-    if let Some(outage) = report.outages.first() {
-        page.text(format!("{}: {}.", outage.headline, outage.description));
-    }
-    if let Some((description, _)) = &report.duplicates {
-        page.text(format!("{}: {description}.", WhyReport::DUPLICATES));
-    }
-    let sample = format!("In a sample of {}. ", number(report.answer.failed.cast_signed()));
-    let sample = if report.answer.sampled { &sample } else { "" };
-    page.text(format!("{sample}Details:   {}", cluster.command(&format!("why {queue}"))));
+/// Adds one line for each cause.
+pub fn add_summary(page: &mut Page, causes: &[CauseEntry]) {
+    let rows = causes.iter().zip(1..).map(|(cause, number): (_, u32)| {
+        [number.to_string(), cause.count.clone(), cause.title(causes), cause.state.to_lowercase()]
+    });
+    page.table(Table::new([Name("#"), Number("COUNT"), Text("CAUSE"), Name("NOW")], rows, false));
 }
 
-fn page(report: &WhyReport<'_>, suggestions: &Suggestions<'_>) -> Page {
+/// Returns each cause's number and count, aligned.
+fn labels(causes: &[CauseEntry]) -> Vec<String> {
+    let width = causes.iter().map(|cause| cause.count.len()).max().unwrap_or(0);
+    causes.iter().zip(1..).map(|(cause, number)| format!("{number}  {:>width$}  ", cause.count)).collect()
+}
+
+fn page(report: &WhyReport<'_>, suggestions: &Suggestions<'_>, is_wide: bool) -> Page {
     let mut page = Page::new();
-    page.text(&report.basis).colored(Tone::Warning, report.warnings.join("\n"));
-    add_exceptions(&mut page, report, suggestions);
-    if !report.findings.is_empty() {
-        page.blank_line().table(table(&report.findings)).text(report.overlap.unwrap_or_default());
-        let filters =
-            report.findings.iter().map(|row| (format!(" --where {}", shell_quote(row.expression)), row.can_be_fixed));
-        suggestions.add(&mut page, &Vec::from_iter(filters));
+    page.text(&report.headline).colored(Tone::Warning, report.warnings.join("\n"));
+    if report.answer.messages == 0 {
+        return page;
     }
-    for outage in &report.outages {
-        add_outage(&mut page, outage, suggestions);
-    }
-    if let Some((description, addresses)) = &report.duplicates {
-        page.blank_line().text(format!("{}: {description}.", WhyReport::DUPLICATES));
-        suggestions.add_list(&mut page, addresses);
-    }
-    if let Some(unexplained) = &report.unexplained {
-        page.blank_line().text(format!("{unexplained}."));
-        suggestions.add_list(&mut page, &report.answer.unexplained_addresses());
+
+    page.blank_line();
+    for (cause, label) in report.causes.iter().zip(labels(&report.causes)) {
+        let mut lines = lines(cause);
+        lines.extend(suggestions.filters_of(cause).filter(|_| is_wide).map(|flags| format!("Filters:{flags}")));
+        page.verbatim(format!("{label}{}", lines.join(&format!("\n{}", " ".repeat(label.len())))));
     }
     if let Some(verdict) = &report.verdict {
-        page.blank_line().text(format!("{} {}", verdict.headline, verdict.detail).trim_end());
-        for hint in &report.answer.hints {
-            page.verbatim(format!("{}   {}", WhyReport::HINT, hint.expression));
-        }
-        if verdict.suggests_reading {
-            let them = if report.answer.messages == 1 { "it" } else { "them" };
-            page.verbatim(format!("Read {them} instead:   {}", suggestions.build("messages", "", &[])));
-        }
+        page.text(format!("{} {}", verdict.headline, verdict.detail).trim_end());
     }
+    for hint in &report.answer.hints {
+        page.verbatim(format!("{}   {}", WhyReport::HINT, hint.expression));
+    }
+    suggestions.add(page.blank_line(), report);
     page
 }
 
-fn add_exceptions(page: &mut Page, report: &WhyReport<'_>, suggestions: &Suggestions<'_>) {
-    if report.exceptions.is_empty() {
-        return;
-    }
-    let rows = report.exceptions.iter().map(|row| [row.failed.number(), row.class.into(), row.example.clone()]);
-    page.blank_line().table(Table::new([Number("FAILED"), Name("EXCEPTION"), Text("FOR EXAMPLE")], rows, false));
-    if report.more_exceptions > 0 {
-        page.text(format!("And {} more. Use -o json to see all.", report.more_exceptions));
-    }
-    // The flag takes one value, and replacing the user's would select other messages than were counted.
-    if !suggestions.has_any_filter(&["error-contains"]) {
-        let filters = report.exceptions.iter().take(MAX_SUGGESTED_EXCEPTIONS).filter_map(|row| row.term).map(|term| {
-            let separator = if term.starts_with('-') { '=' } else { ' ' };
-            (format!(" --error-contains{separator}{}", shell_quote(term)), true)
-        });
-        suggestions.add(page, &Vec::from_iter(filters));
-    }
-}
-
-fn add_outage(page: &mut Page, outage: &OutageRow<'_>, suggestions: &Suggestions<'_>) {
-    page.blank_line().text(format!("{}: {}.", outage.headline, outage.description));
-    for hint in outage.hints {
-        let count = number(hint.failed.cast_signed());
-        page.verbatim(format!("  Weak hint, true of {count} and of no neighbor:   {}", hint.expression));
-    }
-    let flags: String = outage.filters.iter().map(|(name, value)| format!(" --{name} {value}")).collect();
-    page.verbatim(format!(
-        "  Look at them:   {}",
-        suggestions.build("messages", &flags, &outage.filters.each_ref().map(|(name, _)| *name))
-    ));
-}
-
-fn table(findings: &[FindingRow<'_>]) -> Table {
-    let rows = findings.iter().map(|row| {
-        [row.failed.number(), row.others.number(), format!("{}   {}", row.expression, row.note).trim_end().into()]
-    });
-    Table::new([Number("FAILED"), Number("OTHERS"), Name("WHAT THEY HAVE IN COMMON")], rows, false)
+fn lines(cause: &CauseEntry) -> Vec<String> {
+    let CauseEntry { error, condition, pattern, period, state, evidence, .. } = cause;
+    let pattern = if condition.is_empty() { pattern.clone() } else { format!("when {condition} {pattern}") };
+    let separator = if pattern.is_empty() || period.is_empty() { "" } else { ", " };
+    let mut lines = vec![error.clone(), format!("{pattern}{separator}{period}")];
+    lines.extend_from_slice(&cause.notes);
+    lines.extend((!state.is_empty()).then(|| format!("{state}: {evidence}")));
+    lines.retain(|line| !line.is_empty());
+    lines
 }
 
 /// Builds commands that repeat the user's filters.
@@ -140,30 +93,28 @@ impl Suggestions<'_> {
         self.filters.flags_without(names) != self.filters.flags_without(&[])
     }
 
-    /// Each filter comes with whether a fix of the consumer can help.
-    fn add(&self, page: &mut Page, filters: &[(String, bool)]) {
+    fn add(&self, page: &mut Page, report: &WhyReport<'_>) {
+        let command = |verb: &str, flags: &str| (self.command)(&format!("{verb} {}{flags}", self.queue));
+        let own = self.filters.flags_without(&[]);
         // These filters select messages that were already sent.
         let are_open = !self.has_any_filter(&["include-replayed", "unconfirmed", "state", "dismissed-by"]);
-        for (filter, can_be_fixed) in filters {
-            page.blank_line().verbatim(format!("Look at them:   {}", self.build("messages", filter, &[])));
-            if *can_be_fixed && are_open {
-                page.verbatim(format!("After a fix:    {}", self.build("replay", filter, &[])));
-            }
+        if are_open && report.answer.causes.iter().any(FailureCause::looks_fixed) {
+            page.verbatim(format!("Next: {}", command("replay", &own)));
+            return;
+        }
+        page.verbatim(format!("Look at them:   {}", command("messages", &own)));
+        if are_open {
+            page.verbatim(format!("After a fix:    {}", command("replay", &own)));
         }
     }
 
-    fn add_list(&self, page: &mut Page, addresses: &str) {
-        if (1..=MAX_ADDRESS_BYTES).contains(&addresses.len()) {
-            page.verbatim(format!(
-                "  Look at them:   {}",
-                self.build("messages", &format!(" --message {addresses}"), &["message"])
-            ));
-        }
-    }
-
-    /// Builds a command with the user's filters, except the `replaced` ones, and with further flags.
-    fn build(&self, verb: &str, flags: &str, replaced: &[&str]) -> String {
-        (self.command)(&format!("{verb} {}{}{flags}", self.queue, self.filters.flags_without(replaced)))
+    /// Returns the user's filters with the cause's. Where a flag takes one value, the cause's is the narrower one, except for a text.
+    fn filters_of(&self, cause: &CauseEntry) -> Option<String> {
+        let mut filters = cause.filters.clone();
+        filters.retain(|(name, _)| *name != "error-contains" || !self.has_any_filter(&[name]));
+        let replaced = Vec::from_iter(filters.iter().map(|(name, _)| *name).filter(|name| *name != "where"));
+        let flags: String = filters.iter().map(|(name, value)| flag_with_value(name, value)).collect();
+        (!flags.is_empty()).then(|| self.filters.flags_without(&replaced) + &flags)
     }
 }
 
@@ -174,46 +125,40 @@ mod tests {
     use redrive_api::dlq_query::WhyAnswer;
     use serde_json::Value;
 
-    fn screen(fields: Value) -> String {
+    fn screen(fields: Value, is_wide: bool) -> String {
         let mut answer = json!(WhyAnswer::default());
         fields.as_object().unwrap().iter().for_each(|(name, value)| answer[name] = value.clone());
         let answer = serde_json::from_value(answer).unwrap();
         let command = |words: &str| format!("kubectl redrive {words}");
         let queue = fixtures::queue("billing", json!({}));
         let suggestions = Suggestions { queue: queue.id(), filters: &TypedFilters::default(), command: &command };
-        page(&WhyReport::new(&answer, &queue, false, exact_time), &suggestions).plain()
+        let now = "2026-11-30T08:20:04Z".parse().unwrap();
+        page(&WhyReport::new(&answer, &queue, false, now), &suggestions, is_wide).plain()
     }
 
     #[test]
-    fn findings_and_outages_come_with_commands() {
-        let outage = json!({
-            "from": "2026-11-30T08:00:00Z", "until": "2026-11-30T08:05:59Z", "failed": 40,
-            "hints": [{"where": ".build == 7", "failed": 40, "others": 0}],
-        });
-        let findings = json!([
-            {"where": ".name == \"O'Hara\"", "failed": 217, "others": 0},
-            {"where": "$malformed", "failed": 1, "others": 0, "note": "JSON ends early, at byte 412"},
-        ]);
-        let answer = json!({"messages": 260, "failed": 260, "others": 436, "unexplained": 2, "findings": findings,
-            "unexplainedOffsets": [{"partition": 0, "ranges": "3,7"}], "outages": [outage]});
-        let expected = r#"260 open messages, compared with 436 neighbors that did not fail.
+    fn each_cause_has_one_entry() {
+        let expected = r#"250 open, 2 causes.
 
-FAILED   OTHERS   WHAT THEY HAVE IN COMMON
-   217        0   .name == "O'Hara"
-     1        0   $malformed   JSON ends early, at byte 412
+1  157  NoRate: No rate for CHF
+        when .currency == "CHF" (0 of 410 others), 07:55:00 to 08:20:00 UTC
+        Looks fixed: 41 such messages since 08:20:00 did not fail.
+2   93  KeyError: 'code'
+        when .payment.method == "voucher" (0 of 410 others), 07:55:00 to 08:20:00 UTC
+        Still failing: the last one 4 s ago.
 
-Look at them:   kubectl redrive messages billing --where '.name == "O'\''Hara"'
-After a fix:    kubectl redrive replay billing --where '.name == "O'\''Hara"'
+Next: kubectl redrive replay billing"#;
+        assert_eq!(screen(json!(fixtures::two_causes()), false), expected);
+    }
 
-Look at them:   kubectl redrive messages billing --where '$malformed'
-
-Probably an outage: 40 messages failed in a row, from 2026-11-30T08:00:00Z to 2026-11-30T08:05:59Z.
-  Weak hint, true of 40 and of no neighbor:   .build == 7
-  Look at them:   kubectl redrive messages billing --since 2026-11-30T08:00:00Z --until 2026-11-30T08:06:00Z
-
-Not explained: 2 messages.
-  Look at them:   kubectl redrive messages billing --message 0@3,0@7"#;
-        assert_eq!(screen(answer), expected);
+    #[test]
+    fn findings_of_an_older_operator_have_quoted_filters() {
+        let findings = json!([{"where": ".name == \"O'Hara\"", "failed": 217, "others": 0}]);
+        let screen =
+            screen(json!({"messages": 434, "sampled": true, "failed": 217, "others": 436, "findings": findings}), true);
+        for expected in ["1  ~434  when", r#"Filters: --where '.name == "O'\''Hara"'"#, "Upgrade the operator"] {
+            assert!(screen.contains(expected), "{screen}");
+        }
     }
 
     #[test]
@@ -224,11 +169,14 @@ Not explained: 2 messages.
             (50, 50, 0, "There is nothing to compare them with."),
             (1, 1, 0, "There are too few messages to compare."),
             (2, 2, 200, "There are too few messages to compare. A pattern takes at least 3 messages."),
-            (1_000_000, 1000, 2000, "1,000,000 open messages. Compared a sample of 1,000 with 2,000 neighbors"),
+            (1_000_000, 1000, 2000, "1,000,000 open. Estimated from a sample of 1,000."),
         ] {
-            let screen = screen(json!({
-                "messages": messages, "sampled": failed < messages, "failed": failed, "others": others, "unexplained": failed,
-            }));
+            let screen = screen(
+                json!({
+                    "messages": messages, "sampled": failed < messages, "failed": failed, "others": others, "unexplained": failed,
+                }),
+                false,
+            );
             assert!(screen.contains(expected), "{screen}");
         }
     }

@@ -1,7 +1,7 @@
 //! Who replayed or dismissed what, from DLQReplays and from the ledger.
 
 use super::text::counted;
-use super::{Tone, edit, summary};
+use super::{Tone, Words, edit, summary};
 use crate::api::status;
 use jiff::Timestamp;
 use kube::ResourceExt;
@@ -26,6 +26,7 @@ pub struct ActivityRow {
     /// What was done, such as `Replay of 3 messages to orders`.
     pub description: String,
     pub outcome: String,
+    pub outcome_for_scripts: String,
     pub tone: Tone,
     /// The edit as the ledger records it.
     pub edit: Option<String>,
@@ -53,6 +54,7 @@ impl ActivityRow {
                 spec.edit.is_some(),
             ),
             outcome: summary::brief(replay),
+            outcome_for_scripts: summary::brief_in(replay, Words::Script),
             tone: Tone::for_reason(status::reason(replay)),
             edit: None,
             has_object: true,
@@ -80,7 +82,8 @@ impl ActivityRow {
                 &entry.targets,
                 entry.edit.is_some(),
             ),
-            outcome: replay.map_or_else(|| summary::brief_from_ledger(entry), summary::brief),
+            outcome: outcome(entry, replay, Words::Screen),
+            outcome_for_scripts: outcome(entry, replay, Words::Script),
             tone: Tone::for_reason(replay.map_or(recorded_reason, status::reason)),
             edit: entry.edit.as_ref().map(edit::recorded),
             has_object: replay.is_some(),
@@ -93,6 +96,10 @@ pub fn arrange<T>(items: &mut Vec<T>, row: fn(&T) -> &ActivityRow) {
     let mut seen = HashSet::new();
     items.retain(|item| seen.insert(row(item).uid.clone()));
     items.sort_by_key(|item| Reverse(row(item).started));
+}
+
+fn outcome(entry: &Activity, replay: Option<&DLQReplay>, words: Words) -> String {
+    replay.map_or_else(|| summary::brief_from_ledger(entry, words), |replay| summary::brief_in(replay, words))
 }
 
 fn describe(operation: Operation, selected: i64, targets: &[String], has_edit: bool) -> String {

@@ -40,11 +40,15 @@ pub fn has_exception(message: &Message) -> bool {
 
 /// Formats `Class: message` on one line.
 pub fn exception_line(message: &Message) -> String {
-    let text = text(message.error_message.as_ref());
-    sanitize(&match (message.error.is_empty(), text.is_empty()) {
-        (_, true) => short_class(&message.error).into(),
+    error_line(&message.error, message.error_message.as_ref())
+}
+
+pub fn error_line(class: &str, message: Option<&Content>) -> String {
+    let text = text(message);
+    sanitize(&match (class.is_empty(), text.is_empty()) {
+        (_, true) => short_class(class).into(),
         (true, false) => text,
-        (false, false) => format!("{}: {text}", short_class(&message.error)),
+        (false, false) => format!("{}: {text}", short_class(class)),
     })
 }
 

@@ -140,7 +140,7 @@ fn next_run(status: &AutoReplayStatus, attempts: u32, now: Timestamp) -> (String
     };
     let note = match status.state {
         State::StillFailing => "only a probe, while most traffic fails".into(),
-        State::BackingOff => "only a probe, because the last messages returned".into(),
+        State::BackingOff => "only a probe, because the last messages failed again".into(),
         _ => format!("attempt {} of {attempts}", status.next_attempt.unwrap_or(1)),
     };
     (value, note)
@@ -263,7 +263,7 @@ mod tests {
     fn states_are_worded() {
         let backing_off = json!({"state": "BackingOff", "nextRunTime": "1970-01-01T00:00:40Z", "nextAttempt": 2});
         for (status, expected, is_blocked) in [
-            (backing_off, "next run in 40 s: only a probe, because the last messages returned", false),
+            (backing_off, "next run in 40 s: only a probe, because the last messages failed again", false),
             (json!({"state": "Idle", "parked": 19}), "19 parked: after 5 attempts", false),
             (json!({"state": "NoConsumer"}), "blocked: the group has no consumer", true),
             (json!({"state": "Blocked", "blockedBy": "TooLarge", "replay": "a"}), "blocked: TooLarge", true),

@@ -2,6 +2,7 @@
 
 use crate::api::QueueView;
 use redrive_api::DeadLetterFormat;
+use redrive_api::dlq_query::{Content, Finding};
 use redrive_payload::{Column, Filter};
 
 /// Connect's JSON converter writes the data into this field, after a schema that is the same in every message.
@@ -16,6 +17,17 @@ pub fn fallback(queue: &QueueView) -> Vec<String> {
 pub fn named_by(expressions: &[String]) -> Vec<Column> {
     let filters: Vec<_> = expressions.iter().filter_map(|expression| Filter::parse(expression).ok()).collect();
     Column::for_filters(&filters)
+}
+
+/// Returns a column that shows whether a message matches the finding.
+pub fn test_of(finding: &Finding) -> Option<Column> {
+    Column::parse(&format!("({})", finding.expression)).ok()
+}
+
+/// Returns whether a finding's column has a true result. Like a filter, it has one for each item of an array.
+pub fn is_true(result: Option<&Content>) -> bool {
+    let json = result.and_then(Content::text).unwrap_or_default();
+    json.split(['[', ',', ']']).any(|item| item == "true")
 }
 
 /// Returns the expressions of the columns, without duplicates.

@@ -1,13 +1,15 @@
 //! The results of a search across queues.
 
-use super::history;
 use super::messages::{MessageLabel, filter_notes, unsearchable};
 use super::open::STATES_UNKNOWN;
 use super::text::{ago, counted, valid_time};
+use super::{Words, history, payload};
 use crate::api::{Coverage, SearchPage};
 use jiff::Timestamp;
+use redrive_api::clip;
 use redrive_api::dlq_query::Message;
 
+const MAX_EXCERPT_CHARS: usize = 76;
 /// A search reads dead letters, so it cannot tell a message that never failed from one that does not exist.
 pub const NOT_FOUND: &str = "No failed message matches. A message that never failed, or whose dead letter has expired or is malformed, is in no queue.";
 pub const NOT_FOUND_SO_FAR: &str = "Nothing was found, but the search was incomplete.";
@@ -18,22 +20,25 @@ pub struct FoundMessage {
     pub failed: String,
     /// Where it is now.
     pub now: String,
+    /// The text around what matched.
+    pub excerpt: String,
 }
 
 impl FoundMessage {
-    pub fn new(message: &Message, states_unknown: bool, now: Timestamp) -> Self {
+    pub fn new(message: &Message, states_unknown: bool, now: Timestamp, words: Words) -> Self {
         let failed = valid_time(message.first_failed_at.as_ref().unwrap_or(&message.dead_lettered_at));
         Self {
             label: MessageLabel::new(message),
             failed: failed.filter(|_| !message.original_timestamp).map_or("unknown".into(), |time| ago(time, now)),
-            now: if states_unknown { "unknown".into() } else { history::current_state(message, now) },
+            now: if states_unknown { "unknown".into() } else { history::current_state(message, now, words) },
+            excerpt: clip(&payload::matches(message), MAX_EXCERPT_CHARS),
         }
     }
 }
 
 /// Says why a queue may have matches that were not found, once its search has ended.
 pub fn gaps(page: &SearchPage) -> Vec<String> {
-    let Coverage { remaining, is_at_limit, unsearchable: count, filters } = match &page.end {
+    let Coverage { remaining, is_at_limit, omitted, unsearchable: count, filters } = match &page.end {
         None => return Vec::new(),
         Some(Err(failure)) => return vec![format!("Could not be searched. {failure}")],
         Some(Ok(coverage)) => coverage,
@@ -50,7 +55,10 @@ pub fn gaps(page: &SearchPage) -> Vec<String> {
         let cause = if *is_at_limit { "at its limit of matches" } else { "after its time limit" };
         gaps.push(format!("The search stopped {cause}, before the oldest {}.", counted(*remaining, "dead letter")));
     }
-    if page.states_unknown && !page.messages.is_empty() {
+    if *omitted > 0 {
+        gaps.push(format!("The limit leaves out {}.", counted(*omitted, "more matching message")));
+    }
+    if page.states_unknown && page.messages.len() + page.partial.len() > 0 {
         gaps.push(STATES_UNKNOWN.into());
     }
     gaps

@@ -1,7 +1,7 @@
 //! What has happened to a message, and where it is now.
 
-use super::messages::MessageLabel;
 use super::text::{ago, by_user, number, valid_time};
+use super::{Words, messages};
 use jiff::Timestamp;
 use redrive_api::QueueKind;
 use redrive_api::dlq_query::{
@@ -99,7 +99,7 @@ fn send(sent: &Sent, kind: QueueKind) -> HistoryEvent {
     let outcome = match sent.outcome {
         SendOutcome::Processed => " It was processed.",
         SendOutcome::NoFailureSeen => " No failure was seen, but one could have gone unnoticed.",
-        SendOutcome::Returned => " It returned.",
+        SendOutcome::Returned => " It failed again.",
         SendOutcome::Interrupted if kind == QueueKind::ConsumerGroupDLQ => {
             " Most consumers read uncommitted records, so it probably arrived."
         }
@@ -120,9 +120,9 @@ fn requested(action: &str, request: &Request, outcome: &str) -> HistoryEvent {
 }
 
 /// Says in a few words where a listed message is now.
-pub fn current_state(message: &Message, now: Timestamp) -> String {
+pub fn current_state(message: &Message, now: Timestamp, words: Words) -> String {
     match (message.closed_by.as_deref(), message.state) {
-        (Some(HistoryEntry::Sent(sent)), _) => after_send(sent, now),
+        (Some(HistoryEntry::Sent(sent)), _) => after_send(sent, now, words),
         (Some(HistoryEntry::Dismissed(request)), _) => {
             let reason = request.reason.as_ref().map(|reason| format!(": \"{reason}\"")).unwrap_or_default();
             format!("dismissed {}{reason} ({})", ago(request.started_at.0, now), request.replay)
@@ -130,26 +130,27 @@ pub fn current_state(message: &Message, now: Timestamp) -> String {
         // Another dead letter may stand for the message, so this one does not show that it was sent.
         (_, MessageState::Replayed) => "closed here; see its history".into(),
         _ => {
-            let state = MessageLabel::new(message).state.filter(|state| *state != "returned").unwrap_or("open");
+            let failed = words.failed_again();
+            let state = messages::state(message, words).filter(|state| *state != failed).unwrap_or("open");
             match message.returns {
                 0 => state.into(),
-                1 => format!("{state}, returned once"),
-                2 => format!("{state}, returned twice"),
-                count => format!("{state}, returned {} times", number(count.into())),
+                1 => format!("{state}, {failed} once"),
+                2 => format!("{state}, {failed} twice"),
+                count => format!("{state}, {failed} {} times", number(count.into())),
             }
         }
     }
 }
 
-fn after_send(sent: &Sent, now: Timestamp) -> String {
+fn after_send(sent: &Sent, now: Timestamp, words: Words) -> String {
     let target = sent.target.as_ref().map(|target| format!(", as {target}")).unwrap_or_default();
     let (verb, caveat) = match sent.outcome {
         SendOutcome::Processed => ("processed", ""),
-        SendOutcome::NoFailureSeen => ("replayed", ", no failure seen"),
-        SendOutcome::Returned => ("replayed", ", and failed again"),
-        SendOutcome::Interrupted | SendOutcome::Unconfirmed => ("replayed", ", unconfirmed"),
-        SendOutcome::Unsettled => ("replayed", ", no result yet"),
-        SendOutcome::Unknown => ("replayed", ", result not recorded"),
+        SendOutcome::NoFailureSeen => (words.sent(), ", no failure seen"),
+        SendOutcome::Returned => (words.sent(), ", and failed again"),
+        SendOutcome::Interrupted | SendOutcome::Unconfirmed => (words.sent(), ", unconfirmed"),
+        SendOutcome::Unsettled => (words.sent(), ", no result yet"),
+        SendOutcome::Unknown => (words.sent(), ", result not recorded"),
     };
     let time = sent.processed_at.as_ref().unwrap_or(&sent.request.started_at);
     format!("{verb} {}{target} ({}){caveat}", ago(time.0, now), sent.request.replay)

@@ -1,10 +1,10 @@
 //! A list of messages, and how every list names a message.
 
-use super::application;
 use super::columns::CONNECT_PAYLOAD;
 use super::open::STATES_UNKNOWN;
 use super::payload::{self, Part, position};
 use super::text::{self, counted, number, sentence};
+use super::{Words, application};
 use crate::args::OffsetRange;
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Content, Decoded, Message, MessageState, MessagesAnswer, Origin};
@@ -15,12 +15,13 @@ const MAX_PROBLEMS: usize = 5;
 
 /// What identifies a message on every screen. Commands and filters take either address.
 pub struct MessageLabel {
+    /// The address to show, which is `source` unless that is unknown or ambiguous.
+    pub address: String,
     /// The address of its dead letter: `0@4711`.
     pub position: String,
     /// The address of the record that a producer first wrote, which stays the same when the message returns: `orders-1@81`.
     pub source: String,
     pub key: String,
-    /// `None` for an open message that is not special in any way.
     pub state: Option<&'static str>,
 }
 
@@ -54,18 +55,29 @@ pub struct MessageRow<'a> {
 
 impl MessageLabel {
     pub fn new(message: &Message) -> Self {
-        let state = match message.state {
-            MessageState::Open if message.origin == Origin::Gone => Some("lost"),
-            MessageState::Open if message.returns > 0 => Some("returned"),
-            MessageState::Open => None,
-            MessageState::Replayed => Some("replayed"),
-            MessageState::Dismissed => Some("dismissed"),
-            MessageState::Uncertain if message.unconfirmed.is_some() => Some("unconfirmed"),
-            MessageState::Uncertain => Some("possibly sent"),
-        };
         let origin = message.first_source.as_ref().unwrap_or(&message.source);
         let source = message.source_topic.clone().unwrap_or_else(|| origin.to_string());
-        Self { position: position(message), source, key: Part::key(message).line(), state }
+        let is_ambiguous = message.origin_ambiguous || message.source_topic.is_some();
+        Self {
+            address: if is_ambiguous { position(message) } else { source.clone() },
+            position: position(message),
+            source,
+            key: Part::key(message).line(),
+            state: state(message, Words::Screen),
+        }
+    }
+}
+
+/// Returns `None` for an open message that is not special in any way.
+pub fn state(message: &Message, words: Words) -> Option<&'static str> {
+    match message.state {
+        MessageState::Open if message.origin == Origin::Gone => Some("lost"),
+        MessageState::Open if message.returns > 0 => Some(words.failed_again()),
+        MessageState::Open => None,
+        MessageState::Replayed => Some(words.sent()),
+        MessageState::Dismissed => Some("dismissed"),
+        MessageState::Uncertain if message.unconfirmed.is_some() => Some("unconfirmed"),
+        MessageState::Uncertain => Some("possibly sent"),
     }
 }
 
@@ -101,7 +113,7 @@ impl<'a> MessageList<'a> {
     /// Says why keys or values are shown as bytes, and what is invisible in the others.
     pub fn decoding_problems(&self) -> Vec<String> {
         let mut problems: Vec<(&str, String, Vec<String>)> = Vec::new();
-        for message in self.rows.iter().map(|row| row.message) {
+        for MessageRow { message, label: MessageLabel { address, .. }, .. } in &self.rows {
             for (label, part) in [("Key", Part::key(message)), ("Value", Part::value(message))] {
                 // Binary keys and values are common, and their hex digits speak for themselves.
                 if part.decoded.is_some_and(is_plain_binary) {
@@ -110,10 +122,8 @@ impl<'a> MessageList<'a> {
                 for warning in part.warnings() {
                     match problems.iter().position(|(known_label, known, _)| (*known_label, known) == (label, &warning))
                     {
-                        Some(index) => problems[index].2.push(position(message)),
-                        None if problems.len() < MAX_PROBLEMS => {
-                            problems.push((label, warning, vec![position(message)]))
-                        }
+                        Some(index) => problems[index].2.push(address.clone()),
+                        None if problems.len() < MAX_PROBLEMS => problems.push((label, warning, vec![address.clone()])),
                         None => {}
                     }
                 }

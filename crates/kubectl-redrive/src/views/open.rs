@@ -44,7 +44,7 @@ impl Uncounted {
 
     pub fn sentence(&self) -> Option<String> {
         let counts = [
-            (self.unsettled, "message", "sent but not settled"),
+            (self.unsettled, "message", "sent, with no result yet"),
             (self.expired, "message", "that expired unhandled"),
             (self.held_back, "record", "held back by an open transaction"),
             (self.unowned, "dead letter", "that no queue owns"),

@@ -52,7 +52,7 @@ pub fn recent_failure(preview: &Preview, operation: Operation) -> Option<String>
         Operation::Reopen => return None,
         Operation::Dismiss => " Later failures stay open.",
         Operation::Preview | Operation::Replay if has_returned => "",
-        Operation::Preview | Operation::Replay => " Unless the cause is fixed, they will return.",
+        Operation::Preview | Operation::Replay => " Unless the cause is fixed, they will fail again.",
     };
     Some(format!("The newest of these failed {}.{effect}", ago(last.0, preview.taken_at.0)))
 }

@@ -1,7 +1,7 @@
 //! How far a replay has come: its counts and its steps.
 
-use super::Tone;
 use super::text::number;
+use super::{Tone, Words, settlement};
 use crate::api::status;
 use redrive_api::{Action, DLQReplay, Step, StepVerdict};
 
@@ -37,14 +37,19 @@ pub fn counts(replay: &DLQReplay) -> Vec<(Tone, &'static str, String)> {
     let (in_progress, in_doubt) = if is_finished { (0, progress.in_doubt) } else { (progress.in_doubt, 0) };
     // Each count is followed by whether it is shown at zero.
     let counts = [
-        (Tone::Good, "Settled", progress.settled, true),
+        (
+            Tone::Good,
+            if settlement::is_unproven(replay) { "No failure seen" } else { "Processed" },
+            progress.settled,
+            true,
+        ),
         (
             Tone::Running,
-            if is_finished { "Sent, not settled" } else { "In progress" },
+            if is_finished { "Sent, no result" } else { "In progress" },
             unsettled + in_progress,
             !is_finished,
         ),
-        (Tone::Attention, "Returned", progress.returned, true),
+        (Tone::Attention, "Failed again", progress.returned, true),
         (Tone::Pending, "Not sent", progress.remaining, true),
         (Tone::Plain, "Skipped", progress.skipped, false),
         (Tone::Plain, "Unconfirmed", unconfirmed, false),
@@ -68,7 +73,13 @@ impl ReplaySteps {
         let unsent =
             if progress.uncertain > 0 || has_open_transaction { "not sent or possibly sent" } else { "not sent" };
         Self {
-            begun: begun.into_iter().map(|step| StepProgress { results: results(&step, unsent), step }).collect(),
+            begun: begun
+                .into_iter()
+                .map(|step| StepProgress {
+                    results: results(&step, settlement::state(replay, Words::Screen), unsent),
+                    step,
+                })
+                .collect(),
             planned: (last + 1..).zip(sizes.by_ref().take(MAX_PLANNED_STEPS)).collect(),
             later: sizes.count(),
         }
@@ -92,16 +103,16 @@ fn with_late_results(replay: &DLQReplay) -> Vec<Step> {
     steps
 }
 
-fn results(step: &Step, unsent: &str) -> Vec<(Tone, String)> {
+fn results(step: &Step, settled: &str, unsent: &str) -> Vec<(Tone, String)> {
     let (tone, pending) = match step.verdict {
-        Some(StepVerdict::Settled) if step.returned == 0 => return vec![(Tone::Plain, "settled".into())],
+        Some(StepVerdict::Settled) if step.returned == 0 => return vec![(Tone::Plain, settled.into())],
         Some(StepVerdict::Unchecked) if step.returned == 0 => return vec![(Tone::Plain, "sent, not checked".into())],
-        Some(_) => (Tone::Plain, "still pending when the step ended"),
-        None => (Tone::Running, "not settled yet"),
+        Some(_) => (Tone::Plain, "sent, no result"),
+        None => (Tone::Running, "sent"),
     };
     let parts = [
-        (tone, step.settled, "settled"),
-        (Tone::Attention, step.returned, "returned"),
+        (tone, step.settled, settled),
+        (Tone::Attention, step.returned, "failed again"),
         (Tone::Plain, step.sent - step.settled - step.returned, pending),
         (Tone::Plain, step.size - step.sent, unsent),
     ];
@@ -133,6 +144,6 @@ mod tests {
         let progress = json!({"selected": 20, "sent": 10, "settled": 4, "expired": 2, "uncertain": 3, "unconfirmed": 8, "remaining": 7});
         let counts = counts(&replay("a", json!({}), "Unconfirmed", progress));
         let counts: Vec<_> = counts.iter().map(|(_, label, count)| format!("{label} {count}")).collect();
-        assert_eq!(counts, ["Settled 4", "Sent, not settled 1", "Returned 0", "Not sent 7", "Unconfirmed 8"]);
+        assert_eq!(counts, ["Processed 4", "Sent, no result 1", "Failed again 0", "Not sent 7", "Unconfirmed 8"]);
     }
 }

@@ -140,6 +140,16 @@ pub fn notices(queue: &QueueView, shows_lost: bool) -> Vec<Notice> {
     notices
 }
 
+/// Warns, before an incident, that these groups will block a replay.
+pub fn other_readers(queue: &QueueView, groups: &[String]) -> Option<String> {
+    (!groups.is_empty()).then(|| {
+        let (name, groups) = (queue.id().label(), text::sanitize(&groups.join(", ")));
+        format!(
+            "A replay of {name} would also reach {groups}, so it will be blocked. Give the queue a replay topic, or add --allow-reader to the replay."
+        )
+    })
+}
+
 /// Names the queue's replay topics, if it has any.
 pub fn replay_topics(queue: &QueueView) -> Option<String> {
     let pattern = &queue.replay_topic()?.name;

@@ -1,25 +1,35 @@
 //! One-line summaries of a replay.
 
 use super::text::{counted, number};
-use crate::api::status::{conditions, is_observed, progress, settlement};
+use super::{Words, settlement};
+use crate::api::status::{conditions, is_observed, progress, unconfirmed};
 use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::Reason;
-use redrive_api::{DLQReplay, Progress, SettlementStrength, conditions};
+use redrive_api::{DLQReplay, Progress, conditions};
 
-/// Formats progress as `70 of 408 sent, 54 settled, none returned`, followed by any other nonzero counts.
-pub fn counts(progress: &Progress) -> String {
+/// Formats progress as `70 of 408 sent, 54 processed`, followed by any other nonzero counts.
+pub fn counts(replay: &DLQReplay) -> String {
+    let progress = progress(replay);
     let [selected, sent, settled] = [progress.selected, progress.sent, progress.settled].map(number);
-    let returned = if progress.returned == 0 { "none".into() } else { number(progress.returned) };
-    let others = [
-        (progress.skipped, "skipped"),
-        (progress.uncertain, "uncertain"),
-        (progress.expired, "deleted before they settled"),
-        (progress.unconfirmed.unwrap_or(0) - progress.uncertain - progress.expired, "unconfirmed"),
-    ];
+    let others =
+        [(progress.returned, "failed again"), (progress.skipped, "skipped"), (unconfirmed(replay), "unconfirmed")];
     let others =
         others.iter().filter(|(count, _)| *count > 0).map(|(count, label)| format!("{} {label}", number(*count)));
-    let main = format!("{sent} of {selected} sent, {settled} settled, {returned} returned");
+    let main = format!("{sent} of {selected} sent, {settled} {}", settlement::state(replay, Words::Screen));
     [main].into_iter().chain(others).collect::<Vec<_>>().join(", ")
+}
+
+/// Formats what became of a finished replay's messages, as `6 processed, 1 failed again, 298 not sent`.
+pub fn results(replay: &DLQReplay, progress: &Progress) -> String {
+    let counts = [
+        (progress.settled, if settlement::is_unproven(replay) { "sent with no failure seen" } else { "processed" }),
+        (progress.returned, "failed again"),
+        (progress.sent - progress.settled - progress.returned - progress.expired, "sent with no result"),
+        (progress.expired + progress.uncertain + progress.in_doubt, "unconfirmed"),
+        (progress.remaining + progress.skipped, "not sent"),
+    ];
+    let shown = counts.iter().filter(|(count, _)| *count > 0);
+    Vec::from_iter(shown.map(|(count, state)| format!("{} {state}", number(*count)))).join(", ")
 }
 
 pub fn dismissed(progress: &Progress) -> String {
@@ -32,18 +42,20 @@ pub fn reopened(progress: &Progress) -> String {
 
 /// Summarizes a replay in a few words, for a table cell.
 pub fn brief(replay: &DLQReplay) -> String {
+    brief_in(replay, Words::Screen)
+}
+
+pub fn brief_in(replay: &DLQReplay, words: Words) -> String {
     match conditions::find(conditions(replay), conditions::SUCCEEDED) {
         Some(condition) if is_observed(replay) => {
-            let brief = describe(&condition.reason, &progress(replay));
-            let is_unproven = settlement(replay) == Some(SettlementStrength::NoFailureSeen);
-            if is_unproven { brief.replace(" settled", " with no failure seen") } else { brief }
+            describe(&condition.reason, &progress(replay), settlement::state(replay, words), words)
         }
         _ => "waiting for the operator".into(),
     }
 }
 
-/// Like [`brief`], for a ledger entry.
-pub fn brief_from_ledger(activity: &Activity) -> String {
+/// Like [`brief`], for a ledger entry. That does not say whether every failure would have been seen.
+pub fn brief_from_ledger(activity: &Activity, words: Words) -> String {
     let [selected, sent, dismissed] = [activity.selected, activity.sent, activity.dismissed].map(u64::cast_signed);
     let reopened = activity.reopened.map(u64::cast_signed);
     let Some(end) = &activity.end else {
@@ -53,7 +65,7 @@ pub fn brief_from_ledger(activity: &Activity) -> String {
     // The ledger holds the counts from when the replay stopped, so more messages may have returned since.
     let settled = end.counts.get("settled").map_or(0, |count| count.cast_signed());
     if returned > 0 && returned + settled < sent && end.reason.parse() != Ok(Reason::WithinTolerance) {
-        return format!("stopped, {} or more returned", number(returned));
+        return format!("stopped, {} or more {}", number(returned), words.failed_again());
     }
     let unconfirmed = end.counts.get("unconfirmed").map(|count| count.cast_signed());
     describe(
@@ -67,6 +79,8 @@ pub fn brief_from_ledger(activity: &Activity) -> String {
             reopened,
             ..Progress::default()
         },
+        if words == Words::Screen { settlement::UNPROVEN } else { words.processed() },
+        words,
     )
 }
 
@@ -79,16 +93,17 @@ pub fn json_outcome(brief: &str) -> String {
         .replace("canceled", "cancelled")
 }
 
-fn describe(reason: &str, progress: &Progress) -> String {
+fn describe(reason: &str, progress: &Progress, settled: &str, words: Words) -> String {
+    let returned = words.failed_again();
     let fraction = format!("{} of {}", number(progress.sent), number(progress.selected));
     match reason.parse::<Reason>() {
         Ok(Reason::WithinTolerance) => {
-            format!("{} settled, {} returned", number(progress.sent - progress.returned), number(progress.returned))
+            format!("{} {settled}, {} {returned}", number(progress.sent - progress.returned), number(progress.returned))
         }
         Ok(reason) if progress.returned > 0 && !reason.is_final() => {
-            format!("{}, {fraction} sent, {} returned", reason_label(reason), number(progress.returned))
+            format!("{}, {fraction} sent, {} {returned}", reason_label(reason), number(progress.returned))
         }
-        Ok(_) if progress.returned > 0 => format!("stopped, {} returned", number(progress.returned)),
+        Ok(_) if progress.returned > 0 => format!("stopped, {} {returned}", number(progress.returned)),
         Ok(_) if progress.expired > 0 => format!("stopped, {} expired", number(progress.expired)),
         Ok(Reason::Expired) => "stopped, some expired".into(),
         Ok(Reason::Unconfirmed) => match progress.unconfirmed {
@@ -97,10 +112,10 @@ fn describe(reason: &str, progress: &Progress) -> String {
         },
         Ok(Reason::AwaitingReplay) => format!("preview of {}", counted(progress.selected, "message")),
         Ok(Reason::AllSettled) if progress.sent == progress.selected => {
-            format!("all {} settled", number(progress.sent))
+            format!("all {} {settled}", number(progress.sent))
         }
         Ok(Reason::AllSettled) => {
-            format!("{} settled, {} skipped", number(progress.sent), number(progress.selected - progress.sent))
+            format!("{} {settled}, {} skipped", number(progress.sent), number(progress.selected - progress.sent))
         }
         Ok(Reason::Dismissed) => format!("{} dismissed", number(progress.dismissed.unwrap_or_default())),
         Ok(Reason::Reopened) => format!("{} reopened", number(progress.reopened.unwrap_or_default())),
@@ -143,14 +158,22 @@ mod tests {
     #[test]
     fn tolerated_returns_are_not_a_stop() {
         let progress = Progress { selected: 100, sent: 100, returned: 2, ..Progress::default() };
-        assert_eq!(describe("WithinTolerance", &progress), "98 settled, 2 returned");
-        assert_eq!(describe("Settling", &progress), "running, 100 of 100 sent, 2 returned");
+        assert_eq!(describe("WithinTolerance", &progress, "processed", Words::Screen), "98 processed, 2 failed again");
+        assert_eq!(
+            describe("Settling", &progress, "processed", Words::Screen),
+            "running, 100 of 100 sent, 2 failed again"
+        );
     }
 
     #[test]
     fn json_outcome_is_stable() {
         let outcome = |reason, returned| {
-            json_outcome(&describe(reason, &Progress { selected: 9, sent: 5, returned, ..Progress::default() }))
+            json_outcome(&describe(
+                reason,
+                &Progress { selected: 9, sent: 5, returned, ..Progress::default() },
+                "settled",
+                Words::Script,
+            ))
         };
         assert_eq!(outcome("MessagesReturned", 2), "stopped, 2 came back");
         assert_eq!(outcome("AllSettled", 0), "5 done, 4 skipped");

@@ -1,0 +1,79 @@
+//! Renders the messages that failed again, and the commands that correct or close them.
+
+use super::hints::Hint;
+use crate::api::{QueueId, Returns, status};
+use crate::terminal::{Page, Stream};
+use crate::views::messages::MessageLabel;
+use crate::views::returns::ReturnEvidence;
+use crate::views::text::number;
+use crate::views::{application, causes};
+use kube::ResourceExt;
+use redrive_api::{DLQReplay, Setting, clip};
+
+const MAX_LISTED: usize = 5;
+const MAX_ERROR_CHARS: usize = 160;
+/// Keeps a command short enough to read before it is pasted.
+const MAX_ADDRESSES: usize = 20;
+
+/// `count` is the number that failed again in all `replays`.
+pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64) {
+    let Some(replay) = replays.first().filter(|_| count > 0) else { return };
+    // Payload data stays out of the logs of unattended runs.
+    let shows_payloads = Stream::Out.is_terminal();
+    let has_exceptions = !replay.spec.dlq_ref.kind.is_default();
+    let mut rows = Vec::new();
+    for message in returns.messages.iter().map(|failed| &failed.message) {
+        let error = if has_exceptions && shows_payloads {
+            clip(&application::exception_line(message), MAX_ERROR_CHARS)
+        } else if has_exceptions && message.error.is_empty() {
+            String::new()
+        } else {
+            causes::keyword(has_exceptions, message.cause, &message.error).into()
+        };
+        rows.push(format!("  {}   {error}", MessageLabel::new(message).address));
+    }
+    if rows.is_empty() {
+        rows.extend(replays.iter().flat_map(rows_from_status));
+    }
+    rows.truncate(MAX_LISTED);
+
+    let evidence = ReturnEvidence::new(returns, shows_payloads);
+    page.text(evidence.error_change.map(|change| format!("Failed again, {change}:")).unwrap_or_default());
+    for row in &rows {
+        page.verbatim(row.trim_end());
+    }
+    if let more @ 1.. = count - rows.len() as i64 {
+        page.text(format!("  and {} more", number(more)));
+    }
+    page.verbatim(evidence.sentences.join("\n"));
+}
+
+/// A status has neither the origins nor the exceptions.
+fn rows_from_status(replay: &DLQReplay) -> impl Iterator<Item = String> {
+    replay.status.iter().flat_map(|status| &status.returned).map(|returned| {
+        let (partition, offset) = status::returned_dead_letter(replay, returned);
+        let has_cause =
+            replay.spec.dlq_ref.kind.is_default() && (returned.topic.is_none() || !returned.message.is_empty());
+        format!("  {partition}@{offset}   {}", if has_cause { causes::keyword(false, returned.cause, "") } else { "" })
+    })
+}
+
+/// Returns `None` unless all `count` messages of the `replays` were checked, and some are suspects.
+pub fn closing_hints(queue: &QueueId, replays: &[DLQReplay], returns: &Returns, count: i64) -> Option<[Hint; 2]> {
+    let suspects = ReturnEvidence::new(returns, false).suspects;
+    let addresses = Vec::from_iter(suspects.into_iter().map(|message| MessageLabel::new(message).address));
+    if returns.messages.len() as i64 != count || addresses.len() > MAX_ADDRESSES {
+        return None;
+    }
+    let replay = replays.last()?;
+    // This links the dismissal with the replay, whose status then stops giving advice.
+    let remainder = if replays.len() == 1 { format!(" --remainder-of {}", replay.name_any()) } else { String::new() };
+    let target = status::target_topic(replay).map(|topic| format!(" --to={topic}")).unwrap_or_default();
+    Some([
+        (
+            "If the data is wrong",
+            format!("edit {queue} {}{target}{}", addresses.first()?, Setting::consent_flags(&replay.spec)),
+        ),
+        ("If it is not needed", format!("dismiss {queue} --message {}{remainder}", addresses.join(","))),
+    ])
+}
