@@ -14,6 +14,7 @@ import java.util.Random;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.Future;
+import java.util.function.Predicate;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.admin.OffsetSpec;
@@ -29,24 +30,28 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * The demo's application. It produces orders, and its share group "orders" ships them. While it is broken, it rejects
- * the orders in Swiss francs that have no IBAN, which is one order in ten.
+ * The demo's application. It produces orders, and its share group "orders" ships them. One bug rejects the orders in
+ * Swiss francs that have no IBAN, which is one in ten. Another rejects those that are paid by voucher, one in twenty.
  *
  * <p>{@code Shop BOOTSTRAP} runs the commands on stdin, and ends each response with a line "." on stdout:
  * <pre>
- * topic         creates the topic "orders" with 3 partitions
- * produce N     writes N orders to it
- * start broken  starts a consumer that has the bug
- * start fixed   starts a consumer that ships every order
- * stop          stops it
- * topics        lists the topics with their end offsets, which include transaction markers
- * report        counts what an independent consumer finds on the topic, and what was shipped
+ * topic               creates the topic "orders" with 3 partitions
+ * produce N           writes N orders to it
+ * start broken        starts a consumer that has the first bug
+ * start very-broken   starts one that has both
+ * start half-fixed    starts one that has the second
+ * start fixed         starts one that ships every order
+ * stop                stops it
+ * topics              lists the topics with their end offsets, which include transaction markers
+ * report              counts what an independent consumer finds on the topic, and what was shipped
  * </pre>
  */
 public final class Shop {
     private static final String TOPIC = "orders";
     private static final String GROUP = "orders";
     private static final int PARTITIONS = 3;
+    private static final Predicate<String> LACKS_IBAN = order -> order.contains("\"CHF\"") && order.contains("\"iban\": null");
+    private static final Predicate<String> HAS_VOUCHER = order -> order.contains("\"voucher\"");
 
     private final String bootstrap;
     private final Map<String, Integer> shipped = new TreeMap<>();
@@ -82,12 +87,14 @@ public final class Shop {
         }
         return switch (command) {
             case "topic" -> createTopic();
-            case "start broken" -> start(false);
-            case "start fixed" -> start(true);
+            case "start broken" -> start(words[1], LACKS_IBAN);
+            case "start very-broken" -> start(words[1], LACKS_IBAN.or(HAS_VOUCHER));
+            case "start half-fixed" -> start(words[1], HAS_VOUCHER);
+            case "start fixed" -> start(words[1], order -> false);
             case "stop" -> stop();
             case "topics" -> topics();
             case "report" -> report();
-            default -> "failed: unknown command. Use: produce N, start broken, start fixed, stop, topics, report";
+            default -> "failed: unknown command. Use: produce N, start broken|very-broken|half-fixed|fixed, stop, topics, report";
         };
     }
 
@@ -127,23 +134,25 @@ public final class Shop {
         return count + " orders produced";
     }
 
-    /** Returns the same order in every run. Exactly one of every ten hits the bug; others have only one of its two causes. */
+    /** Returns the same order in every run. Exactly one of every ten hits the first bug; others meet half of its condition. */
     private static String orderJson(int number) {
         Random random = new Random(number * 0x9E3779B97F4A7C15L);
-        boolean hitsBug = number % 10 == new Random(number / 10 * 0x9E3779B97F4A7C15L).nextInt(10);
+        int unlucky = new Random(number / 10 * 0x9E3779B97F4A7C15L).nextInt(10);
+        boolean hitsBug = number % 10 == unlucky;
+        String method = number % 20 == (unlucky + 5) % 10 ? "voucher" : "invoice";
         String currency = hitsBug ? "CHF" : List.of("CHF", "EUR", "EUR", "USD").get(random.nextInt(4));
         boolean hasIban = !hitsBug && (currency.equals("CHF") || random.nextBoolean());
         String iban = hasIban ? "\"CH%019d\"".formatted(random.nextLong(1L << 62)) : "null";
         return """
-            {"orderId": %d, "total": {"currency": "%s", "cents": %d}, "payment": {"iban": %s}}"""
-            .formatted(number, currency, 500 + random.nextInt(20_000), iban);
+            {"orderId": %d, "total": {"currency": "%s", "cents": %d}, "payment": {"method": "%s", "iban": %s}}"""
+            .formatted(number, currency, 500 + random.nextInt(20_000), method, iban);
     }
 
-    private String start(boolean fixed) throws Exception {
+    private String start(String version, Predicate<String> hitsBug) throws Exception {
         stop();
-        worker = new Worker(fixed);
+        worker = new Worker(hitsBug);
         worker.start();
-        return "started a " + (fixed ? "fixed" : "broken") + " consumer in group " + GROUP;
+        return "started a " + version + " consumer in group " + GROUP;
     }
 
     private String stop() throws InterruptedException {
@@ -158,12 +167,12 @@ public final class Shop {
 
     /** Ships or rejects the records that the share group delivers. */
     private final class Worker extends Thread {
-        private final boolean fixed;
+        private final Predicate<String> hitsBug;
         private volatile boolean stopping;
 
-        Worker(boolean fixed) {
+        Worker(Predicate<String> hitsBug) {
             super("worker");
-            this.fixed = fixed;
+            this.hitsBug = hitsBug;
         }
 
         @Override
@@ -174,9 +183,7 @@ public final class Shop {
                 consumer.subscribe(List.of(TOPIC));
                 while (!stopping) {
                     for (var record : consumer.poll(Duration.ofMillis(200))) {
-                        String order = String.valueOf(record.value());
-                        boolean hitsBug = order.contains("\"CHF\"") && order.contains("\"iban\": null");
-                        boolean succeeds = fixed || !hitsBug;
+                        boolean succeeds = !hitsBug.test(String.valueOf(record.value()));
                         consumer.acknowledge(record, succeeds ? AcknowledgeType.ACCEPT : AcknowledgeType.REJECT);
                         if (succeeds) {
                             ship(record.key());

@@ -58,16 +58,17 @@ show "sed s/kafka.shop.svc:9092/$bootstrap/ manifests/examples/sharegroupdlq.yam
 until_condition sharegroupdlq/orders Ready
 show kubectl -n shop get sharegroupdlq
 
-chapter "3. An incident: a consumer with a bug rejects 120 of 1,200 orders"
-shop produce 1200
-shop start broken
-until_backlog 120
+chapter "3. An incident: a consumer with two bugs rejects 135 of 900 orders"
+shop produce 900
+shop start very-broken
+until_backlog 135
 say "The on-call engineer stops the consumer and inspects the queue:"
 shop stop
 show kubectl redrive -A
 say "The broker only says that they were rejected. Redrive compares them with the orders that succeeded:"
 show kubectl redrive why orders -n shop | tee "$work/why"
-expect "$(awk '$1 == 120 && $2 == 0 { $1 = $2 = ""; print substr($0, 3) }' "$work/why")" '.total.currency == "CHF" and .payment.iban == null'
+first_cause=$(sed -n 's/^1  90  when \(.*\) (0 of .*/\1/p' "$work/why")
+expect "$first_cause" '.total.currency == "CHF" and .payment.iban == null'
 show "$(grep -o 'kubectl redrive messages .*' "$work/why") --limit 3"
 show kubectl redrive message orders "$(kubectl redrive messages orders -n shop --limit 1 -o name)" -n shop
 
@@ -76,23 +77,32 @@ show kubectl redrive preview orders -n shop | tee "$work/preview"
 say "The preview wrote nothing. The ledger's only record is from step 2:"
 shop topics
 
-chapter "5. The consumer restarts with the bug still there. The replay's canary catches it"
-shop start broken
+chapter "5. The consumer restarts with both bugs still there. The replay's canary catches it"
+shop start very-broken
 code=0
 show "$(grep -o 'kubectl redrive start .*' "$work/preview")" || code=$?
 expect "exit code $code" "exit code 2"
-until_backlog 130
+until_backlog 145
 
-chapter "6. The bug is fixed. Replay the rest, including the messages that returned"
+chapter "6. One bug is fixed. The orders that keep arriving show which"
+shop start half-fixed
+shop produce 300
+until_backlog 160
+show kubectl redrive why orders -n shop | tee "$work/why"
+expect "$(grep -oE 'Looks fixed|Still failing' "$work/why" | xargs)" "Looks fixed Still failing"
+say "In a terminal, replay asks which causes to send. A script names the condition:"
+show "kubectl redrive replay orders -n shop --where '$first_cause' --reason 'fixed in 1.4.2' --yes"
+
+chapter "7. The other bug is fixed"
 shop start fixed
-show "kubectl redrive rest orders -n shop --reason 'fixed in 1.4.2' --yes"
+show "kubectl redrive replay orders -n shop --reason 'fixed in 1.4.3' --yes"
 
-chapter "7. What an independent consumer finds on the topic"
+chapter "8. What an independent consumer finds on the topic"
 shop report | tee "$work/report"
 expect "$(tail -n 1 "$work/report")" "shipped: 1200 of 1200 orders, 0 of them twice"
-say "Every order was shipped exactly once. The ten in the first canary returned, and were sent again after the fix."
+say "Every order was shipped exactly once. The ten in the first canary failed again, and were sent after their fix."
 
-chapter "8. The audit log and the Events"
+chapter "9. The audit log and the Events"
 show kubectl redrive log -n shop
 show "kubectl -n shop get events --sort-by=.metadata.creationTimestamp \\
     -o custom-columns=OBJECT:.involvedObject.name,TYPE:.type,REASON:.reason,MESSAGE:.message | cut -c 1-120"
