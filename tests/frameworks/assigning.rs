@@ -55,10 +55,9 @@ async fn stop_names_assign_and_a_command_that_sends_the_rest() {
         let advice = stop.lines().find(|line| line.contains("all-at-once")).expect("a command for the rest");
         let rest = user.run(&format!("{} --yes", suggested_command(advice, "rest")), 5).await;
         until_unconfirmed(&scenario, MESSAGES).await;
-        for output in [&stop, &rest] {
-            let advice = user.run(suggested_command(output, "messages"), 0).await;
-            user.run(&format!("{} --reason processed --yes", suggested_command(&advice, "dismiss")), 0).await;
-        }
+        user.expect_output(suggested_command(&rest, "messages"), 0, &["redrive dismiss"]).await;
+        let listed = user.run(suggested_command(&stop, "messages"), 0).await;
+        user.run(&format!("{} --reason processed --yes", suggested_command(&listed, "dismiss")), 0).await;
         scenario.until_open(0).await;
     };
     let mut values = Vec::new();

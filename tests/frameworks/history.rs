@@ -133,7 +133,7 @@ async fn automatic_replay_finds_copies_from_just_before_the_queue() {
 
     let user = User::in_namespace(name).await;
     user.expect_output(&format!("preview {name}"), 0, &["may have been handled", "--skip-republished"]).await;
-    let filtered = user.run(&format!("preview {name} --contains v1"), 0).await;
+    let filtered = user.run(&format!("preview {name} --contains v0"), 0).await;
     user.expect_output(suggested_command(&filtered, "dismiss"), 1, &["1 message would be dismissed"]).await;
     let shown = user.run(&format!("show {name}"), 0).await;
     let replayed = user.run(&format!("{} --yes", suggested_command(&shown, "replay")), 0).await;

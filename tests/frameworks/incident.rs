@@ -119,7 +119,7 @@ impl Incident {
 }
 
 /// The order's own headers include a repeated one, a null, and names that begin like those of a framework.
-fn order_record(id: usize, stale_header: Option<&str>) -> Value {
+pub fn order_record(id: usize, stale_header: Option<&str>) -> Value {
     let own = [("trace", "first"), ("kafka_tenant", "acme"), ("x-tenant", "acme"), ("trace", "second")];
     let headers = own.into_iter().chain(stale_header.map(|name| (name, "stale")));
     let mut headers: Vec<_> = headers.map(|(name, value)| json!([name, base64(value)])).collect();

@@ -1,15 +1,16 @@
 //! Spring Kafka's recoverer and retry topics, and Spring Cloud Stream.
 
-use super::incident::{EXCEPTION_CLASS, EXCEPTION_TEXT, FAILED, Incident, ORDERS, fast_queue, order};
+use super::incident::{EXCEPTION_CLASS, EXCEPTION_TEXT, FAILED, Incident, ORDERS, fast_queue, order, order_record};
 use super::{counts, run_query};
 use crate::plugin::user::User;
-use crate::support::{GroupScenario, Kafka, KafkaOptions, KafkaVersion, Operator, base64, message, until};
+use crate::support::{GroupScenario, Kafka, KafkaOptions, KafkaVersion, Operator, message, until};
 use redrive::api::SettlementStrength::{Confirmed, NoFailureSeen};
 use redrive::api::conditions;
 use redrive::api::dlq_query::{
     Content, ExportQuestion, ExportedMessage, MessageQuestion, MessagesQuestion, WhyQuestion,
 };
 use serde_json::{Value, json};
+use std::ops::Range;
 
 const STALE_HEADER: Option<&str> = Some("kafka_dlt-exception-message");
 
@@ -67,12 +68,16 @@ async fn records_in_a_retry_topic_are_no_sign_of_a_fix() {
     let Incident { scenario, application, .. } =
         &Incident::start(scenario, "spring", &[("style", "retryTopics")], None).await;
     scenario.apply_queue(json!({"format": "SpringRetryTopics"})).await;
-    scenario.until_open(FAILED).await;
+    let produce = async |ids: Range<usize>| {
+        let records = Vec::from_iter(ids.map(|id| order_record(id, None)));
+        scenario.base.clients.request("produce", json!({"topic": "fw-waiting", "records": records})).await;
+        scenario.until_committed().await;
+    };
+    produce(ORDERS..60).await;
+    scenario.until_open(30).await;
 
     application.hold_retries();
-    let bad_orders = Vec::from_iter((50..250).map(|id| json!({"value": base64(&order(2 * id + 1))})));
-    scenario.base.clients.request("produce", json!({"topic": "fw-waiting", "records": bad_orders})).await;
-    scenario.until_committed().await;
+    produce(60..120).await;
     let user = User::in_namespace("fw-waiting").await;
     let recovery = async || user.json("why fw-waiting", 0).await["causes"][0]["recovery"].take();
     assert_eq!(recovery().await["successes"], 0);

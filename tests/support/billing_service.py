@@ -78,7 +78,9 @@ def consume(config: dict, name: str, bugs: tuple[str, ...], producer: Producer) 
         messages = consumer.consume(500, 0.2)
         for message in messages:
             if error := charge(message, bugs):
-                producer.produce(f"{name}-dlt", key=message.key(), value=message.value(), headers=headers(message, error))
+                producer.produce(
+                    f"{name}-dlt", key=message.key(), value=message.value(), headers=headers(message, error)
+                )
         if messages:
             producer.flush()
             consumer.commit(asynchronous=False)

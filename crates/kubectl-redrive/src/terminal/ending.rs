@@ -3,6 +3,7 @@
 use super::{Exit, hints, preview, returns};
 use crate::api::{Cluster, Returns, Scope, Successor, status, successor};
 use crate::terminal::{Page, Tone};
+use crate::views::messages::MessageLabel;
 use crate::views::open::{Freshness, OpenSummary};
 use crate::views::problems::ProblemView;
 use crate::views::text::{self, counted, number};
@@ -60,7 +61,16 @@ impl Aftermath {
 
     fn advice(&self, cluster: &Cluster) -> Advice {
         let left = self.leftovers().without_taken(successor(&self.replay, &self.replays));
-        Advice::new(&self.replay, &cluster.queue_of(&self.replay).to_string(), left)
+        let queue = cluster.queue_of(&self.replay).to_string();
+        let mut advice = Advice::new(&self.replay, &queue, left);
+        // A status knows only the dead letter, but the screen lists each message by its origin.
+        for label in self.returns.messages.iter().map(|failed| MessageLabel::new(&failed.message)) {
+            let command = format!("message {queue} {}", label.position);
+            if let Some(step) = advice.steps.iter_mut().find(|step| step.command == command) {
+                step.command = format!("message {queue} {}", label.address);
+            }
+        }
+        advice
     }
 
     /// Adds up the whole chain.

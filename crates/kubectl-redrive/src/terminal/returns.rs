@@ -30,7 +30,7 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
         } else {
             causes::keyword(has_exceptions, message.cause, &message.error).into()
         };
-        rows.push(format!("  {}   {error}", MessageLabel::new(message).address));
+        rows.push((MessageLabel::new(message).address, error));
     }
     if rows.is_empty() {
         rows.extend(replays.iter().flat_map(rows_from_status));
@@ -39,8 +39,9 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
 
     let evidence = ReturnEvidence::new(returns, shows_payloads);
     page.text(evidence.error_change.map(|change| format!("Failed again, {change}:")).unwrap_or_default());
-    for row in &rows {
-        page.verbatim(row.trim_end());
+    let width = rows.iter().map(|(address, _)| address.len()).max().unwrap_or(0);
+    for (address, error) in &rows {
+        page.verbatim(format!("  {address:width$}   {error}").trim_end());
     }
     if let more @ 1.. = count - rows.len() as i64 {
         page.text(format!("  and {} more", number(more)));
@@ -49,12 +50,13 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
 }
 
 /// A status has neither the origins nor the exceptions.
-fn rows_from_status(replay: &DLQReplay) -> impl Iterator<Item = String> {
+fn rows_from_status(replay: &DLQReplay) -> impl Iterator<Item = (String, String)> {
     replay.status.iter().flat_map(|status| &status.returned).map(|returned| {
         let (partition, offset) = status::returned_dead_letter(replay, returned);
         let has_cause =
             replay.spec.dlq_ref.kind.is_default() && (returned.topic.is_none() || !returned.message.is_empty());
-        format!("  {partition}@{offset}   {}", if has_cause { causes::keyword(false, returned.cause, "") } else { "" })
+        let error = if has_cause { causes::keyword(false, returned.cause, "") } else { "" };
+        (format!("{partition}@{offset}"), error.into())
     })
 }
 

@@ -40,6 +40,10 @@ pub(super) fn divide(search: &PatternSearch<'_>, overall: &Patterns) -> Vec<Caus
     for error in BTreeSet::from_iter(sample.failed.iter().map(|failed| failed.error)) {
         let group = table.select(|row| sample.failed.get(row).is_some_and(|failed| failed.error == error));
         let mut patterns = if group == table.failed { overall.clone() } else { search.run(&group) };
+        // Another error's condition never succeeds either, so it stands out in the few messages of this one that meet it.
+        patterns
+            .findings
+            .retain(|(_, rows)| rows.count_in(&group) * 2 > group.count().min(rows.count_in(&table.failed)));
         // One condition can lead to several errors, each too rare to show it.
         if patterns.unexplained == group && group.count() >= MIN_SUPPORT {
             let shared = overall.findings.iter().find(|(_, rows)| rows.count_in(&group) == group.count());
@@ -70,8 +74,9 @@ fn of_error(sample: &Sample<'_>, error: Option<usize>, group: &Rows, patterns: P
         let pattern = if patterns.is_confined { Pattern::FailingPartitions(outage) } else { Pattern::Outage(outage) };
         causes.push(Cause::new(error, pattern, rows.iter().collect()));
     }
-    if causes.is_empty() && error.is_some() {
-        causes.push(Cause::new(error, Pattern::None, group.iter().collect()));
+    if error.is_some() {
+        let explained = Rows::new(group.capacity(), causes.iter().flat_map(|cause| &cause.members).copied());
+        causes.push(Cause::new(error, Pattern::None, group.without(&explained).iter().collect()));
     }
     causes.retain(|cause| !cause.members.is_empty());
     causes

@@ -223,3 +223,16 @@ fn other_traffic_proves_nothing_of_poison_or_of_a_stalled_partition() {
     };
     assert_eq!(state_after_a_quiet_time(stall), RecoveryState::Lagging);
 }
+
+#[test]
+fn error_without_a_condition_does_not_borrow_that_of_another() {
+    let mut random = Random(1);
+    let orders = Vec::from_iter((0..1500).map(|index| {
+        let is_voucher = random.below(8) == 0;
+        let error = (random.below(8) == 0).then_some(PLANTED).or(is_voucher.then_some(OTHER));
+        Order { is_voucher, error, consumed: millis(index), ..Order::default() }
+    }));
+    let causes = diagnose(&orders, millis(1500), 0, true);
+    let sizes = causes.iter().filter(|(cause, ..)| cause.error == Some(PLANTED)).map(|(cause, ..)| cause.members.len());
+    assert_eq!(Vec::from_iter(sizes), [orders.iter().filter(|order| order.error == Some(PLANTED)).count()]);
+}
