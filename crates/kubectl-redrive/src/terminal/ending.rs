@@ -97,17 +97,16 @@ impl Aftermath {
 /// Says what happened.
 pub fn result(cluster: &Cluster, aftermath: &Aftermath) -> Page {
     let (replay, progress) = (&aftermath.replay, aftermath.progress());
-    let own_headline = headline(replay, &progress);
-    // The operator's message for a success already says what it proves.
-    let has_strength = own_headline.is_none() && status::reason(replay) == Some(Reason::AllSettled);
-    let (tone, headline) = own_headline.unwrap_or_else(|| operator_headline(cluster, replay));
+    let (tone, headline) = headline(replay, &progress).unwrap_or_else(|| operator_headline(cluster, replay));
     let mut page = Page::new();
     page.colored(tone, headline);
     for problem in replay.status.iter().flat_map(|status| &status.problems) {
         preview::add_problem(&mut page, cluster, &ProblemView::new(problem));
     }
-    returns::add(&mut page, &aftermath.chain, &aftermath.returns, progress.returned);
-    page.text(settlement::in_result(replay).filter(|_| !has_strength).unwrap_or_default());
+    // Those of the earlier replays were listed with the question.
+    if status::progress(replay).returned > 0 {
+        returns::add(&mut page, &aftermath.chain, &aftermath.returns, progress.returned);
+    }
     for note in aftermath.advice(cluster).notes {
         page.text(format!("{}.", text::sentence(&note)));
     }
@@ -118,6 +117,11 @@ pub fn result(cluster: &Cluster, aftermath: &Aftermath) -> Page {
 pub fn advice(cluster: &Cluster, aftermath: &Aftermath) -> Page {
     let mut page = Page::new();
     let replay = &aftermath.replay;
+    // The operator's message for a success already says what it proves.
+    let has_strength =
+        headline(replay, &aftermath.progress()).is_none() && status::reason(replay) == Some(Reason::AllSettled);
+    page.text(settlement::in_result(replay).filter(|_| !has_strength).unwrap_or_default());
+
     let later = successor(replay, &aftermath.replays);
     if let Some(later) = later {
         add_successor(&mut page, later);
@@ -135,6 +139,8 @@ pub fn advice(cluster: &Cluster, aftermath: &Aftermath) -> Page {
         Some(hints) => {
             hints::add(page.text("What failed again stays open, so you can replay it after a fix."), cluster, &hints)
         }
+        // The last replay's steps would leave out what failed in the earlier ones.
+        None if is_done && aftermath.chain.len() > 1 => {}
         None => hints::add_steps(&mut page, cluster, aftermath.advice(cluster).suggested()),
     }
     if let Some(later) = later.filter(|_| page.suggestions == 0) {

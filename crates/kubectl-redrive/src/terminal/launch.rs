@@ -8,6 +8,7 @@ use crate::args::{Overrides, ScriptFlags};
 use crate::failure::Failure;
 use crate::signals::Interrupt;
 use crate::terminal::{Page, Stream, Tone, can_prompt};
+use crate::views::text::counted;
 use crate::views::{approval, problems};
 use futures::future::LocalBoxFuture;
 use kube::ResourceExt;
@@ -155,7 +156,7 @@ impl<'a> Launch<'a> {
         let causes = if offers_causes { causes::read(cluster, &ready).await? } else { None };
         let mut page = match (wider, &causes) {
             (Some(wider), _) => preview::warnings(cluster, shown, status::preview(wider)),
-            (None, Some(causes)) => causes::append(self.describe(&without_last_failure(&ready)).await?, causes),
+            (None, Some(causes)) => causes::append(self.describe(&without_routine_lines(&ready)).await?, causes),
             (None, None) => self.describe(&ready).await?,
         };
         if self.operation == Operation::Replay && status::is_blocked(shown) {
@@ -211,11 +212,16 @@ impl<'a> Launch<'a> {
     }
 }
 
-/// The causes say more precisely what is still failing.
-fn without_last_failure(ready: &DLQReplay) -> DLQReplay {
+/// Shortens a preview that its causes follow. They say what is still failing, and the result says how much is confirmed.
+fn without_routine_lines(ready: &DLQReplay) -> DLQReplay {
     let mut shown = ready.clone();
-    if let Some(preview) = shown.status.as_mut().and_then(|status| status.preview.as_mut()) {
-        preview.last_failure_time = None;
+    let Some(preview) = shown.status.as_mut().and_then(|status| status.preview.as_mut()) else { return shown };
+    (preview.last_failure_time, preview.settlement) = (None, None);
+
+    let sends_all = preview.other_open == Some(0) && preview.sendable.is_none_or(|count| count == preview.messages);
+    if sends_all && ready.spec.selection.is_none() && ready.spec.target.is_none() {
+        let topics = Vec::from_iter(preview.targets.iter().map(|target| target.topic.as_str())).join(", ");
+        preview.scope = Some(format!("{}, to {topics}", counted(preview.messages, "open message")));
     }
     shown
 }

@@ -21,8 +21,13 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
     // Payload data stays out of the logs of unattended runs.
     let shows_payloads = Stream::Out.is_terminal();
     let has_exceptions = !replay.spec.dlq_ref.kind.is_default();
+    let evidence = ReturnEvidence::new(returns, shows_payloads);
+    // Those that the commands will name come first, so that a long list does not hide them.
+    let mut messages = Vec::from_iter(returns.messages.iter().map(|failed| &failed.message));
+    messages.sort_by_key(|message| !evidence.suspects.contains(message));
+
     let mut rows = Vec::new();
-    for message in returns.messages.iter().map(|failed| &failed.message) {
+    for message in messages {
         let error = if has_exceptions && shows_payloads {
             clip(&application::exception_line(message), MAX_ERROR_CHARS)
         } else if has_exceptions && message.error.is_empty() {
@@ -37,7 +42,6 @@ pub fn add(page: &mut Page, replays: &[DLQReplay], returns: &Returns, count: i64
     }
     rows.truncate(MAX_LISTED);
 
-    let evidence = ReturnEvidence::new(returns, shows_payloads);
     page.text(evidence.error_change.map(|change| format!("Failed again, {change}:")).unwrap_or_default());
     let width = rows.iter().map(|(address, _)| address.len()).max().unwrap_or(0);
     for (address, error) in &rows {

@@ -63,8 +63,8 @@ impl<'a> ReturnEvidence<'a> {
 }
 
 fn error_name(cause: &FailureCause) -> String {
-    let class = cause.exception.as_ref().map(|group| application::short_class(&group.class));
-    class.filter(|class| !class.is_empty()).map_or("a known error".into(), sanitize)
+    let named = cause.exception.as_ref().filter(|group| !group.class.is_empty());
+    named.map_or("that error".into(), |group| sanitize(application::short_class(&group.class)))
 }
 
 fn condition(cause: &FailureCause, shows_payloads: bool) -> Option<String> {
