@@ -2,8 +2,8 @@
 
 Usage: billing_service.py BOOTSTRAP_SERVERS NAME share|consumer BUG...
 
-The group NAME reads the topic NAME. As a consumer group, it writes dead letters to NAME-dlt as Spring does. A bug lasts until
-the file $SCRATCH/fixed-BUG exists. The script prints each order that it processes or fails.
+The group NAME reads the topic NAME. As a consumer group, it writes dead letters to NAME-dlt as Spring does. A bug
+lasts until the file $SCRATCH/fixed-BUG exists. The script prints each order that it processes or fails.
 """
 
 import itertools
