@@ -25,7 +25,7 @@ impl Controller {
     ) -> Result<Action, ReconcileError> {
         let referenced = match reference::referenced_from_other(&self.objects.stores, object) {
             Ok(referenced) => referenced,
-            // A manifest that is applied anew has the token of its own earlier preview.
+            // A recreated replay has the token of its own earlier preview.
             Err(message) => {
                 return match Box::pin(start::earlier_run(queue, object)).await {
                     Ok(Some((reason, message))) => self.finish(object, reason, &message).await,
