@@ -102,7 +102,7 @@ run_shards() {
   done
   (
     for shard in "${with_servers[@]}"; do
-      if [ "$(jobs -pr | wc -l)" -ge "$shards_at_once" ]; then wait -n; fi
+      while [ "$(jobs -pr | wc -l)" -ge "$shards_at_once" ]; do wait -n; done
       run_shard "$shard" &
     done
     wait
