@@ -157,9 +157,14 @@ impl TokenProvider {
         let assertion = identity.token().await?;
         let mut form = vec![("client_assertion_type", JWT_BEARER), ("client_assertion", assertion.reveal())];
         form.extend((!self.client_id.is_empty()).then_some(("client_id", self.client_id.as_str())));
+        let client_id_hint = if self.client_id.is_empty() {
+            ""
+        } else {
+            ". Keycloak also refuses a clientId that differs from the subject, so remove clientId there"
+        };
         match self.fetch(None, form).await {
             Err(TokenError::ClientRejected { endpoint, reason, .. }) => Err(TokenError::IdentityRejected(format!(
-                "{endpoint} refused the token of {identity:?}: {}. Check that the client trusts this cluster's issuer, that subject and that audience",
+                "{endpoint} refused the token of {identity:?}: {}. Check that the client trusts this cluster's issuer, that subject and that audience{client_id_hint}",
                 reason.replace(assertion.reveal(), "...")
             ))),
             result => result,

@@ -101,6 +101,7 @@ async fn service_account_token_is_the_client_assertion() {
             json!({"name": "stranger"}),
             "refused the token of system:serviceaccount:cloud-assertion:stranger",
         ),
+        ("keycloak", json!({"name": "stranger"}), "Keycloak also refuses a clientId that differs from the subject"),
         ("api", json!({"name": "trusted", "audience": "https://kubernetes.default.svc"}), "the operator allows only"),
     ] {
         world.apply(queue, &with(kafka.clone(), &[("/sasl/serviceAccount", account)])).await;
