@@ -9,7 +9,7 @@ use redrive_core::preview::token;
 use serde_json::json;
 
 const WAITING: &str = "nothing is changed until a second person with the verb approve has approved this";
-const NAMES_UNVERIFIED: &str = "the queue requires an approval, but the API server has not verified who started this or wrote its edit, so nothing is changed. Start over with a current kubectl redrive, or state the names as docs/how-to/sensitive-data.md describes";
+const NAMES_UNVERIFIED: &str = "the queue requires an approval, but the API server has not verified who started this or wrote its edit, so nothing is changed. Argo CD's Start action cannot name a user. Start over with a current kubectl redrive, or state the names as docs/how-to/sensitive-data.md describes";
 const DIFF_UNLISTED: &str = "the queue requires an approval, but the preview cannot list every changed message for the approver, so nothing is sent. Take a new preview, of at most 5,000 messages";
 
 #[derive(Debug, PartialEq, Eq)]
