@@ -9,6 +9,8 @@ const CAUSED_BY: &str = "\nCaused by: ";
 const MAX_CLASS_BYTES: usize = 200;
 
 static LAST_CAUSE: LazyLock<FinderRev<'static>> = LazyLock::new(|| FinderRev::new(CAUSED_BY));
+static LAST_TRACEBACK: LazyLock<FinderRev<'static>> =
+    LazyLock::new(|| FinderRev::new("Traceback (most recent call last):"));
 
 /// The start of a line that cannot quote a payload: a class, or a frame of Java, .NET, Node or Python.
 static CLASS_OR_FRAME: LazyLock<Regex> = LazyLock::new(|| {
@@ -32,10 +34,16 @@ pub struct Exception<'r> {
 impl<'r> Exception<'r> {
     /// Prefers the last cause in the trace to the `class` and `message` headers.
     pub fn new(class: Option<&'r [u8]>, message: Option<&'r [u8]>, trace: Option<&'r [u8]>) -> Self {
-        match trace.and_then(last_cause) {
-            Some((class, cause_message)) => Self { class, message: cause_message.or(message), trace },
-            None => Self { class: class.and_then(leading_class_name).unwrap_or_default(), message, trace },
+        if let Some((class, cause_message)) = trace.and_then(last_cause) {
+            return Self { class, message: cause_message.or(message), trace };
         }
+        let class = class.and_then(leading_class_name);
+        // Some applications put the whole traceback where a message is expected.
+        if let Some((raised, text)) = message.and_then(python_exception) {
+            return Self { class: class.unwrap_or(raised), message: text, trace: trace.or(message) };
+        }
+        let (raised, text) = trace.and_then(python_exception).unwrap_or_default();
+        Self { class: class.unwrap_or(raised), message: message.or(text), trace }
     }
 }
 
@@ -51,11 +59,22 @@ pub fn classes_and_frames(trace: &[u8]) -> impl Iterator<Item = &[u8]> {
 fn last_cause(trace: &[u8]) -> Option<(&str, Option<&[u8]>)> {
     let cause = &trace[LAST_CAUSE.rfind(trace)? + CAUSED_BY.len()..];
     let cause = cause[..memchr::memmem::find(cause, b"\n\t").unwrap_or(cause.len())].trim_ascii_end();
-    let (class, message) = match memchr::memchr(b':', cause) {
-        Some(colon) => (&cause[..colon], Some(cause[colon + 1..].trim_ascii_start())),
-        None => (cause, None),
-    };
-    Some((class_name(class).filter(|name| name.contains('.'))?, message))
+    class_and_message(cause).filter(|(class, _)| class.contains('.'))
+}
+
+/// Returns what follows the frames of the last traceback, which are indented.
+fn python_exception(trace: &[u8]) -> Option<(&str, Option<&[u8]>)> {
+    let frames = &trace[LAST_TRACEBACK.rfind(trace)?..];
+    let end = frames.windows(2).position(|pair| pair[0] == b'\n' && !pair[1].is_ascii_whitespace())?;
+    let last = frames[end..].trim_ascii();
+    Some(class_and_message(last).unwrap_or(("", Some(last))))
+}
+
+fn class_and_message(text: &[u8]) -> Option<(&str, Option<&[u8]>)> {
+    match memchr::memchr(b':', text) {
+        Some(colon) => Some((class_name(&text[..colon])?, Some(text[colon + 1..].trim_ascii_start()))),
+        None => Some((class_name(text)?, None)),
+    }
 }
 
 /// Some applications write `CLASS: MESSAGE` where only the class is expected.
@@ -75,6 +94,25 @@ pub fn class_name(text: &[u8]) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn python_traceback_gives_its_last_exception() {
+        let traceback = |last: &str| {
+            format!("Traceback (most recent call last):\r\n  File \"a.py\", line 1, in f\r\n    f()\r\n{last}\r\n")
+        };
+        let chained = traceback("KeyError: 'iban'")
+            + "\nDuring handling:\n\n"
+            + &traceback("shop.Invalid: 1 error\niban: missing");
+        for (trace, class, message) in [
+            (chained, "shop.Invalid", Some("1 error\niban: missing")),
+            (traceback("AssertionError"), "AssertionError", None),
+        ] {
+            let trace = Some(trace.as_bytes());
+            for exception in [Exception::new(None, None, trace), Exception::new(None, trace, None)] {
+                assert_eq!((exception.class, exception.message), (class, message.map(str::as_bytes)));
+            }
+        }
+    }
 
     fn root(class: &'static str, trace: &'static str) -> (&'static str, &'static str) {
         let exception = Exception::new(Some(class.as_bytes()), Some(b"outer"), Some(trace.as_bytes()));
