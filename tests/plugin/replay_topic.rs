@@ -71,7 +71,7 @@ async fn outage_in_one_of_three_groups_resolves_itself() {
     let name = "kr-three";
     let shop = Shop::of(Scenario::start(name).await).await;
     let scenario = &shop.queue.scenario;
-    let limit = json!({"resource": "TOPIC", "name": name, "set": {"max.message.bytes": "2000000"}});
+    let limit = json!({"resource": "TOPIC", "name": name, "set": {"max.message.bytes": "2000000", "retention.ms": "2592000000"}});
     scenario.clients.request("alterConfigs", limit).await;
     let policy = json!({"delay": "1s", "maxDelay": "2s", "maxAttempts": 20});
     scenario.apply_dlq(json!({"autoReplay": policy, "groupConfig": {"share.delivery.count.limit": 2}})).await;
@@ -93,6 +93,7 @@ async fn outage_in_one_of_three_groups_resolves_itself() {
     let topic = scenario.clients.request("describeTopic", json!({"topic": shop.replay_topic})).await;
     let configs = scenario.clients.request("configs", json!({"resource": "TOPIC", "name": shop.replay_topic})).await;
     assert_eq!((&topic["partitions"], &configs["max.message.bytes"]), (&json!(2), &json!("2000000")));
+    assert_eq!(configs["retention.ms"], "2592000000");
     assert!(scenario.clients.read(&shop.replay_topic, "read_uncommitted").await.is_empty());
 
     scenario.clients.stop_share_consumer(name).await;

@@ -32,6 +32,8 @@ pub struct SourceLayout {
     pub partitions: usize,
     pub replicas: usize,
     pub max_message_bytes: Option<i64>,
+    /// In milliseconds, or -1 if the source keeps its records forever.
+    pub retention: Option<i64>,
 }
 
 /// `sources` holds the source topics of each replay topic.
@@ -88,12 +90,16 @@ async fn describe(admin: &Admin, name: &str, sources: &BTreeSet<String>) -> Resu
 }
 
 async fn layout(admin: &Admin, source: &str) -> Result<Option<SourceLayout>, AdminError> {
-    let (lookup, configs) =
-        tokio::try_join!(admin.topic(source), admin.topic_config(source, ConfigNames::only([config::MAX_MESSAGE])))?;
+    let (lookup, configs) = tokio::try_join!(
+        admin.topic(source),
+        admin.topic_config(source, ConfigNames::only([config::MAX_MESSAGE, config::RETENTION]))
+    )?;
+    let number = |name| configs.as_ref().ok()?.number(name);
     Ok(lookup.found().map(|topic| SourceLayout {
         partitions: topic.partitions.len(),
         // A partition has extra replicas while it is being reassigned.
         replicas: topic.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(1),
-        max_message_bytes: configs.ok().and_then(|configs| configs.number(config::MAX_MESSAGE)),
+        max_message_bytes: number(config::MAX_MESSAGE),
+        retention: number(config::RETENTION),
     }))
 }

@@ -15,6 +15,8 @@ const MAX_READERS: usize = 10;
 const MAX_GROUP_CHARS: usize = 249;
 /// Keeps the message within the length of a condition's.
 const MAX_OBSTACLES: usize = 4;
+/// Kafka's default of seven days.
+const MIN_RETENTION: i64 = 7 * 24 * 3_600_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Creation {
@@ -49,6 +51,10 @@ pub fn new_topic(
     let mut configs = BTreeMap::from([(config::CLEANUP.to_owned(), "delete".to_owned())]);
     let limit = topic.sources.iter().filter_map(|source| source.max_message_bytes).max();
     configs.extend(limit.map(|limit| (config::MAX_MESSAGE.to_owned(), limit.to_string())));
+    // A returned message is read from here, so it must last as long as one that failed in the source.
+    let retentions = topic.sources.iter().filter_map(|source| source.retention);
+    let retention = retentions.chain([MIN_RETENTION]).max_by_key(|millis| (*millis < 0, *millis));
+    configs.extend(retention.map(|millis| (config::RETENTION.to_owned(), millis.to_string())));
     Some(NewTopic {
         name: topic.name.clone(),
         partitions: partitions.try_into().ok(),
