@@ -15,6 +15,9 @@ use tokio::time::sleep;
 
 /// The delay between fetch attempts. The usual cause is a leader election, which has to be polled.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// Before Kafka 3.8, a fetch's wait is also the timeout of a read from tiered storage. A broker that has the records responds as
+/// soon as it has read them.
+const REMOTE_READ_WAIT: Duration = Duration::from_secs(5);
 /// How long a new topic's metadata may take to reach all brokers.
 const METADATA_PROPAGATION_TIMEOUT: Duration = Duration::from_secs(3);
 /// Gaps up to this size are read through, because skipping one costs another request.
@@ -60,6 +63,8 @@ pub(super) struct PartitionReader {
 
 /// What the last response showed. The next reader of the partition can start with it.
 pub(super) struct LastFetch {
+    /// The end of the log.
+    end: i64,
     /// The average size per offset.
     bytes_per_offset: i64,
     /// The size of the largest record batch.
@@ -80,7 +85,7 @@ pub(super) struct Surplus {
 
 impl Default for LastFetch {
     fn default() -> Self {
-        Self { bytes_per_offset: INITIAL_BYTES_PER_OFFSET, batch_bytes: 0, surplus: None }
+        Self { end: 0, bytes_per_offset: INITIAL_BYTES_PER_OFFSET, batch_bytes: 0, surplus: None }
     }
 }
 
@@ -140,6 +145,7 @@ impl PartitionReader {
             match self.client.fetch(&at, self.fetch_limits(stall.throttled)).await {
                 Ok(data) => {
                     let end = data.end;
+                    self.last_fetch.end = end;
                     let chunk = self
                         .build_chunk(data)
                         .map_err(|source| ReadError::InvalidBatch { at: self.position(), source })?;
@@ -176,7 +182,13 @@ impl PartitionReader {
             // A broker cuts off the last batch at the limit, and that part has to be fetched again.
             bytes = bytes.min(bytes / batch_bytes * batch_bytes + batch_bytes / 32);
         }
-        let wait = if self.options.out_of_range == OutOfRangePolicy::Strict { RETRY_DELAY } else { Duration::ZERO };
+        let wait = if self.cursor.position() < self.last_fetch.end {
+            REMOTE_READ_WAIT
+        } else if self.options.out_of_range == OutOfRangePolicy::Strict {
+            RETRY_DELAY
+        } else {
+            Duration::ZERO
+        };
         FetchLimits {
             max_bytes: bytes.clamp(MIN_FETCH_BYTES.min(self.options.max_bytes), self.options.max_bytes),
             wait,
