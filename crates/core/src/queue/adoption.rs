@@ -12,7 +12,10 @@ const MAX_READERS: usize = 5;
 /// Summarizes the dead letters from before a queue. The groups of the application's own framework are not other readers.
 pub fn topic_history(topic: &str, group: &str, count: u64, oldest: Millis, readers: &[Reader]) -> TopicHistory {
     let readers = readers.iter().filter(|reader| reader.topics.contains(topic)).map(|reader| &reader.group);
-    let others = readers.filter(|id| !matches!(id.strip_prefix(group), Some("" | "-dlt" | ".DLT")));
+    let others = readers.filter(|id| {
+        // Spring gives its dead-letter listener's group the same suffix as the topic.
+        !id.strip_prefix(group).is_some_and(|suffix| matches!(suffix, "-dlt" | ".DLT") || topic.ends_with(suffix))
+    });
     TopicHistory {
         topic: topic.into(),
         count,
