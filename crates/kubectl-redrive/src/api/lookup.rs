@@ -151,7 +151,8 @@ impl Cluster {
         }
     }
 
-    /// Suggests the other kind, the queue of a group or topic, a similar name or another namespace. Users who cannot list queues get no hint.
+    /// Suggests the other kind, the queue of a group or topic, a replay, a similar name or another namespace.
+    /// Users who cannot list queues get no hint.
     async fn queue_hint(&self, name: &str) -> Option<String> {
         let local = self.queues(Scope::Namespace).await.ok()?;
         if let Some(other) = local.iter().find(|queue| queue.name() == name).map(QueueView::id) {
@@ -160,6 +161,9 @@ impl Cluster {
         if let Some(queue) = local.iter().find(|queue| queue.group_id() == name || queue.topic() == Some(name)) {
             let role = if queue.group_id() == name { "group" } else { "dead-letter topic" };
             return Some(format!(" That is the {role} of the queue {}.", queue.id().label()));
+        }
+        if !self.is_for_dashboard && self.get::<DLQReplay>(name, "replay").await.is_ok() {
+            return Some(format!(" That is a replay:   {}", self.command(&format!("status {name}"))));
         }
         if let Some(similar) = closest_match(name, local.iter().map(|queue| queue.name().into())) {
             return Some(format!(" Did you mean {similar}?"));
