@@ -70,7 +70,7 @@ pub enum Outcome {
     Failed(Failure),
 }
 
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct Edited {
     /// The record's whole new value, including any prefix.
     pub bytes: Vec<u8>,
@@ -78,6 +78,8 @@ pub struct Edited {
     erases: bool,
     /// Where the value has changed, with `[]` for every item. A long list is cut.
     pub paths: Vec<Path>,
+    /// What the check against the schema doubts, or could not cover.
+    pub warnings: Vec<String>,
 }
 
 impl Edit {
@@ -172,7 +174,7 @@ fn encode(message: &DecodedMessage<'_>, draft: &Draft<'_>, max_bytes: usize) -> 
     if bytes == payload {
         return Ok(Outcome::Unchanged);
     }
-    Ok(Outcome::Changed(Edited { bytes, erases, paths: changes::check(message, draft)? }))
+    Ok(Outcome::Changed(Edited { erases, ..changes::check(message, draft, bytes)? }))
 }
 
 /// Hides the rules, because their constants can be payload data.

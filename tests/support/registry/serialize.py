@@ -76,7 +76,9 @@ def protobuf(request: dict, registry: SchemaRegistryClient, config: dict, folder
 def json_schema(request: dict, registry: SchemaRegistryClient, config: dict) -> Serializer:
     from confluent_kafka.schema_registry.json_schema import JSONSerializer
 
-    return JSONSerializer(request["schema"]["files"][-1][1], registry, conf=config)
+    # Unlike the Java serializer, this one would take a schema without a draft for the latest.
+    text = request["schema"]["files"][-1][1]
+    return JSONSerializer(text, registry, conf=config | {"validate": "$schema" in text})
 
 
 def encoded(data: bytes) -> str:

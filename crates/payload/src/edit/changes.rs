@@ -1,7 +1,7 @@
 //! Finds where a draft differs from its original, and checks those places against the schema's rules.
 
 use super::draft::Draft;
-use super::{Cause, Failure};
+use super::{Cause, Edited, Failure};
 use crate::filter::{Path, Root, Step};
 use crate::schema::Compiled;
 use crate::{DecodedMessage, Value};
@@ -12,8 +12,8 @@ const MAX_PATHS: usize = 32;
 /// A name, or `None` for an item.
 type Trail<'a> = Vec<Option<&'a str>>;
 
-/// Returns the changed paths, unless the schema forbids a change.
-pub fn check(message: &DecodedMessage<'_>, draft: &Draft<'_>) -> Result<Vec<Path>, Failure> {
+/// Describes the edit whose result is `bytes`, unless the schema forbids a change.
+pub fn check(message: &DecodedMessage<'_>, draft: &Draft<'_>, bytes: Vec<u8>) -> Result<Edited, Failure> {
     let (original, schema) = (message.value().value.as_ref().ok(), message.value_schema());
     let mut trails: Vec<Trail<'_>> = Vec::new();
     let mut encrypted = None;
@@ -30,10 +30,11 @@ pub fn check(message: &DecodedMessage<'_>, draft: &Draft<'_>) -> Result<Vec<Path
     if let Some(path) = encrypted {
         return Err(Failure { cause: Cause::Encrypted, path: Some(path).filter(|path| !path.steps.is_empty()) });
     }
-    if let Some(Compiled::Json(schema)) = schema.map(|schema| &schema.0) {
-        schema.check_edit(original, &draft.to_value())?;
-    }
-    Ok(trails.iter().map(to_path).collect())
+    let warnings = match schema.map(|schema| &schema.0) {
+        Some(Compiled::Json(schema)) => schema.check_edit(original, &draft.to_value())?,
+        _ => Vec::new(),
+    };
+    Ok(Edited { bytes, erases: false, paths: trails.iter().map(to_path).collect(), warnings })
 }
 
 /// Calls `found` for each place that was changed or added, with its new value, and for each that was removed.

@@ -2,7 +2,7 @@
 
 use super::draft::Draft;
 use super::text::{self, BYTE_ORDER_MARK};
-use super::{Cause, Edited, Failure, Outcome, changes, editable_bytes, encode};
+use super::{Cause, Failure, Outcome, changes, editable_bytes, encode};
 use crate::decode::cursor::Cursor;
 use crate::decode::limits::Budget;
 use crate::decode::protobuf::wire;
@@ -110,5 +110,5 @@ fn replace_text(message: &DecodedMessage<'_>, payload: &[u8], mut document: &str
     }
     let mut draft = before.value.as_ref().map_or(Draft::NULL, Draft::Original);
     draft.assign(&value);
-    Ok(Outcome::Changed(Edited { bytes, erases: false, paths: changes::check(message, &draft)? }))
+    Ok(Outcome::Changed(changes::check(message, &draft, bytes)?))
 }

@@ -14,7 +14,7 @@ pub fn encode(draft: &Draft<'_>, shown: &DecodedMessage<'_>, real: &DecodedMessa
     match super::encode(real, &real_draft, max_bytes(real))? {
         // A rule has removed a hidden value, and written it again.
         Outcome::Unchanged if has_hidden_part(shown_value) && !draft.is_identical_to(shown_value) => {
-            Ok(Outcome::Changed(Edited { bytes: editable_bytes(real)?.into(), erases: false, paths: Vec::new() }))
+            Ok(Outcome::Changed(Edited { bytes: editable_bytes(real)?.into(), ..Edited::default() }))
         }
         outcome => Ok(outcome),
     }

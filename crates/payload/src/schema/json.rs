@@ -1,12 +1,13 @@
 //! Checks an edited value against its JSON Schema. Nothing is ever fetched.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::error::Error;
 use std::fmt;
 use std::sync::OnceLock;
+use std::sync::mpsc::{self, Sender};
 
 use jsonschema::paths::LocationSegment;
-use jsonschema::{Retrieve, Uri, ValidationError, Validator};
+use jsonschema::{Draft, Retrieve, Uri, ValidationError, Validator};
 use serde_json::Value as Json;
 
 use super::SchemaFile;
@@ -17,40 +18,72 @@ use crate::filter::{Path, Root, Step};
 pub struct JsonSchema {
     text: String,
     references: Vec<SchemaFile>,
-    /// It is compiled for the first edit, and is `None` if the schema is not valid.
-    validator: OnceLock<Option<Validator>>,
+    /// They are compiled for the first edit, and are `None` if the schema is not valid.
+    validators: OnceLock<Option<Validators>>,
+}
+
+struct Validators {
+    /// Serializers differ in whether they check formats, so only a violation of this one fails an edit.
+    without_formats: Validator,
+    with_formats: Validator,
+    /// The references that the registry did not supply.
+    unresolved: BTreeSet<String>,
 }
 
 impl JsonSchema {
     pub fn new(text: &str, references: &[SchemaFile]) -> Self {
-        Self { text: text.into(), references: references.into(), validator: OnceLock::new() }
+        Self { text: text.into(), references: references.into(), validators: OnceLock::new() }
     }
 
-    /// Fails if the new value breaks the schema, unless the old one did so with the same data. The consumer may tolerate that, and
-    /// the edit did not cause it.
-    pub fn check_edit(&self, old: Option<&Value>, new: &Value) -> Result<(), Failure> {
-        let validator = self.validator.get_or_init(|| self.compile()).as_ref().ok_or(Cause::InvalidSchema)?;
+    /// Fails if the edit breaks the schema. Otherwise returns the warnings, which hold no payload data.
+    pub fn check_edit(&self, old: Option<&Value>, new: &Value) -> Result<Vec<String>, Failure> {
+        let validators = self.validators.get_or_init(|| self.compile()).as_ref().ok_or(Cause::InvalidSchema)?;
         let new = to_json(new);
-        if validator.is_valid(&new) {
-            return Ok(());
+        if let Some(failure) = new_violation(&validators.without_formats, old, &new) {
+            return Err(failure);
         }
-        let old = old.map(to_json);
-        let earlier: HashSet<_> = old.iter().flat_map(|old| validator.iter_errors(old)).map(identity).collect();
-        for error in validator.iter_errors(&new) {
-            let failure = describe(&error);
-            if !earlier.contains(&identity(error)) {
-                return Err(failure);
-            }
-        }
-        Ok(())
+
+        let mismatch = new_violation(&validators.with_formats, old, &new).map(|failure| {
+            let path = failure.path.map_or("the value".into(), |path| path.redacted());
+            format!("after the edit, {path} does not have the format that its schema asks for. A consumer that checks formats would reject it")
+        });
+        let unchecked = validators.unresolved.iter().map(|name| {
+            format!(
+                "the edit was not checked against {name}, which the schema refers to and the registry does not have"
+            )
+        });
+        Ok(mismatch.into_iter().chain(unchecked).collect())
     }
 
-    fn compile(&self) -> Option<Validator> {
-        let schema = serde_json::from_str(self.text.trim_start_matches('\u{feff}')).ok()?;
-        // Serializers differ in whether they check formats, and the specification's default is not to.
-        let options = jsonschema::options().should_validate_formats(false);
-        options.with_retriever(References(self.references.clone())).build(&schema).ok()
+    fn compile(&self) -> Option<Validators> {
+        let schema: Json = serde_json::from_str(self.text.trim_start_matches('\u{feff}')).ok()?;
+        let (sender, unresolved) = mpsc::channel();
+        let build = |checks_formats| {
+            let mut options = jsonschema::options().should_validate_formats(checks_formats);
+            // This is the default of Confluent's serializers.
+            if schema.get("$schema").is_none() {
+                options = options.with_draft(Draft::Draft7);
+            }
+            let references = References { files: self.references.clone(), unresolved: sender.clone() };
+            options.with_retriever(references).build(&schema).ok()
+        };
+        Some(Validators {
+            without_formats: build(false)?,
+            with_formats: build(true)?,
+            unresolved: unresolved.try_iter().collect(),
+        })
     }
+}
+
+/// Ignores a violation that the old value had with the same data. The consumer may tolerate that, and the edit did not cause it.
+fn new_violation(validator: &Validator, old: Option<&Value>, new: &Json) -> Option<Failure> {
+    if validator.is_valid(new) {
+        return None;
+    }
+    let old = old.map(to_json);
+    let earlier: HashSet<_> =
+        old.iter().flat_map(|old| validator.iter_errors(old)).map(|error| identity(&error)).collect();
+    validator.iter_errors(new).find(|error| !earlier.contains(&identity(error))).map(|error| describe(&error))
 }
 
 impl fmt::Debug for JsonSchema {
@@ -60,7 +93,10 @@ impl fmt::Debug for JsonSchema {
 }
 
 /// Resolves a `$ref` among the registry's references. Any other one accepts every value.
-struct References(Vec<SchemaFile>);
+struct References {
+    files: Vec<SchemaFile>,
+    unresolved: Sender<String>,
+}
 
 impl Retrieve for References {
     fn retrieve(&self, uri: &Uri<String>) -> Result<Json, Box<dyn Error + Send + Sync>> {
@@ -68,15 +104,18 @@ impl Retrieve for References {
             let name = file.name.trim_start_matches(['.', '/']);
             uri.as_str().strip_suffix(name).is_some_and(|base| base.is_empty() || base.ends_with('/'))
         };
-        match self.0.iter().filter(is_named).max_by_key(|file| file.name.len()) {
+        match self.files.iter().filter(is_named).max_by_key(|file| file.name.len()) {
             Some(file) => Ok(serde_json::from_str(&file.text)?),
-            None => Ok(Json::Bool(true)),
+            None => {
+                self.unresolved.send(uri.as_str().trim_start_matches("json-schema:///").into())?;
+                Ok(Json::Bool(true))
+            }
         }
     }
 }
 
 /// Leaves out the position, which changes when an earlier item is removed. A container may change in other places.
-fn identity(error: ValidationError<'_>) -> (String, String) {
+fn identity(error: &ValidationError<'_>) -> (String, String) {
     let data = if error.instance().is_object() || error.instance().is_array() {
         error.masked().to_string()
     } else {

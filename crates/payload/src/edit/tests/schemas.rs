@@ -23,7 +23,8 @@ fn edit_must_not_break_the_json_schema() {
         assert_eq!(failed(apply(&decoder, rule, &bytes)), (path.into(), Cause::BreaksSchema(keyword.into())), "{rule}");
     }
     // The note was too long before, and a reference that the registry lacks is not fetched.
-    changed(apply(&decoder, r#".amount = 1 | .money = "CHF" | .other = 1"#, &bytes));
+    let warnings = changed(apply(&decoder, r#".amount = 1 | .money = "CHF" | .other = 1"#, &bytes)).warnings;
+    assert!(matches!(&warnings[..], [only] if only.contains("not checked against https://schemas.invalid/other.json")));
     let replaced = replace(&message(&decoder, &prefixed(b"{\"cut")), r#"{"id":"a"}"#);
     assert_eq!(failed(replaced).1, Cause::BreaksSchema("required".into()));
 }
