@@ -1485,6 +1485,14 @@ spec:
                     - SmallRye
                     - Custom
                     type: string
+                  foundOriginals:
+                    description: >-
+                      Selected messages whose original the queue's findOriginals has found. They do
+                      not count as withoutCoordinates.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
                   holds:
                     description: Selected messages that an automatic replay leaves to a user, by problem.
                     items:

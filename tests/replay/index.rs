@@ -53,6 +53,7 @@ async fn preview(queue: &Queue, backlogs: &Backlogs, selection: &Value) -> Value
         bounds: None,
         settling_group: None,
         is_automatic: false,
+        is_first_preview: true,
         edit: None,
     };
     let observed = Box::pin(observe(request, backlogs, queue)).await.expect("a scan");

@@ -49,6 +49,12 @@ pub const ACCEPT_LEDGER: &str = "redrive.dev/accept-ledger";
 /// Annotation on a ShareGroupDLQ. If `true`, deletion leaves the topic and group configs alone and does not wait for Kafka.
 pub const ORPHAN: &str = "redrive.dev/orphan";
 
+/// Annotation on a ConsumerGroupDLQ whose topic was empty when `create` tried to detect its format.
+pub const FORMAT_PENDING: &str = "redrive.dev/format-pending";
+
+/// Label on generated replays and queries. A replay that was waiting would otherwise run after a restore.
+pub const EXCLUDE_FROM_BACKUP: &str = "velero.io/exclude-from-backup";
+
 /// Added to every `kubectl patch` and `kubectl annotate` command that a status suggests. Flux treats changes by a field
 /// manager whose name starts with `kubectl` as drift and reverts them.
 pub const FIELD_MANAGER_FLAG: &str = "--field-manager=redrive-cli";

@@ -1,8 +1,8 @@
 //! What ShareGroupDLQ and ConsumerGroupDLQ have in common.
 
 use crate::{
-    Approval, AutoReplay, Canary, Cause, Condition, ConsumerGroupDLQ, ConsumerGroupDLQSpec, Kafka, Mask, PayloadSpec,
-    ReplayTopic, ShareGroupDLQ, ShareGroupDLQStatus, schema,
+    Approval, AutoReplay, Canary, Cause, Condition, ConsumerGroupDLQ, ConsumerGroupDLQSpec, FORMAT_PENDING,
+    HeaderMapping, Kafka, Mask, PayloadSpec, ReplayTopic, ShareGroupDLQ, ShareGroupDLQStatus, schema,
 };
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
@@ -99,6 +99,12 @@ pub trait QueueResource: fmt::Debug + Send + Sync {
     fn application(&self) -> Option<&ConsumerGroupDLQSpec>;
     fn object_reference(&self) -> ObjectReference;
     fn owner_reference(&self) -> Option<OwnerReference>;
+
+    /// Whether it still has the empty mapping that `create` gives a queue for an empty topic.
+    fn is_format_pending(&self) -> bool {
+        self.object_meta().annotations.as_ref().is_some_and(|annotations| annotations.contains_key(FORMAT_PENDING))
+            && self.application().is_some_and(|spec| spec.mapping() == HeaderMapping::default())
+    }
 
     /// Returns the conditions, which are empty before the first reconcile.
     fn conditions(&self) -> &[Condition] {

@@ -29,6 +29,7 @@ use crate::kafka::TopicId;
 use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{Ledger, PositionSet};
 use crate::message::identity::MessageSet;
+use crate::originals::OriginalCache;
 use crate::past::Past;
 use crate::past::closed::ClosedDeadLetters;
 use crate::past::tracker::RedeliveryTracker;
@@ -94,6 +95,13 @@ fn key(queue: &Queue) -> Key {
     )
 }
 
+/// The namespace, the dead-letter topic, the group and the format.
+type TopicKey = (String, TopicId, String, Format);
+
+fn topic_key(queue: &Queue, dlq_id: TopicId) -> TopicKey {
+    (queue.connector.namespace.clone(), dlq_id, queue.group.clone(), queue.format.clone())
+}
+
 #[derive(Default)]
 struct Slot {
     counter: Mutex<Counter>,
@@ -110,8 +118,8 @@ pub struct BacklogKey(Key);
 pub struct Backlogs {
     ledger_topic: Arc<str>,
     counters: IdleCache<Key, Arc<Slot>>,
-    /// By namespace, dead-letter topic, group and format.
-    trackers: IdleCache<(String, TopicId, String, Format), Arc<RedeliveryTracker>>,
+    trackers: IdleCache<TopicKey, Arc<RedeliveryTracker>>,
+    originals: IdleCache<TopicKey, Arc<OriginalCache>>,
     counters_without_ledger: IdleCache<Key, Arc<Slot>>,
 }
 
@@ -121,6 +129,7 @@ impl Backlogs {
             ledger_topic: ledger_topic.into(),
             counters: IdleCache::default(),
             trackers: IdleCache::default(),
+            originals: IdleCache::default(),
             counters_without_ledger: IdleCache::default(),
         }
     }
@@ -160,8 +169,11 @@ impl Backlogs {
     }
 
     pub fn tracker(&self, queue: &Queue, dlq_id: TopicId) -> Arc<RedeliveryTracker> {
-        let key = (queue.connector.namespace.clone(), dlq_id, queue.group.clone(), queue.format.clone());
-        self.trackers.get_or_insert_with(key, Arc::default)
+        self.trackers.get_or_insert_with(topic_key(queue, dlq_id), Arc::default)
+    }
+
+    pub fn originals(&self, queue: &Queue, dlq_id: TopicId) -> Arc<OriginalCache> {
+        self.originals.get_or_insert_with(topic_key(queue, dlq_id), Arc::default)
     }
 
     /// Keeps what has been counted in memory, so that the next count does not start over.

@@ -4,6 +4,7 @@ use crate::kafka::Coordinates;
 use crate::kafka::LogRange;
 use crate::kafka::TopicId;
 use crate::kafka::admin::{ConfigEntry, ConfigSource, Configs, Operations, Partition, Topic, TopicLookup};
+use crate::kafka::record::Record;
 use crate::ledger::dead_letter::{Cause, DeadLetter, Source};
 use crate::message::resolve::{PayloadSource, Resolution};
 use crate::message::timeline::Age;
@@ -78,7 +79,20 @@ pub fn message(offset: i64) -> Message {
         resolution: Resolution { payload: PayloadSource::Original, replaced: false, is_original: Answer::Unknown },
         embedded: None,
         replayed: None,
+        returned: None,
         action: None,
         possible_writers: Vec::new(),
+    }
+}
+
+pub fn record_with(value: &'static [u8]) -> Record {
+    Record {
+        partition: 0,
+        offset: 0,
+        timestamp: 0,
+        key: None,
+        value: Some(value.into()),
+        headers: Default::default(),
+        codec: None,
     }
 }

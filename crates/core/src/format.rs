@@ -14,7 +14,7 @@ mod mapped;
 
 use self::exception::{Exception, classes_and_frames};
 use self::mapped::MappedFormat;
-use crate::api::{ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, DeadLetterTime};
+use crate::api::{ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, DeadLetterTime, HeaderMapping};
 use crate::kafka::Coordinates;
 use crate::kafka::Isolation;
 use crate::kafka::reader::Fetcher;
@@ -74,6 +74,11 @@ impl Format {
         Self(self.0.as_ref().map(|mapped| Arc::new(mapped.unmasked())))
     }
 
+    /// If every copy has matched its original, a returned message can be recognized by its value too, whatever the mapping says.
+    pub fn with_recognizable_copies(&self, have_all_matched: bool) -> Self {
+        Self(self.0.as_ref().map(|mapped| Arc::new(mapped.with_recognizable_copies(have_all_matched))))
+    }
+
     /// Returns `None` for the format of brokers.
     pub fn name(&self) -> Option<DeadLetterFormat> {
         self.0.as_ref().map(|mapped| mapped.name)
@@ -90,9 +95,9 @@ impl Format {
 
     /// Takes the message out of its envelope, if the format has one. Doing so twice changes nothing.
     pub fn unwrap(&self, record: Record) -> Record {
-        match self.0.as_ref().and_then(|mapped| mapped.mapping.envelope.as_ref()) {
-            Some(fields) => envelope::unwrap(fields, record),
-            None => record,
+        match self.0.as_ref().map(|mapped| &mapped.mapping) {
+            Some(HeaderMapping { envelope: Some(fields), copy, .. }) => envelope::unwrap(fields, *copy, record),
+            _ => record,
         }
     }
 
@@ -147,8 +152,11 @@ impl Format {
 
     /// Returns the fidelity of the copy, if that may be all that links a dead letter to the record that failed.
     pub fn identifying_copy(&self) -> Option<CopyFidelity> {
-        let mapping = &self.0.as_ref()?.mapping;
-        mapping.offset.is_none().then_some(mapping.copy)
+        let mapped = self.0.as_ref().filter(|mapped| mapped.mapping.offset.is_none())?;
+        Some(match mapped.mapping.copy {
+            CopyFidelity::Reserialized if mapped.are_copies_recognizable => CopyFidelity::ExactValue,
+            copy => copy,
+        })
     }
 
     /// Whether the failure of a replayed record can always be told from any other.

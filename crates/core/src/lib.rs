@@ -29,6 +29,7 @@ pub mod format;
 pub mod leadership;
 pub mod memory;
 pub mod message;
+pub mod originals;
 pub mod past;
 pub mod payload;
 pub mod preview;

@@ -3,6 +3,7 @@
 //! Only [`decide`] produces a [`State`]. Other modules gather its [`Evidence`], or act on its result.
 
 pub mod identity;
+pub mod lookups;
 pub mod original;
 pub mod redeliveries;
 pub mod resolve;
@@ -38,6 +39,8 @@ pub struct Message {
     pub embedded: Option<Fingerprint>,
     /// Set if the record that failed is a replayed one.
     pub replayed: Option<Box<Replayed>>,
+    /// Set instead if the dead letter has no position, and only its value shows that.
+    pub returned: Option<Box<Return>>,
     /// The action that the state comes from.
     pub action: Option<Action>,
     /// If the source topic is unknown, the replays that may have written the record that failed.
@@ -68,6 +71,16 @@ pub struct Replayed {
     pub first_failed_at: Option<Millis>,
 }
 
+/// The replay that a dead letter without a position has returned from.
+#[derive(Clone, Debug)]
+pub struct Return {
+    pub replay: Arc<ReplayRef>,
+    /// The record that the replay wrote.
+    pub record: Coordinates,
+    /// How often the message has returned.
+    pub count: u32,
+}
+
 impl Message {
     /// The position of the record that failed.
     pub fn source(&self) -> Position<'_> {
@@ -83,7 +96,7 @@ impl Message {
     pub fn main_source(&self) -> &Coordinates {
         match &self.replayed {
             Some(replayed) if self.is_from_replay_topic() => &replayed.origin.at,
-            _ => self.dead_letter.source.record(),
+            _ => self.dead_letter.source.stored_at(),
         }
     }
 
@@ -109,7 +122,13 @@ impl Message {
         if origin.id.is_nil() { self.source() } else { origin }
     }
 
-    /// The origin that a replay records and sorts by. A replay knows only the current topics.
+    /// The position by which a replay sorts.
+    pub fn sort_position(&self) -> Position<'_> {
+        let source = &self.dead_letter.source;
+        if source.is_found() { Position::new(source.stored_at(), self.source_id) } else { self.origin_to_send() }
+    }
+
+    /// The origin that a replay records. A replay knows only the current topics.
     pub fn origin_to_send(&self) -> Position<'_> {
         if self.is_source_current { self.origin() } else { Position { id: TopicId::nil(), ..self.source() } }
     }
@@ -121,6 +140,7 @@ impl Message {
 
     pub fn returns(&self) -> u32 {
         let returns = self.replayed.as_ref().map_or(0, |replayed| replayed.returns);
+        let returns = self.returned.as_ref().map_or(returns, |returned| returned.count);
         self.taken_back_by().map_or(returns, |action| action.attempt.max(returns))
     }
 
@@ -139,10 +159,21 @@ impl Message {
         self.replayed.as_ref().filter(|replayed| replayed.returns > 0).map(|replayed| &replayed.replay)
     }
 
+    /// Like [`Self::returned_from`], with the record that failed. It includes what only a value shows, so no state depends on it.
+    pub fn last_return(&self) -> Option<(&Arc<ReplayRef>, &Coordinates)> {
+        match &self.returned {
+            Some(returned) => Some((&returned.replay, &returned.record)),
+            None => Some((self.returned_from()?, self.dead_letter.source.record())),
+        }
+    }
+
     /// Whether the record that failed may have been written by the replay with this UID, even in a topic that is gone.
     pub fn may_have_returned_from(&self, uid: &str) -> bool {
         if let Some(action) = self.taken_back_by() {
             return action.replay.uid == uid;
+        }
+        if let Some(returned) = &self.returned {
+            return returned.replay.uid == uid;
         }
         if self.source_id.is_nil() {
             return self.possible_writers.iter().any(|replay| replay.uid == uid);

@@ -14,6 +14,7 @@ use crate::kafka::{TopicId, parse_topic_id};
 use crate::ledger::{
     Action, Generation, History, LedgerSnapshot, Lineage, Links, MessageActions, Position, ReplayIndex,
 };
+use crate::message::lookups::Lookups;
 use crate::message::redeliveries::Redeliveries;
 use crate::message::timeline::{self, Timeline};
 use crate::past::closed::ClosedDeadLetters;
@@ -44,6 +45,8 @@ pub struct Past {
     pub redeliveries: Arc<Redeliveries>,
     /// What the queue's last count found closed. Without it, a scan reads every dead letter.
     pub closed: ClosedDeadLetters,
+    /// The originals of dead letters without a position. No state depends on them, so a count has none.
+    pub lookups: Arc<Lookups>,
 }
 
 /// The lookups that may need an evicted replay.
@@ -55,7 +58,7 @@ pub struct Loaded<'a> {
 
 impl Past {
     pub fn new(recorded: Recorded, redeliveries: Arc<Redeliveries>) -> Self {
-        Self { recorded, redeliveries, closed: ClosedDeadLetters::default() }
+        Self { recorded, redeliveries, closed: ClosedDeadLetters::default(), lookups: Arc::default() }
     }
 
     /// Loads the replays that may have written these records, or handled their messages.

@@ -18,6 +18,7 @@ mod history;
 mod message;
 mod messages;
 mod ordered_scan;
+mod originals;
 mod page;
 mod returned;
 mod rows;
@@ -54,7 +55,12 @@ pub async fn answer(
     let needs_ledger = spec.activity.is_some() || spec.sent.is_some();
     let unmasked = spec.unmask.as_ref().map(|_| queue.unmasked());
     let scope = Scope::new(unmasked.as_ref().unwrap_or(queue));
-    let snapshot = &Snapshot::read(queue, scope, backlogs, last_count, superseded, edit_key, needs_ledger).await?;
+    let mut snapshot = Snapshot::read(queue, scope, backlogs, last_count, superseded, edit_key, needs_ledger).await?;
+    if queue.finds_originals && !needs_ledger {
+        snapshot.past.lookups = Box::pin(originals::find(spec, &snapshot, queue, backlogs)).await?;
+    }
+
+    let snapshot = &snapshot;
     match (spec, recipient) {
         (DLQQuerySpec { messages: Some(request), .. }, Some(recipient)) => {
             messages::answer(snapshot, request, recipient).await

@@ -52,6 +52,8 @@ pub struct Queue {
     pub dead_letter_topic: String,
     pub group: String,
     pub format: Format,
+    pub finds_originals: bool,
+    pub is_format_pending: bool,
     pub settlement: SettlementRule,
     /// If it is not empty, the only topics that dead letters may point to.
     pub declared_sources: Vec<String>,
@@ -101,6 +103,8 @@ impl Queue {
             dead_letter_topic,
             group: dlq.group_id().into(),
             format: application.map(Format::of_application).unwrap_or_default(),
+            finds_originals: application.is_some_and(|spec| spec.find_originals),
+            is_format_pending: dlq.is_format_pending(),
             settlement: application.map(|spec| SettlementRule::of_reader(spec, &status.sources)).unwrap_or_default(),
             declared_sources: application.map(declared_sources).unwrap_or_default(),
             replay_topic: dlq.replay_topic().cloned(),
@@ -120,6 +124,10 @@ impl Queue {
 
     pub fn auto_replay_selection(&self) -> Option<AutoReplaySelection> {
         self.auto_replay.as_ref().map(|policy| policy.selection.clone())
+    }
+
+    pub fn is_replay_topic(&self, topic: &str) -> bool {
+        self.replay_topic.as_ref().is_some_and(|replay_topic| replay_topic.matches(topic))
     }
 
     pub fn retries_unconfirmed(&self) -> bool {

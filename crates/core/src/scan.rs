@@ -4,7 +4,6 @@ pub mod added_partitions;
 pub mod classifier;
 pub mod edit_trial;
 pub mod newer_records;
-pub mod originals;
 pub mod record_summary;
 pub mod replaced;
 pub mod republished;

@@ -94,9 +94,13 @@ fn version_of(entry: &LedgerEntry) -> u32 {
     if needs_format_2 { 2 } else { 1 }
 }
 
-/// A reader of format 3 would send messages that the group has already received.
+/// A reader of format 3 would send messages that the group has already received, or copies in place of their originals.
 fn needs_format_4(entry: &LedgerEntry) -> bool {
-    matches!(entry, LedgerEntry::Evidence(_) | LedgerEntry::Loss(Loss { accept_with: Some(_), .. }))
+    match entry {
+        LedgerEntry::Start(start) => !start.originals.is_empty(),
+        LedgerEntry::Evidence(_) | LedgerEntry::Loss(Loss { accept_with: Some(_), .. }) => true,
+        _ => false,
+    }
 }
 
 /// A reader of format 2 would miss that a message is open again, or that its group got it through another topic.

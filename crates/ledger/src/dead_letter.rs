@@ -73,6 +73,8 @@ pub enum Source {
         /// The source topic, if the dead letter names that much.
         topic: Option<Box<str>>,
     },
+    /// The dead letter names none, and a search has found the original. The dead letter still identifies the message.
+    Found { dead_letter: Coordinates, original: Box<Coordinates> },
 }
 
 impl Source {
@@ -90,6 +92,7 @@ impl Source {
     pub fn position(&self) -> Option<&Coordinates> {
         match self {
             Self::Known(position) => Some(position),
+            Self::Found { original, .. } => Some(original),
             Self::Unknown { .. } => None,
         }
     }
@@ -98,6 +101,7 @@ impl Source {
     pub fn topic(&self) -> Option<&str> {
         match self {
             Self::Known(position) => Some(&position.topic),
+            Self::Found { original, .. } => Some(&original.topic),
             Self::Unknown { topic, .. } => topic.as_deref(),
         }
     }
@@ -106,12 +110,28 @@ impl Source {
         self.position().is_some()
     }
 
-    /// The record that identifies the message, and that it is read from. This is the form that the ledger, preview tokens, headers
-    /// and statuses hold.
+    pub fn is_found(&self) -> bool {
+        matches!(self, Self::Found { .. })
+    }
+
+    /// Gives a dead letter without a position that of its original.
+    pub fn set_original(&mut self, original: Coordinates) {
+        if let Self::Unknown { dead_letter, .. } = self {
+            *self = Self::Found { dead_letter: dead_letter.clone(), original: original.into() };
+        }
+    }
+
+    /// The record that identifies the message in the ledger and in headers.
     pub fn record(&self) -> &Coordinates {
         match self {
-            Self::Known(record) | Self::Unknown { dead_letter: record, .. } => record,
+            Self::Known(record) => record,
+            Self::Unknown { dead_letter, .. } | Self::Found { dead_letter, .. } => dead_letter,
         }
+    }
+
+    /// The record that the message is read from.
+    pub fn stored_at(&self) -> &Coordinates {
+        self.position().unwrap_or(self.record())
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::moves::{Move, Origins};
 use super::position::Partition;
-use crate::{Evidence, Rewinds};
+use crate::{Evidence, FoundOriginals, Rewinds};
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive_kafka::{TopicId, TopicPartition};
 use serde::{Deserialize, Serialize};
@@ -83,6 +83,9 @@ pub struct Start {
     /// Duplicates and malformed records, which no replay will ever select. They are not open.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub redundant: PartitionSets,
+    /// The records to send for dead letters that name no position.
+    #[serde(default, skip_serializing_if = "FoundOriginals::is_empty")]
+    pub originals: FoundOriginals,
     /// The IDs of the source and target topics, to detect that one was recreated.
     pub topics: BTreeMap<String, TopicId>,
     /// Older versions omit this even when the target is another topic.
@@ -119,6 +122,12 @@ impl Start {
     /// Whether both DLQReplays have the same name and spec, as after GitOps has recreated one.
     pub fn has_manifest_of(&self, other: &Self) -> bool {
         self.namespace == other.namespace && self.name == other.name && self.spec_digest == other.spec_digest
+    }
+
+    /// Whether a search has found the original of every message to send.
+    pub fn has_found_all(&self) -> bool {
+        let found = self.originals.iter().filter(|(id, _)| !id.is_in(&self.skipped)).count() as u64;
+        found > 0 && found + self.skipped.count() == self.selected.count()
     }
 
     /// Returns the topics that messages may be sent to.

@@ -928,8 +928,8 @@ spec:
                     type: string
                   topic:
                     description: >-
-                      The source topic. Without it, each replay names its target. Without a partition
-                      and an offset, a replay sends the copy.
+                      The source topic. Without it, a partition and an offset, a replay needs
+                      findOriginals to send more than the copy.
                     properties:
                       default:
                         description: The topic of the dead letters that have neither this header nor a position.
@@ -973,6 +973,12 @@ spec:
                   rule: "!(has(self.offset) || (has(self.envelope) && has(self.envelope.offset))) || has(self.topic) || (has(self.envelope) && has(self.envelope.topic))"
                 - message: an envelope needs a value or a position, or there is nothing to replay
                   rule: "!has(self.envelope) || has(self.envelope.value) || has(self.envelope.offset) || has(self.offset)"
+              findOriginals:
+                description: >-
+                  For dead letters that name no position, search the source topics for the record
+                  with the same value, and show and replay that. Automatic replay does not.
+                  kubectl redrive create sets it where it is needed.
+                type: boolean
               format:
                 description: >-
                   What writes the dead letters. If the records do not match, the Ready condition
@@ -1664,6 +1670,14 @@ spec:
                 description: "The retry topics that a message passes through before it is dead-lettered. Defaults to Spring's naming: for each group GROUP-retry or GROUP-retry-SUFFIX, the source topic's name with the same ending, and any such topic that GROUP reads."
                 items:
                   properties:
+                    delaySeconds:
+                      description: >-
+                        How long a message waits there. Set it if that group can commit a message
+                        before it has tried it again.
+                      format: int32
+                      maximum: 21600
+                      minimum: 0
+                      type: integer
                     groupId:
                       description: ID of the application's consumer group on that topic.
                       maxLength: 249
@@ -1748,8 +1762,8 @@ spec:
               message: "connector requires format: Connect"
               rule: "!has(self.connector) || self.format == 'Connect'"
             - fieldPath: .retryTopics
-              message: "retryTopics requires format: SpringRetryTopics, or custom.commit: Chained"
-              rule: "!has(self.retryTopics) || self.format == 'SpringRetryTopics' || (has(self.custom) && self.custom.commit == 'Chained')"
+              message: "retryTopics requires format: SpringRetryTopics or Custom"
+              rule: "!has(self.retryTopics) || self.format == 'SpringRetryTopics' || has(self.custom)"
             - fieldPath: .sourceTopics
               message: >-
                 sourceTopics lists the topics that the application reads, and must not include

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 #[x_kube(validation = Rule::new("!has(self.envelope) || has(self.envelope.value) || has(self.envelope.offset) || has(self.offset)")
     .message("an envelope needs a value or a position, or there is nothing to replay"))]
 pub struct HeaderMapping {
-    /// The source topic. Without it, each replay names its target. Without a partition and an offset, a replay sends the copy.
+    /// The source topic. Without it, a partition and an offset, a replay needs findOriginals to send more than the copy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub topic: Option<TopicHeader>,
 

@@ -47,8 +47,8 @@ pub type ConsumerGroupDLQStatus = ShareGroupDLQStatus;
 #[x_kube(validation = Rule::new("!has(self.connector) || self.format == 'Connect'")
     .message("connector requires format: Connect")
     .field_path(".connector"))]
-#[x_kube(validation = Rule::new("!has(self.retryTopics) || self.format == 'SpringRetryTopics' || (has(self.custom) && self.custom.commit == 'Chained')")
-    .message("retryTopics requires format: SpringRetryTopics, or custom.commit: Chained")
+#[x_kube(validation = Rule::new("!has(self.retryTopics) || self.format == 'SpringRetryTopics' || has(self.custom)")
+    .message("retryTopics requires format: SpringRetryTopics or Custom")
     .field_path(".retryTopics"))]
 #[x_kube(validation = Rule::new("!has(self.sourceTopics) || !(self.topic.name in self.sourceTopics)")
     .message("sourceTopics lists the topics that the application reads, and must not include the dead-letter topic")
@@ -77,6 +77,11 @@ pub struct ConsumerGroupDLQSpec {
     /// The mapping for format Custom, which kubectl redrive create can infer. Setting it requires the verb publish on all targettopics.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub custom: Option<Box<HeaderMapping>>,
+
+    /// For dead letters that name no position, search the source topics for the record with the same value, and show and replay
+    /// that. Automatic replay does not. kubectl redrive create sets it where it is needed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub find_originals: bool,
 
     /// The topics that the application reads. Dead letters that point elsewhere are not replayed, and unless they name this
     /// group, they belong to another application. Defaults to the topics on
@@ -157,6 +162,17 @@ pub struct RetryTopic {
     /// ID of the application's consumer group on that topic.
     #[schemars(with = "schema::GroupId")]
     pub group_id: String,
+
+    /// How long a message waits there. Set it if that group can commit a message before it has tried it again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 21600))]
+    pub delay_seconds: Option<i32>,
+}
+
+impl RetryTopic {
+    pub fn new(name: impl Into<String>, group_id: impl Into<String>) -> Self {
+        Self { name: name.into(), group_id: group_id.into(), delay_seconds: None }
+    }
 }
 
 /// A failing message blocks the live traffic of its partition, so a replay first tries a single one.
@@ -172,6 +188,7 @@ impl ConsumerGroupDLQSpec {
             topic: ExistingTopic { name: topic.into() },
             format,
             custom: None,
+            find_originals: false,
             source_topics: Vec::new(),
             connector: None,
             retry_topics: Vec::new(),

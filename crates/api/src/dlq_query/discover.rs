@@ -1,7 +1,7 @@
 //! The `discover` query, which describes the groups of a queue's Kafka cluster.
 
 use super::{DLQQuerySpec, Question};
-use crate::{DeadLetterFormat, HeaderMapping, QueueKind, Time, schema};
+use crate::{DeadLetterFormat, HeaderMapping, QueueKind, RetryTopic, Time, schema};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
@@ -33,6 +33,9 @@ pub struct DiscoverAnswer {
     pub cluster_id: String,
     /// Whether the brokers are new enough to write dead letters.
     pub supports_share_group_dlq: bool,
+    /// Whether the operator is new enough for `spec.findOriginals`.
+    #[serde(default)]
+    pub finds_originals: bool,
     /// What the name of a share group's dead-letter topic must start with.
     pub topic_name_prefix: String,
     /// Sorted by ID.
@@ -95,6 +98,9 @@ pub struct DiscoveredTopic {
     /// For `Unknown` content, the mapping that the records suggest, or why there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inference: Option<Inference>,
+    /// The retry topics that the queue must declare.
+    #[serde(default, rename = "retryTopics", skip_serializing_if = "Vec::is_empty")]
+    pub retry_topics: Vec<RetryTopic>,
 }
 
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]

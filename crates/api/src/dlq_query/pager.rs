@@ -68,7 +68,11 @@ impl<Q: Question> QueryPager<Q> {
             unmask: None,
         };
         question.put(&mut spec);
-        let metadata = kube::core::ObjectMeta { generate_name: Some("query-".into()), ..Default::default() };
+        let metadata = kube::core::ObjectMeta {
+            generate_name: Some("query-".into()),
+            labels: Some([(crate::EXCLUDE_FROM_BACKUP.into(), "true".into())].into()),
+            ..Default::default()
+        };
         Some(DLQQuery { metadata, spec, status: None })
     }
 

@@ -92,6 +92,11 @@ pub struct Preview {
     #[schemars(range(min = 0))]
     pub without_coordinates: Option<i64>,
 
+    /// Selected messages whose original the queue's findOriginals has found. They do not count as withoutCoordinates.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub found_originals: Option<i64>,
+
     /// The queue's spec.replayTopic.name, if the messages go there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 249))]

@@ -134,6 +134,11 @@ pub enum ProblemSubtype {
     RetryTopicsUnknown,
     ReturnsUnrecognized,
     Tombstones,
+    EncryptedForSource,
+    OriginalNotFound,
+    SameOriginal,
+    SchemaUnchecked,
+    SubjectMissing,
 }
 
 /// The type of a preview problem.

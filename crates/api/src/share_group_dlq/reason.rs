@@ -118,6 +118,10 @@ pub enum DlqReason {
     HiddenReaders,
     /// No recent message has what a mask names.
     MaskUnused,
+    /// The open messages could not be counted several times in a row.
+    CountFailing,
+    /// The queue was created for an empty topic, which now has records to detect the format from.
+    FormatPending,
     NoWarnings,
     // Reconciling
     Progressing,

@@ -4,13 +4,17 @@
 
 use super::json::{self, Object};
 use crate::api::{
-    Envelope, EnvelopeField, FieldEncoding, HeaderMapping, NumberEncoding, NumberHeader, OwnerHeader, TopicHeader,
+    CopyFidelity, Envelope, EnvelopeField, FieldEncoding, HeaderMapping, NumberEncoding, NumberHeader, OwnerHeader,
+    TopicHeader,
 };
 use crate::kafka::record::{Header, HeadersWriter, Record};
 use bytes::Bytes;
 
 /// Marks an unwrapped record, and says what became of its payload. It is a context header, so no replay sends it.
 pub const MARK: &str = "redrive.envelope";
+/// A serializer sets these to describe the value that it writes, which is the envelope.
+const TYPE_HEADERS: [&str; 6] =
+    ["__TypeId__", "__ContentTypeId__", "__KeyTypeId__", "__value_schema_id", "contentType", "content-type"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Payload {
@@ -46,12 +50,19 @@ pub fn map_to_headers(mapping: &mut HeaderMapping) {
 }
 
 /// A record that is unwrapped already stays as it is.
-pub fn unwrap(envelope: &Envelope, record: Record) -> Record {
+pub fn unwrap(envelope: &Envelope, copy: CopyFidelity, record: Record) -> Record {
     if Payload::of(&record).is_some() {
         return record;
     }
     let mut headers = HeadersWriter::default();
-    headers.append(&record.headers);
+    // An exact copy has the original's headers, and a message that only gained a field keeps its type.
+    let keeps_type = copy == CopyFidelity::Exact
+        || envelope.value.as_ref().is_some_and(|field| field.encoding == FieldEncoding::Surrounding);
+    for header in record.headers.iter() {
+        if keeps_type || !TYPE_HEADERS.iter().any(|name| name.as_bytes().eq_ignore_ascii_case(header.key)) {
+            headers.push(header);
+        }
+    }
     let Some(object) = record.value.as_deref().and_then(Object::from_bytes) else {
         headers.push(Header::new(MARK, Some(&[Payload::NotAnEnvelope as u8])));
         return Record { headers: headers.take(), ..record };

@@ -7,9 +7,10 @@ mod errors;
 mod sample;
 #[cfg(test)]
 mod tests;
+mod unverified;
 
 use self::sample::{Carrier, OFFSET, PARTITION, Place, TOPIC};
-pub use self::sample::{Original, Sample, content, neighbors};
+pub use self::sample::{Original, Sample, neighbors};
 use super::json::{self, Object};
 use super::mapped::number;
 use crate::api::dlq_query::{Inference, InferredMapping};
@@ -47,7 +48,13 @@ pub fn infer(group: &Group<'_>, located: &[Located]) -> Inference {
     }
     let samples: Vec<_> = own.iter().map(|(sample, _)| sample).collect();
     let pairs: Vec<_> = own.iter().filter_map(|(sample, original)| Some((sample, original.as_ref()?))).collect();
-    let inferred = if pairs.is_empty() { unverified(group, &samples) } else { verified(group, &samples, pairs) };
+    let inferred = if pairs.is_empty() {
+        unverified::mapping(group, &samples)
+            .map(|mapping| (mapping, Vec::new()))
+            .ok_or_else(|| nothing_to_replay(group, &samples))
+    } else {
+        verified(group, &samples, pairs)
+    };
     match inferred {
         Ok((mapping, found)) => {
             let is_shared = own.len() < located.len() && !mapping.has_owner();
@@ -181,34 +188,6 @@ fn verified<'s>(group: &Group<'_>, samples: &[&Sample], mut pairs: Vec<Pair<'s>>
     Ok((draft.finish(), pairs.into_iter().map(|(sample, _)| sample).collect()))
 }
 
-/// Maps the headers of dead letters whose originals have expired. Nothing is trusted, so no copy is sent without consent.
-fn unverified(group: &Group<'_>, samples: &[&Sample]) -> Result<Inferred<'static>, String> {
-    let names_source = |place: &Place| {
-        samples.iter().all(|sample| sample.text(place).is_some_and(|name| group.sources.contains_key(name)))
-    };
-    let (headers, paths): (Vec<_>, Vec<_>) =
-        context(samples, None, &[]).into_iter().partition(|place| matches!(place, Place::Header(_)));
-    let topic = headers.iter().find(|place| place.says(TOPIC) && names_source(place));
-    let may_be_envelope = paths.iter().any(|place| names_source(place) || errors::is_error(place));
-    let Some(topic) = topic.filter(|_| !may_be_envelope) else { return Err(nothing_to_replay(group, samples)) };
-    let mut draft = Draft::default();
-    draft.set_topic(Some(topic), group, samples);
-    let find = |words| headers.iter().find(|place| place.says(words)).map(|place| (place, NumberEncoding::Text));
-    if let Some((partition, offset)) = find(PARTITION).zip(find(OFFSET)) {
-        let is_expired = |sample: &&Sample| {
-            let read = |place| number(sample.get(place, Pick::Last)?, NumberEncoding::Text);
-            let log = || group.sources.get(sample.text(topic)?)?.get(&read(partition.0)?.try_into().ok()?);
-            log().zip(read(offset.0)).is_some_and(|(log, offset)| offset < log.start)
-        };
-        if samples.iter().all(is_expired) {
-            draft.set_position(&Position { partition, offset, pick: Pick::Last });
-        }
-    }
-    draft.set_owner(&headers, samples, group.id);
-    errors::add(&mut draft, &headers, samples);
-    Ok((draft.finish(), Vec::new()))
-}
-
 fn nothing_to_replay(group: &Group<'_>, samples: &[&Sample]) -> String {
     let find = |words| samples.iter().flat_map(|sample| sample.places()).find(|place| place.says(words));
     let is_binary = |sample: &&Sample| sample.record.value.as_deref().is_some_and(|value| value.contains(&0));
@@ -276,7 +255,11 @@ fn topic_place<'c>(context: &'c [Place], pairs: &[Pair<'_>]) -> Option<&'c Place
     };
     let by_word = context.iter().filter(|place| place.says(TOPIC));
     by_word
-        .chain(context.iter().filter(|place| place.says(&["origin", "source", "src", "from", "queue", "stream", "t"])))
+        .chain(
+            context
+                .iter()
+                .filter(|place| place.says(&["origin", "source", "src", "from", "queue", "stream", "t", "st"])),
+        )
         .find(is_right)
 }
 
@@ -382,8 +365,9 @@ fn own_headers(record: &Record) -> impl Iterator<Item = Header<'_>> {
 /// Compares what a replay would send with each original.
 fn fidelity(envelope: &Envelope, pairs: &[Pair<'_>]) -> CopyFidelity {
     let is_wrapped = *envelope != Envelope::default();
-    let unwrap =
-        |record: &Record| if is_wrapped { super::envelope::unwrap(envelope, record.clone()) } else { record.clone() };
+    let unwrap = |record: &Record| {
+        if is_wrapped { super::envelope::unwrap(envelope, CopyFidelity::Exact, record.clone()) } else { record.clone() }
+    };
     let copies: Vec<_> = pairs.iter().map(|(sample, original)| (unwrap(&sample.record), &original.record)).collect();
     let has_headers = |copy: &Record, original: &Record| {
         own_headers(original).all(|header| copy.headers.iter().any(|other| other == header))

@@ -59,6 +59,7 @@ pub struct MappedFormat {
     pub topic: String,
     /// Whether the queue has masks.
     pub is_masked: bool,
+    pub are_copies_recognizable: bool,
     group: String,
     /// The declared source and retry topics. If there are any, no others are the application's.
     declared: Vec<String>,
@@ -95,6 +96,7 @@ impl MappedFormat {
             name: spec.format,
             topic: spec.topic.name.clone(),
             is_masked: spec.payload.as_ref().is_some_and(|payload| !payload.mask.is_empty()),
+            are_copies_recognizable: false,
             group: spec.group_id.clone(),
             declared,
             replay_topic: spec.replay_topic.clone(),
@@ -107,6 +109,10 @@ impl MappedFormat {
 
     pub fn unmasked(&self) -> Self {
         Self { is_masked: false, ..self.clone() }
+    }
+
+    pub fn with_recognizable_copies(&self, are_copies_recognizable: bool) -> Self {
+        Self { are_copies_recognizable, ..self.clone() }
     }
 
     pub fn is_context_header(&self, key: &[u8]) -> bool {

@@ -26,7 +26,8 @@ impl PositionClaim {
             text_key: dead_letter.text_key,
             embedded,
             is_exact: dead_letter.is_exact,
-            has_exact_value: dead_letter.has_exact_value,
+            // The search has compared the values, and the copy of a returned message can be an edited one.
+            has_exact_value: dead_letter.has_exact_value && !dead_letter.source.is_found(),
         }
     }
 

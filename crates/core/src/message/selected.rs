@@ -42,7 +42,7 @@ impl SelectedDeadLetter {
     pub fn main_source(&self) -> &Coordinates {
         match &self.replayed_from {
             Some(origin) if self.is_from_replay_topic => &origin.at,
-            _ => self.source.record(),
+            _ => self.source.stored_at(),
         }
     }
 
@@ -56,6 +56,11 @@ impl SelectedDeadLetter {
 
     pub fn id(&self) -> DeadLetterId {
         DeadLetterId { partition: self.partition, offset: self.offset }
+    }
+
+    /// The position by which a replay sorts.
+    pub fn sort_position(&self) -> Position<'_> {
+        if self.source.is_found() { Position::new(self.source.stored_at(), self.source_id) } else { self.origin() }
     }
 
     pub fn origin(&self) -> Position<'_> {

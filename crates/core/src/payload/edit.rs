@@ -27,6 +27,7 @@ const MAX_TASKS: usize = 4;
 const LARGE_RECORD_BYTES: usize = 64 << 10;
 
 const MAX_PATHS: usize = 32;
+const MAX_WARNINGS: usize = 3;
 
 /// The key that new values are encrypted to. It exists only in the memory of one leader, for one term.
 #[derive(Clone)]
@@ -134,6 +135,8 @@ pub struct Findings {
     pub typos: Option<edit::TypoCheck>,
     /// Where the edit changes messages, without names that look like data.
     pub paths: BTreeSet<String>,
+    /// What the checks against schemas doubt, or could not cover.
+    pub warnings: BTreeSet<String>,
 }
 
 pub type SharedFindings = Arc<parking_lot::Mutex<Findings>>;
@@ -218,7 +221,7 @@ impl Editor {
     pub fn findings(&self) -> SharedFindings {
         let headers = self.set_headers.iter().map(|header| &header.name).chain(&self.remove_headers);
         let paths = headers.map(|name| format!("$headers[{}]", redrive_payload::quote(name))).collect();
-        Arc::new(Findings { typos: self.rules().map(edit::TypoCheck::new), paths }.into())
+        Arc::new(Findings { typos: self.rules().map(edit::TypoCheck::new), paths, ..Findings::default() }.into())
     }
 
     fn apply_rules(&self, rules: &edit::Edit, real: &DecodedMessage<'_>, findings: Option<&SharedFindings>) -> Outcome {
@@ -260,7 +263,8 @@ impl Editor {
             ValueChange::Unavailable => return Err(EditFailure::Unavailable),
         };
         if let (Some(findings), Outcome::Changed(edited)) = (findings, &outcome) {
-            let paths = &mut findings.lock().paths;
+            let Findings { paths, warnings, .. } = &mut *findings.lock();
+            warnings.extend(edited.warnings.iter().take(MAX_WARNINGS.saturating_sub(warnings.len())).cloned());
             paths.extend(edited.paths.iter().take(MAX_PATHS.saturating_sub(paths.len())).map(|path| path.redacted()));
         }
         let headers = self.edit_headers(&editable.record.headers);

@@ -11,6 +11,7 @@ mod store;
 pub use error::{PayloadError, RegistryError};
 pub use health::SchemaHealth;
 pub use metrics::RegistryMetrics;
+pub use registry::SubjectFit;
 pub use store::SchemaStore;
 
 use self::cache::Lookup;
@@ -124,6 +125,14 @@ impl Payloads {
         let local_failure = loader.add_local(&is_used, &mut schemas).boxed().await;
         let failure = local_failure.or(loader.add_registered(ids, &mut schemas).boxed().await);
         failure.map_or_else(|| Ok(Decoder::new(loader.settings(), schemas)), Err)
+    }
+
+    /// Whether records of `source` can be deserialized under the subjects of `target`.
+    pub async fn subject_fit(&self, source: &str, target: &str) -> Result<SubjectFit, PayloadError> {
+        let Some(loader) = &self.0 else { return Ok(SubjectFit::NoRegistry) };
+        let Some(spec) = &loader.spec.schema_registry else { return Ok(SubjectFit::NoRegistry) };
+        let registry = loader.registry.get_or_try_init(|| loader.store.registry(&loader.namespace, spec)).await?;
+        registry.subject_fit(source, target, Instant::now() + BATCH_TIMEOUT).await
     }
 
     /// Returns a decoder with the schemas that could be loaded, and the first failure.

@@ -8,11 +8,13 @@ mod groups;
 mod required_headers;
 #[cfg(test)]
 pub mod samples;
+mod subjects;
 
 pub use self::application::Application;
 use self::audience::Audience;
 pub use self::groups::{GroupInfo, dead_letter_topic_of};
 pub use self::required_headers::RequiredHeaders;
+pub use self::subjects::SubjectChange;
 use crate::api;
 use crate::backlog::{Attempts, Backlogs, OpenMessages, held_back};
 use crate::error::ScanError;
@@ -23,6 +25,8 @@ use crate::kafka::admin::{GroupVisibility, Topic};
 use crate::kafka::share_groups::Reader as GroupReader;
 use crate::kafka::{Span, TopicPartition};
 use crate::ledger::{History, Ledger, Lineage};
+use crate::message::lookups::Lookups;
+use crate::originals;
 use crate::past::{Past, Recorded};
 use crate::payload::edit::{EditKey, Editor, queue_name};
 use crate::queue::Queue;
@@ -52,6 +56,8 @@ pub struct Request<'a> {
     pub settling_group: Option<&'a str>,
     /// An automatic replay looks for newer records however long that takes.
     pub is_automatic: bool,
+    /// See [`originals::Request::continues`].
+    pub is_first_preview: bool,
     /// An edit to try on the selected messages, and the key that opens its new value.
     pub edit: Option<(&'a api::Edit, &'a EditKey)>,
 }
@@ -75,6 +81,9 @@ pub struct PreviewObservation {
     pub history: Arc<History>,
     pub lineage: Arc<Lineage>,
     pub scan: ScanResult,
+    /// Set if originals were searched for.
+    pub lookups: Option<Arc<Lookups>>,
+    pub subject_changes: Vec<SubjectChange>,
     /// `None` if the queue's open messages could not be counted in time.
     pub others: Option<OtherMessages>,
     /// The messages whose key has a newer record. They are selected unless the selection has `skipSuperseded`.
@@ -112,11 +121,11 @@ impl PreviewObservation {
             || self.scan.selected_by_source.keys().any(|source| source.topic == topic)
     }
 
-    /// The topics that the selected messages are read from, whose IDs the token and the ledger record. A message without a source is
-    /// read from the dead-letter topic.
+    /// The topics that the selected messages are read from, whose IDs the token and the ledger record. A message without a position is
+    /// identified in the dead-letter topic.
     pub fn record_topics(&self) -> BTreeSet<&String> {
         let mut topics: BTreeSet<_> = self.scan.selected_by_source.keys().map(|source| &source.topic).collect();
-        if !self.scan.without_source.is_empty() {
+        if !self.scan.without_source.is_empty() || !self.scan.originals.is_empty() {
             topics.insert(&self.dead_letter_topic.name);
         }
         topics
@@ -135,7 +144,7 @@ pub async fn observe(
     backlogs: &Backlogs,
     queue: &Queue,
 ) -> Result<PreviewObservation, ScanError> {
-    let Request { mut scope, matcher, bounds, settling_group, is_automatic, edit } = request;
+    let Request { mut scope, matcher, bounds, settling_group, is_automatic, is_first_preview, edit } = request;
     let admin = scope.admin;
     let services = queue.services();
     let cluster = admin.cluster().await?;
@@ -156,6 +165,18 @@ pub async fn observe(
     keep_unsent_skips(&mut scope, &past.history);
     let bounds = bounds.unwrap_or_else(|| full_spans(&log));
     let spans = clip(&bounds, &log);
+    let finds_originals = queue.finds_originals && !is_automatic;
+    if finds_originals {
+        let request = originals::Request {
+            queue,
+            past: &past,
+            spans: &spans,
+            matcher: &matcher,
+            continues: is_first_preview,
+            takes_closed: scope.copies_to().is_some() || matcher.includes_replayed(),
+        };
+        past.lookups = Box::pin(backlogs.originals(queue, dead_letter_topic.id).update(request)).await?;
+    }
     let scans_all = matcher.selects_all() && scope.copies_to().is_none() && spans == clip(&full_spans(&log), &log);
     let commits = scope.settlement.commits().is_some();
     let scope = Scope { committed: Some(&committed), ..scope };
@@ -190,7 +211,9 @@ pub async fn observe(
     uncreatable_topics.retain(|topic| !commits || topic.kind != RequiredTopic::ShareState);
     let Audience { readers, dormant, groups, group_visibility, dead_letter_topics, application } = audience;
     Ok(PreviewObservation {
-        format: scope.format.clone(),
+        format: scope.format.with_recognizable_copies(scan.without_source.is_empty()),
+        lookups: finds_originals.then(|| past.lookups.clone()),
+        subject_changes: Box::pin(subjects::observe(&scope, &scan)).await,
         has_original_timestamps,
         application,
         adoption,

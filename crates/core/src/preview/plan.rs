@@ -89,6 +89,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Resu
         settlement: application.map(|application| returns::strength(request.routing, observed, application)),
         without_coordinates: Some(signed(observed.scan.without_source.count())).filter(|count| *count > 0),
         replay_topic: request.routing.replay_topic().map(|replay_topic| replay_topic.name.clone()),
+        found_originals: Some(signed(observed.scan.readable_originals())).filter(|count| *count > 0),
         destination: describe::destination(&targets),
         messages: signed(observed.scan.messages),
         entries: signed(observed.scan.dead_letters),
@@ -172,6 +173,7 @@ fn token(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Result<
         replayed: includes_replayed.then_some(&observed.scan.earlier.replayed_by),
         edit: request.spec.edit.as_ref(),
         replay_topic: request.routing.replay_topic().map(|replay_topic| replay_topic.name.as_str()),
+        originals: observed.scan.originals.clone(),
     })
 }
 
@@ -236,7 +238,7 @@ fn sample_message(request: &PreviewRequest<'_>, sample: &Message) -> api::Sample
         partition: dead_letter.partition,
         offset: dead_letter.offset,
         source: Some(
-            dead_letter.source.topic_alone().map_or_else(|| dead_letter.source.record().to_string(), Into::into),
+            dead_letter.source.topic_alone().map_or_else(|| dead_letter.source.stored_at().to_string(), Into::into),
         ),
         origin: sample.replayed.as_ref().map(|replayed| replayed.origin.at.to_string()),
         target: api::clip(&request.routing.target_of(sample.main_topic()), MAX_TOPIC_NAME_BYTES),

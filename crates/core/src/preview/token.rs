@@ -6,6 +6,7 @@
 use crate::api::Edit;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Span, TopicId};
+use crate::ledger::FoundOriginals;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
@@ -39,6 +40,8 @@ pub struct TokenInput<'a> {
     /// The name of the queue's replay topic, if the messages go there. `source_topics` then has the IDs of the targets too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replay_topic: Option<&'a str>,
+    #[serde(skip_serializing_if = "FoundOriginals::is_empty")]
+    pub originals: FoundOriginals,
 }
 
 /// Returns `pv1-` followed by 32 hexadecimal digits.
@@ -95,6 +98,7 @@ mod tests {
             replayed: Some(&case.replayed),
             edit: None,
             replay_topic: case.replay_topic,
+            originals: FoundOriginals::default(),
         };
         token(&input).expect("plain data serializes")
     }

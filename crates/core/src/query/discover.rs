@@ -3,6 +3,7 @@
 mod history;
 mod inference;
 mod names;
+mod retry_topics;
 mod topics;
 
 use super::error::QueryError;
@@ -44,6 +45,7 @@ pub async fn answer(
         answer: DiscoverAnswer {
             cluster_id: cluster.id.clone(),
             supports_share_group_dlq,
+            finds_originals: true,
             topic_name_prefix: longest_prefix(&brokers).unwrap_or(required_prefix).into(),
             groups: groups[..rows].to_vec(),
         },

@@ -175,12 +175,13 @@ fn request(start: &Start) -> Request {
 /// applications give a dead letter that of its original.
 fn arrange(failures: &[Message], actions: Vec<HistoryEntry>) -> Vec<HistoryEntry> {
     let mut remaining = BTreeMap::new();
-    for Message { dead_letter, .. } in failures {
+    for Message { dead_letter, returned, .. } in failures {
+        let failed_record = returned.as_ref().map_or(dead_letter.source.stored_at(), |returned| &returned.record);
         let failure = Failed {
             dead_lettered_at: time(dead_letter.timestamp),
             partition: dead_letter.partition,
             offset: dead_letter.offset,
-            source: record_location(dead_letter.source.record()),
+            source: record_location(failed_record),
             error: clip(&dead_letter.message, MAX_QUOTED_CHARS),
             deliveries: dead_letter.deliveries,
         };

@@ -99,8 +99,10 @@ async fn attempts(
     for _ in 0..MAX_RETURNS {
         let Some(message) = current else { break };
         let Some(previous) = previous_dead_letter(snapshot, &message) else { break };
-        attempts
-            .splice(..0, attempts_at(snapshot, &previous, Some(&record_location(message.dead_letter.source.record()))));
+        attempts.splice(
+            ..0,
+            attempts_at(snapshot, &previous, message.last_return().map(|(_, record)| record_location(record)).as_ref()),
+        );
         dead_letters.insert(previous.partition, previous.offset);
         current = scanner.resolve(&[previous], |_| ()).await?.pop().flatten().map(|resolved| resolved.message);
     }
@@ -109,8 +111,9 @@ async fn attempts(
 }
 
 fn previous_dead_letter(snapshot: &Snapshot<'_>, message: &Message) -> Option<Coordinates> {
-    let replay = snapshot.past.history.find(snapshot.scope.group, &message.returned_from()?.uid)?;
-    dead_letter_sent_to(snapshot, &replay, message.dead_letter.source.record())
+    let (replay, record) = message.last_return()?;
+    let replay = snapshot.past.history.find(snapshot.scope.group, &replay.uid)?;
+    dead_letter_sent_to(snapshot, &replay, record)
 }
 
 /// The replays and dismissals of one dead letter. `returned_record` is its replayed record that is known to have returned.

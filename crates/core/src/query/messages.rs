@@ -51,7 +51,7 @@ pub async fn answer(
     })
 }
 
-fn selection(request: &MessagesQuestion) -> Result<Selection, QueryError> {
+pub fn selection(request: &MessagesQuestion) -> Result<Selection, QueryError> {
     let selection = request.selection.clone().unwrap_or_default();
     match (&request.contains, &selection.payload_contains) {
         (Some(_), Some(_)) => Err(QueryError::DuplicateSearch),

@@ -182,10 +182,11 @@ fn without_payload(resolved: &ResolvedMessage<Record>) -> Message {
         partition: dead_letter.partition,
         offset: dead_letter.offset,
         dead_lettered_at: time(dead_letter.timestamp),
-        source: record_location(dead_letter.source.record()),
+        source: record_location(dead_letter.source.stored_at()),
         source_topic: dead_letter.source.topic_alone().map(Into::into),
         first_source: replayed.map(|replayed| record_location(&replayed.origin.at)),
         origin_ambiguous: !dead_letter.source.is_known()
+            || dead_letter.source.is_found()
             || message.resolution.replaced
             || message.facts.is_misplaced
             || replayed.is_some_and(|replayed| !replayed.is_origin_known),

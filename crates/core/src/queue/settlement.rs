@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The ending that `@RetryableTopic` gives both its topics and its groups, before the delay or the index.
-const RETRY_SUFFIX: &str = "-retry";
+pub const RETRY_SUFFIX: &str = "-retry";
 
 #[derive(Clone, Debug, Default)]
 pub enum SettlementRule {
@@ -61,6 +61,11 @@ impl SettlementRule {
         }
     }
 
+    /// Whether the queue's spec lists it as one.
+    pub fn is_retry_topic(&self, topic: &str) -> bool {
+        self.commits().is_some_and(|rule| rule.declared_retry_topics.iter().any(|retry| retry.name == topic))
+    }
+
     /// Reads the group's position in every partition that it has one for.
     pub async fn offsets(&self, admin: &Admin, group: &str) -> Result<ShareOffsets, AdminError> {
         if self.commits().is_none() {
@@ -93,7 +98,7 @@ impl CommitRule {
             if targets.iter().any(|target| name.starts_with(&format!("{target}{RETRY_SUFFIX}")))
                 && candidates.iter().all(|retry| retry.name != name)
             {
-                candidates.push(RetryTopic { name, group_id: group.into() });
+                candidates.push(RetryTopic::new(name, group));
             }
         }
         let topics = admin.topics(&candidates.iter().map(|retry| retry.name.clone()).collect()).await?;
@@ -113,9 +118,7 @@ fn retry_candidates<'g>(
     let mut candidates = Vec::new();
     for id in groups {
         if let Some(suffix) = id.strip_prefix(group).filter(|suffix| suffix.starts_with(RETRY_SUFFIX)) {
-            candidates.extend(
-                targets.iter().map(|target| RetryTopic { name: format!("{target}{suffix}"), group_id: id.into() }),
-            );
+            candidates.extend(targets.iter().map(|target| RetryTopic::new(format!("{target}{suffix}"), id)));
         }
     }
     candidates

@@ -112,7 +112,7 @@ impl<'a> Classifier<'a> {
         let mut names = BTreeSet::new();
         for source in dead_letters.iter().map(|dead_letter| &dead_letter.source) {
             names.insert(source.record().topic.as_str());
-            names.extend(source.topic().filter(|_| !source.is_known()));
+            names.extend(source.topic().filter(|_| source.is_found() || !source.is_known()));
         }
         let mut new_topics: BTreeSet<_> =
             names.into_iter().filter(|name| !self.topics.contains_key(*name)).map(str::to_owned).collect();
@@ -147,7 +147,7 @@ impl<'a> Classifier<'a> {
     ) -> Result<Originals, ScanError> {
         let rules = self.rules(loaded);
         let wanted = dead_letters.iter().filter(|dead_letter| rules.fetches(dead_letter, fetch));
-        let sources: Vec<_> = wanted.map(|dead_letter| dead_letter.source.record()).collect();
+        let sources: Vec<_> = wanted.map(|dead_letter| dead_letter.source.stored_at()).collect();
         let summarize = |record: Record, _: &mut BytesMut| summarize(&record);
         let stable: Vec<_> = sources.iter().copied().filter(|source| rules.sources.is_stable(source)).collect();
         let committed = self.committed.fetch_as(stable, summarize).await?;

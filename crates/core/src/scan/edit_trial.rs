@@ -41,6 +41,7 @@ pub struct EditResult {
     /// The number of failed messages by cause.
     pub causes: BTreeMap<String, u64>,
     pub typos: Vec<Typo>,
+    pub schema_warnings: Vec<String>,
     /// Where the edit changes messages, without names that look like data.
     pub paths: Vec<String>,
 }
@@ -110,7 +111,7 @@ impl EditTrial {
             (PayloadSource::Original, Some(KeptOriginal(index)), _) => {
                 Ok(self.originals.get_mut().0[index as usize].clone())
             }
-            (PayloadSource::Original, None, _) => Err(message.dead_letter.source.record().clone()),
+            (PayloadSource::Original, None, _) => Err(message.dead_letter.source.stored_at().clone()),
             (PayloadSource::Embedded, _, Some(embedded)) => Ok(embedded),
             _ => return,
         };
@@ -152,6 +153,7 @@ impl EditTrial {
         }
         let findings = self.findings.lock();
         self.result.typos = findings.typos.as_ref().map(TypoCheck::typos).unwrap_or_default();
+        self.result.schema_warnings = findings.warnings.iter().cloned().collect();
         self.result.paths = findings.paths.iter().cloned().collect();
         Ok(())
     }

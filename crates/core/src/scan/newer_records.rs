@@ -89,9 +89,11 @@ impl Search<'_> {
     fn rule(self, name: &str, topic: &TopicInfo, format: &Format) -> Option<SupersededBy> {
         match self {
             Self::Full => Some(SupersededBy::AnyRecord),
-            Self::Quick(names) | Self::Automatic(names) => {
-                SupersededBy::of(topic, format).filter(|_| names.contains(name))
+            // A sink may update rows from any topic. A user can tell, so a preview counts every newer record.
+            Self::Quick(names) => {
+                SupersededBy::of(topic, format).and(names.contains(name).then_some(SupersededBy::AnyRecord))
             }
+            Self::Automatic(names) => SupersededBy::of(topic, format).filter(|_| names.contains(name)),
         }
     }
 }

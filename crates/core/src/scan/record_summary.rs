@@ -16,6 +16,8 @@ pub struct RecordSummary {
     pub hashes: Option<[u32; 3]>,
     /// Set if the record itself is kept, so that an edit can be tried on it.
     pub kept: Option<KeptOriginal>,
+    /// Whether it seems to name a schema as Confluent's serializers do.
+    pub has_schema_id: bool,
     /// The compressed size, computed only if the record may not fit uncompressed.
     compressed: Option<usize>,
 }
@@ -39,7 +41,7 @@ impl RecordSummary {
         };
         let may_not_fit = info.size > options.max_bytes && miss.is_none();
         let compressed = if may_not_fit { compressed_size(record, options.max_bytes) } else { None };
-        Self { info, miss, hashes, kept: None, compressed }
+        Self { info, miss, hashes, kept: None, has_schema_id: has_schema_id(record), compressed }
     }
 
     /// Whether the target accepts the record after a replay has added `overhead` bytes.
@@ -50,6 +52,10 @@ impl RecordSummary {
         };
         target.fits(size + overhead)
     }
+}
+
+fn has_schema_id(record: &Record) -> bool {
+    matches!(record.value.as_deref(), Some([0, _, _, _, _, ..])) || record.header("__value_schema_id").is_some()
 }
 
 fn compressed_size(record: &Record, max_bytes: usize) -> Option<usize> {

@@ -21,7 +21,7 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::dead_letter::Source;
 use crate::ledger::dead_letter::{Cause, DeadLetter};
-use crate::ledger::{Action, Position, PositionSet};
+use crate::ledger::{Action, FoundOriginal, FoundOriginals, Position, PositionSet};
 use crate::message::identity::MessageSet;
 use crate::message::resolve::{KeyDigest, PayloadSource};
 use crate::message::{Message, State};
@@ -50,6 +50,7 @@ pub struct Findings {
     /// The timestamp of the message or of its dead letter is impossible.
     pub implausible: bool,
     pub expires_soon: bool,
+    pub has_schema_id: bool,
     pub too_large: bool,
     /// The context headers would be forwarded and exceed the size limit.
     pub context_too_large: bool,
@@ -94,7 +95,9 @@ pub struct ScanResult {
     pub has_unknown_origin: bool,
     /// The selected dead letters that may not come from the current topic of their source's name.
     pub from_other_topics: PartitionSets,
-    /// The selected dead letters that name no position.
+    /// The selected dead letters that name no position, but whose original was found.
+    pub originals: FoundOriginals,
+    /// The other ones that name no position.
     pub without_source: PartitionSets,
     /// Those of them that name a topic, by that topic.
     pub with_topic_only: BTreeMap<String, PartitionSets>,
@@ -180,6 +183,7 @@ pub struct RecordChecks {
     /// The highest offset of those messages in each partition that the group reads them from.
     pub last_uncommitted: BTreeMap<TopicPartition, i64>,
     pub aborted: PartitionSets,
+    pub with_schema_id: PartitionSets,
     pub implausible: u64,
     pub expires_soon: u64,
 }
@@ -209,6 +213,10 @@ impl ScanResult {
         match dead_letter.source.position() {
             Some(source) => insert(self.selected_by_source.entry(source.topic_partition()).or_default(), dead_letter),
             None => insert(&mut self.without_source, dead_letter),
+        }
+        if let Source::Found { original, .. } = &dead_letter.source {
+            self.originals
+                .insert(dead_letter.id(), FoundOriginal { at: (**original).clone(), returns: message.returns() });
         }
         if let Source::Unknown { topic: Some(topic), .. } = &dead_letter.source {
             insert(self.with_topic_only.entry(topic.to_string()).or_default(), dead_letter);
@@ -243,9 +251,14 @@ impl ScanResult {
         }
     }
 
-    /// Returns the origins of the selected messages, unless some are unknown.
+    /// Counts the originals that were found by value, and have not been deleted since.
+    pub fn readable_originals(&self) -> u64 {
+        self.originals.iter().filter(|(id, _)| !id.is_in(&self.payloads.embedded)).count() as u64
+    }
+
+    /// Returns the positions by which the selected messages are sorted, if those are all known origins.
     pub fn origins(&self) -> Option<&PositionSet> {
-        (!self.has_unknown_origin).then(|| self.seen.positions())
+        (!self.has_unknown_origin && self.originals.is_empty()).then(|| self.seen.positions())
     }
 
     /// Counts a selected message by the state that it would have after a reopening.
@@ -295,9 +308,9 @@ impl ScanResult {
         if let Some(key) = findings.hashed_key {
             for (mismatches, hash) in self.keys.hash_mismatches.iter_mut().zip(key.hashes) {
                 *mismatches +=
-                    u64::from((hash % key.partitions).cast_signed() != dead_letter.source.record().partition);
+                    u64::from((hash % key.partitions).cast_signed() != dead_letter.source.stored_at().partition);
             }
-            self.keys.added_partitions.observe(dead_letter.source.record(), key);
+            self.keys.added_partitions.observe(dead_letter.source.stored_at(), key);
         }
         if let Some(record_time) = findings.newer_timestamp {
             let first = SuspectedReplacements {
@@ -305,7 +318,7 @@ impl ScanResult {
                 dead_letter_time: dead_letter.timestamp,
                 record_time,
             };
-            let topic = dead_letter.source.record().topic.clone();
+            let topic = dead_letter.source.stored_at().topic.clone();
             let suspects = self.positions.suspected_replacements.entry(topic).or_insert(first);
             insert(&mut suspects.dead_letters, dead_letter);
         }
@@ -318,7 +331,7 @@ impl ScanResult {
             (PayloadSource::Embedded, replaced) => {
                 self.payloads.embedded_only += 1;
                 insert(&mut self.payloads.embedded, dead_letter);
-                *self.payloads.embedded_by_topic.entry(dead_letter.source.record().topic.clone()).or_default() += 1;
+                *self.payloads.embedded_by_topic.entry(dead_letter.source.stored_at().topic.clone()).or_default() += 1;
                 if replaced {
                     insert(&mut self.positions.replaced_with_embedded, dead_letter);
                 }
@@ -336,7 +349,7 @@ impl ScanResult {
         }
         if findings.not_committed {
             let record =
-                message.state.redelivery().map_or(dead_letter.source.record(), |redelivery| &redelivery.record);
+                message.state.redelivery().map_or(dead_letter.source.stored_at(), |redelivery| &redelivery.record);
             let last = self.records.last_uncommitted.entry(record.topic_partition()).or_default();
             *last = record.offset.max(*last);
         }
@@ -344,6 +357,7 @@ impl ScanResult {
             (findings.context_too_large, &mut self.records.context_too_large),
             (findings.too_large, &mut self.records.too_large),
             (findings.keyless, &mut self.records.keyless),
+            (findings.has_schema_id, &mut self.records.with_schema_id),
             (findings.aborted, &mut self.records.aborted),
             (findings.not_committed, &mut self.records.not_committed),
             (findings.inexact, &mut self.payloads.inexact),

@@ -329,7 +329,7 @@ impl<'a> Scanner<'a> {
         options: SummaryOptions,
     ) -> Option<RecordSummary> {
         if message.resolution.payload == PayloadSource::Original {
-            return originals.get(message.dead_letter.source.record()).copied();
+            return originals.get(message.dead_letter.source.stored_at()).copied();
         }
         let embedded = content.embedded.as_ref()?;
         Some(RecordSummary::new(embedded, content.verdict.as_ref().and_then(Verdict::miss), options))
@@ -361,7 +361,7 @@ impl<'a> Scanner<'a> {
                 if let (Some(copies), Some(record)) = (&mut self.copies, &record) {
                     copies.insert(&message, &record.info, self.classifier.scope.routing().fixed_target());
                 }
-                let topics = (message.dead_letter.source.record().topic.as_str(), message.main_topic());
+                let topics = (message.dead_letter.source.stored_at().topic.as_str(), message.main_topic());
                 if !limits.are_for(topics) {
                     limits = self.source_limits(topics);
                 }

@@ -158,12 +158,12 @@ impl Matcher {
     /// its record, the origin may still match the filters for the source.
     pub fn miss(&self, dead_letter: &DeadLetter, may_be_replayed: bool) -> Option<Filter> {
         let selection = &self.selection;
-        let source = dead_letter.source.record();
+        let source = dead_letter.source.stored_at();
         let may_match_origin = may_be_replayed && !selection.source_offsets.is_empty();
         first_miss([
             (self.offsets_filter(), self.offsets.is_empty() || self.offsets.contains(dead_letter) || may_match_origin),
             (Filter::ExcludeOffsets, !self.excluded.has_dead_letter(dead_letter)),
-            (Filter::ExcludeSourceOffsets, !self.excluded.has_record(dead_letter.source.record())),
+            (Filter::ExcludeSourceOffsets, !self.excluded.has_record(dead_letter.source.stored_at())),
             (Filter::Causes, allows(&selection.causes, &cause(dead_letter.cause))),
             (
                 Filter::MessageContains,
@@ -222,7 +222,7 @@ impl Matcher {
 
     fn matches_topic(&self, source: &Source) -> bool {
         let topics = &self.selection.source_topics;
-        allows(topics, &source.record().topic) || topics.iter().any(|topic| Some(topic.as_str()) == source.topic())
+        allows(topics, &source.stored_at().topic) || topics.iter().any(|topic| Some(topic.as_str()) == source.topic())
     }
 
     /// Whether the source topic and partition match.
@@ -239,9 +239,9 @@ impl Matcher {
         };
         let is_addressed =
             self.offsets.is_empty() || self.offsets.contains(&message.dead_letter) || has_origin(&self.offsets);
-        let sources = [message.dead_letter.source.record(), message.main_source()];
+        let sources = [message.dead_letter.source.stored_at(), message.main_source()];
         let is_in_partition = match message.dead_letter.source {
-            Source::Known(_) => sources.iter().any(|source| self.matches_source(source)),
+            Source::Known(_) | Source::Found { .. } => sources.iter().any(|source| self.matches_source(source)),
             Source::Unknown { .. } => allows(&selection.source_partitions, &sources[0].partition),
         };
         first_miss([
@@ -289,7 +289,7 @@ impl Matcher {
         &self.content
     }
 
-    fn matches_time(&self, timestamp: i64) -> bool {
+    pub fn matches_time(&self, timestamp: i64) -> bool {
         let Some(period) = &self.selection.dead_lettered else { return true };
         let millis = |time: &api::Time| time.0.as_millisecond();
         period.from.as_ref().is_none_or(|from| millis(from) <= timestamp)

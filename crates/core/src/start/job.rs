@@ -62,6 +62,7 @@ pub async fn new_job(
         skipped: planned.skipped,
         replaced: observed.scan.from_other_topics.clone(),
         redundant: if closes_redundant { observed.scan.redundant.clone() } else { PartitionSets::new() },
+        originals: if is_dismissal { Default::default() } else { observed.scan.originals.clone() },
         topics: ids.clone(),
         destination: Destination {
             is_elsewhere: target.is_some_and(|target| !observed.is_source(&target)),
@@ -252,7 +253,7 @@ fn route(
         dead_letter_topic,
         replay: format!("{}/{}/{}", start.namespace, start.name, start.uid),
         group: if start.settling_group.is_empty() { &start.group } else { &start.settling_group }.clone(),
-        format: queue.format.clone(),
+        format: queue.format.with_recognizable_copies(start.has_found_all()),
     };
     Route {
         provenance,

@@ -156,6 +156,7 @@ impl PreviewScan<'_> {
             bounds: bounds.or_else(|| earlier.map(|preview| preview.bounds.iter().map(span).collect())),
             settling_group: spec.target.as_ref().and_then(|target| target.settling_group()),
             is_automatic: self.is_automatic,
+            is_first_preview: earlier.is_none(),
             // A dismissal sends nothing, so it ignores the edit.
             edit: spec.edit.as_ref().filter(|_| spec.action != api::Action::Dismiss).map(|edit| (edit, &env.edit_key)),
         };

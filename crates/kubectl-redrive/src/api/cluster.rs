@@ -203,6 +203,7 @@ impl Cluster {
     /// Creates the object with a generated name that starts with the queue name.
     pub(super) async fn create<K: Object>(&self, operation: &str, queue: &str, mut object: K) -> Result<K, Failure> {
         let prefix: String = queue.chars().take(50).collect();
+        object.labels_mut().insert(redrive_api::EXCLUDE_FROM_BACKUP.into(), "true".into());
         object.meta_mut().name = None;
         object.meta_mut().generate_name = Some(format!("{}-", prefix.trim_end_matches('.')));
         let params = PostParams { field_manager: Some(FIELD_MANAGER.into()), ..PostParams::default() };

@@ -1,6 +1,7 @@
 //! Decides which queues `create` makes, and builds their manifests. No I/O.
 
 mod consumer_group;
+mod detected;
 mod names;
 mod share_group;
 #[cfg(test)]
@@ -9,8 +10,9 @@ mod tests;
 use super::QueueView;
 use crate::args::{CreateArgs, Retention};
 use crate::views::text::is_unsafe_char;
+pub use detected::Detected;
 use names::Names;
-use redrive_api::dlq_query::{DiscoverAnswer, DiscoveredGroup, InferredMapping, TopicHistory};
+use redrive_api::dlq_query::{DiscoverAnswer, DiscoveredGroup, TopicHistory};
 use redrive_api::{Approval, DeadLetterFormat, Kafka, PayloadSpec, Provisioner, QueueKind};
 use serde_json::{Value, json};
 
@@ -31,8 +33,8 @@ pub struct NewQueue {
     pub manifest: Value,
     /// Set if the topic's dead letters may have been handled already.
     pub history: Option<TopicHistory>,
-    /// Set for format Custom.
-    pub inferred: Option<InferredMapping>,
+    /// Set for a consumer group.
+    pub detected: Option<Detected>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,6 +65,8 @@ pub struct Plan {
     pub without_topic: Vec<String>,
     /// The commands that give the named group's existing queues the requested replay topic.
     pub replay_topic_commands: Vec<String>,
+    /// The formats of existing queues that were created for an empty topic, each with the command that sets it.
+    pub late_formats: Vec<(Detected, String)>,
 }
 
 impl NewQueue {
@@ -168,7 +172,7 @@ impl Planner<'_> {
         }
         let history = group.histories.iter().find(|history| history.topic == topic).cloned();
         let mut queue =
-            NewQueue { history, inferred: None, name, group: group.id.clone(), topic, settings, manifest: Value::Null };
+            NewQueue { history, detected: None, name, group: group.id.clone(), topic, settings, manifest: Value::Null };
         queue.manifest = json!({
             "apiVersion": "redrive.dev/v1alpha1",
             "kind": queue.kind(),

@@ -52,6 +52,10 @@ impl QueueView {
         &self.id
     }
 
+    pub fn is_format_pending(&self) -> bool {
+        self.object.resource().is_format_pending()
+    }
+
     pub fn name(&self) -> &str {
         &self.id.name
     }

@@ -232,7 +232,9 @@ fn properties(spec: &DLQReplaySpec, preview: &Preview, intent: Operation) -> Vec
         .iter()
         .take(SAMPLE_SIZE)
         .map(|target| format!("{} on topic {}", target.live_consumers, target.topic));
+    let found = preview.found_originals.map(|count| format!("{} found by value", text::counted(count, "original")));
     let sending = [
+        ("Source", found.unwrap_or_default()),
         ("Steps", steps(spec, preview.messages)),
         ("Result", preview.settlement.map(settlement::in_preview).unwrap_or_default().into()),
         ("Tolerance", view::tolerance(spec)),

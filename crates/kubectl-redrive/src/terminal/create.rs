@@ -163,6 +163,7 @@ fn without_kafka(args: &CreateArgs) -> Result<DiscoverAnswer, Failure> {
         name: name.clone(),
         content: TopicContent::Unreadable(cause.into()),
         inference: None,
+        retry_topics: Vec::new(),
     };
     let topics = Vec::from_iter(args.dead_letter_topic.as_ref().map(topic));
     let kind = if topics.is_empty() { QueueKind::ShareGroupDLQ } else { QueueKind::ConsumerGroupDLQ };
@@ -170,6 +171,7 @@ fn without_kafka(args: &CreateArgs) -> Result<DiscoverAnswer, Failure> {
         .show(Page::new().colored(Tone::Warning, format!("Group {id} and its topic were not checked: {cause}.")))?;
     Ok(DiscoverAnswer {
         cluster_id: String::new(),
+        finds_originals: true,
         supports_share_group_dlq: true,
         topic_name_prefix: DEFAULT_PREFIX.into(),
         groups: vec![DiscoveredGroup { id, kind: Some(kind), topics, ..DiscoveredGroup::default() }],

@@ -80,6 +80,7 @@ impl<'q> Uncovered<'q> {
         };
         let discovered = DiscoverAnswer {
             cluster_id: broker.cluster_id.unwrap_or_default(),
+            finds_originals: true,
             supports_share_group_dlq: true,
             topic_name_prefix: broker.topic_name_prefix.unwrap_or_default(),
             groups: self.names.iter().take(MAX_LISTED).map(group).collect(),

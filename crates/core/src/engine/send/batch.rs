@@ -315,7 +315,7 @@ impl BatchBuilder {
         let max_bytes = if pending.len() > 1 { MAX_FETCH_BYTES } else { usize::MAX };
         let parsed = || pending.iter().filter_map(|pending| pending.parsed.as_ref().ok());
         let sources =
-            parsed().map(|parsed| parsed.dead_letter.source.record()).filter(|source| route.knows_source(source));
+            parsed().map(|parsed| parsed.dead_letter.source.stored_at()).filter(|source| route.knows_source(source));
         let Some(originals) = self.fetcher.fetch_within(sources, max_bytes).await? else { return Ok(None) };
         let mut payloads = FetchedPayloads::new(originals, route);
         parsed().for_each(|dead_letter| payloads.resolve(dead_letter));

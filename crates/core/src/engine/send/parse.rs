@@ -8,7 +8,7 @@ use crate::error::ScanError;
 use crate::format::broker::MAX_CONTEXT_BYTES;
 use crate::kafka::record::{Header, HeadersWriter, Record};
 use crate::ledger::dead_letter::DeadLetterId;
-use crate::ledger::{Lineage, Position, ReplayIndex};
+use crate::ledger::{FoundOriginals, Lineage, Position, ReplayIndex};
 use crate::message::original::PositionClaim;
 use crate::message::resolve::fingerprint;
 use crate::message::selected::SelectedDeadLetter;
@@ -21,6 +21,7 @@ pub struct Parser {
     route: Route,
     lineage: Arc<Lineage>,
     earlier: Arc<ReplayIndex>,
+    originals: FoundOriginals,
     is_automatic: bool,
     tracer: Tracer,
     /// `None` unless context headers are forwarded.
@@ -34,6 +35,7 @@ impl Parser {
             route: job.route.clone(),
             lineage: job.lineage.clone(),
             earlier: job.earlier.clone(),
+            originals: job.start.originals.clone(),
             is_automatic: job.start.automatic,
             tracer: Tracer::new(
                 &job.queue.admin,
@@ -83,7 +85,10 @@ impl Parser {
     }
 
     /// An automatic run also counts the unconfirmed sends, so that `maxAttempts` limits them.
-    fn earlier_attempts(&self, DeadLetterId { partition, offset }: DeadLetterId) -> u32 {
+    fn earlier_attempts(&self, id @ DeadLetterId { partition, offset }: DeadLetterId) -> u32 {
+        if let Some(original) = self.originals.get(id) {
+            return original.returns;
+        }
         if !self.is_automatic {
             return self.earlier.returns_of_taken_back(partition, offset);
         }
@@ -92,7 +97,10 @@ impl Parser {
 
     fn parse_headers(&mut self, record: &Record) -> Result<(SelectedDeadLetter, PositionClaim), UnsendableReason> {
         let record = &self.route.provenance.format.unwrap(record.clone());
-        let parsed = self.route.provenance.format.parse(record).map_err(UnsendableReason::InvalidDeadLetter)?;
+        let mut parsed = self.route.provenance.format.parse(record).map_err(UnsendableReason::InvalidDeadLetter)?;
+        if let Some(original) = self.originals.get(parsed.id()) {
+            parsed.source.set_original(original.at.clone());
+        }
         let claim = PositionClaim::new(&parsed, parsed.has_payload.then(|| fingerprint(record)));
         let source_id =
             self.route.topic_ids().source_id(&parsed.source.record().topic, parsed.partition, parsed.offset);

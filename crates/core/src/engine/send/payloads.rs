@@ -51,18 +51,18 @@ impl<'r> FetchedPayloads<'r> {
         if claim.embedded.is_none() && claim.timestamp.is_none() && !is_replaced {
             return;
         }
-        let found = self.originals.get(dead_letter.source.record());
+        let found = self.originals.get(dead_letter.source.stored_at());
         match claim.resolve_again(found, is_replaced).payload {
             PayloadSource::Original => {}
             PayloadSource::Embedded if !claim.is_exact && !self.route.allows_inexact_copies => {
-                let reason = UnsendableReason::InexactCopy { original: dead_letter.source.record().clone() };
+                let reason = UnsendableReason::InexactCopy { original: dead_letter.source.stored_at().clone() };
                 self.unavailable.insert((dead_letter.partition, dead_letter.offset), reason);
             }
             PayloadSource::Embedded => {
                 self.needs_embedded.insert(self.coordinates(dead_letter));
             }
             PayloadSource::Unavailable => {
-                let original = dead_letter.source.record().clone();
+                let original = dead_letter.source.stored_at().clone();
                 let reason = match found {
                     None => UnsendableReason::OriginalMissing { original },
                     Some(_) => UnsendableReason::OriginalReplaced { original },
@@ -86,10 +86,11 @@ impl<'r> FetchedPayloads<'r> {
                 return embedded.map(Content::Embedded).ok_or(UnsendableReason::DeadLetterDeleted);
             }
         }
-        let original = self.originals.take(dead_letter.source.record());
-        original
-            .map(Content::Original)
-            .ok_or_else(|| UnsendableReason::OriginalMissing { original: dead_letter.source.record().clone() })
+        let at = dead_letter.source.stored_at();
+        // If a producer wrote the same record twice, one of them is sent for both dead letters.
+        let original =
+            if dead_letter.source.is_found() { self.originals.get(at).cloned() } else { self.originals.take(at) };
+        original.map(Content::Original).ok_or_else(|| UnsendableReason::OriginalMissing { original: at.clone() })
     }
 }
 

@@ -73,7 +73,7 @@ impl Reorder {
     /// Takes the next dead letter that was read, and appends it to `ready` if it may be sent now.
     pub fn push(&mut self, pending: PendingDeadLetter, ready: &mut VecDeque<PendingDeadLetter>) {
         let Ok(parsed) = &pending.parsed else { return ready.push_back(pending) };
-        let origin = parsed.dead_letter.origin();
+        let origin = parsed.dead_letter.sort_position();
         let sequence = origin.sequence();
         let partitions = match self.lanes.get_mut(origin.topic) {
             Some(partitions) => partitions,

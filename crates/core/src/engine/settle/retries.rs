@@ -5,28 +5,44 @@
 
 use super::offsets::Offsets;
 use crate::api::RetryTopic;
+use crate::engine::Job;
 use crate::kafka::admin::{Admin, AdminError};
 use crate::kafka::{Coordinates, TopicPartition};
+use crate::time::Millis;
 use std::collections::BTreeMap;
 
 pub type RetryCommits = BTreeMap<TopicPartition, i64>;
 
-/// The target coordinates of each message that is waiting, by its position in a retry topic.
+/// The messages that are waiting, by their position in a retry topic.
 #[derive(Clone, Debug, Default)]
-pub struct Retries(BTreeMap<Coordinates, Coordinates>);
+pub struct Retries(BTreeMap<Coordinates, Waiting>);
+
+#[derive(Clone, Debug)]
+struct Waiting {
+    target: Coordinates,
+    /// Until this time, a commit does not show that the message was tried again.
+    delayed_until: Option<Millis>,
+}
 
 impl Retries {
-    pub fn add(&mut self, retry: Coordinates, target: Coordinates) {
-        self.0.insert(retry, target);
+    pub fn add(&mut self, job: &Job, retry: Coordinates, target: Coordinates, now: Millis) {
+        let topic = job.retry_topics().iter().find(|topic| topic.name == retry.topic);
+        let grace_period = job.commit_rule().map_or(0, |rule| rule.grace_period);
+        let delayed_until =
+            topic.and_then(|topic| topic.delay_seconds).map(|delay| now + Millis::from(delay) * 1000 + grace_period);
+        self.0.insert(retry, Waiting { target, delayed_until });
     }
 
-    pub fn remove_committed(&mut self, commits: &RetryCommits) {
-        self.0.retain(|retry, _| commits.get(&retry.topic_partition()).is_none_or(|offset| *offset <= retry.offset));
+    pub fn remove_finished(&mut self, commits: &RetryCommits, now: Millis) {
+        self.0.retain(|retry, waiting| {
+            Some(now) < waiting.delayed_until
+                || commits.get(&retry.topic_partition()).is_none_or(|offset| *offset <= retry.offset)
+        });
     }
 
     pub fn waiting(&self) -> Offsets {
         let mut waiting = Offsets::new();
-        for target in self.0.values() {
+        for Waiting { target, .. } in self.0.values() {
             waiting.entry(target.topic_partition()).or_default().insert(target.offset);
         }
         waiting

@@ -193,9 +193,10 @@ impl ReturnWatcher {
     pub async fn poll(&mut self, mut poll: ReturnPoll<'_>) -> Result<PartitionSets, WatchError> {
         let job = poll.job;
         self.follow(&job.queue.admin, &poll.current.group.dead_letter_topic).await?;
+        let now = crate::time::now();
         let retry_commits = retries::read_commits(&job.queue.admin, job.retry_topics()).await?;
         let mut retries = self.retries.clone();
-        retries.remove_committed(&retry_commits);
+        retries.remove_finished(&retry_commits, now);
         // Listing all topics is expensive, and a new one matters only if a message would settle without it.
         let hold = poll.grace_period.hold(retries.waiting());
         if poll.watched.iter().any(|watched| watched.would_settle(poll.before, poll.current, &hold)) {
@@ -205,8 +206,8 @@ impl ReturnWatcher {
 
         let Findings { mut returned, ambiguous, ambiguous_topic } = self.read(&poll).boxed().await?;
         let retrying: Vec<_> = returned.extract_if(.., |found| self.is_retry_topic(job, &found.at.topic)).collect();
-        retrying.into_iter().for_each(|found| self.retries.add(found.at, found.target));
-        self.retries.remove_committed(&retry_commits);
+        retrying.into_iter().for_each(|found| self.retries.add(job, found.at, found.target, now));
+        self.retries.remove_finished(&retry_commits, now);
 
         for watched in &mut poll.watched {
             returned.iter().for_each(|message| watched.forget(&message.target));

@@ -3,7 +3,7 @@
 use crate::api::text::is_topic_name;
 use crate::api::{EnvelopeField, FieldEncoding, NumberEncoding, Pick};
 use crate::format::REDRIVE_PREFIX;
-use crate::format::content::content_hash;
+use crate::format::content::ContentHash;
 use crate::format::json::{self, Object};
 use crate::format::mapped::number;
 use crate::kafka::Coordinates;
@@ -58,8 +58,8 @@ impl Place {
 }
 
 pub const TOPIC: &[&str] = &["topic"];
-pub const PARTITION: &[&str] = &["partition", "part", "p"];
-pub const OFFSET: &[&str] = &["offset", "off", "position", "pos", "o"];
+pub const PARTITION: &[&str] = &["partition", "part", "p", "sp"];
+pub const OFFSET: &[&str] = &["offset", "off", "position", "pos", "o", "so"];
 
 /// Where a dead letter holds the message's value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,7 +74,7 @@ pub struct Sample {
     /// In the record's order. A string has lost its quotes. Objects are not listed, but their members are.
     fields: Vec<(Place, Vec<u8>)>,
     /// The hash of everything that could be the message's value.
-    contents: Vec<(Carrier, u64)>,
+    contents: Vec<(Carrier, ContentHash)>,
 }
 
 /// A source record.
@@ -84,22 +84,17 @@ pub struct Original {
     pub record: Record,
 }
 
-/// A tombstone has only its key.
-pub fn content(record: &Record) -> u64 {
-    match &record.value {
-        Some(value) => content_hash(value),
-        None => !content_hash(record.key.as_deref().unwrap_or_default()),
-    }
-}
-
 pub fn neighbors(at: &Coordinates) -> [Coordinates; 2] {
     [-1, 1].map(|step| Coordinates { offset: at.offset.saturating_add(step), ..at.clone() })
 }
 
 impl Sample {
     pub fn new(record: Record) -> Self {
-        let mut sample =
-            Self { fields: Vec::new(), contents: vec![(Carrier::Whole, content(&record))], record: record.clone() };
+        let mut sample = Self {
+            fields: Vec::new(),
+            contents: vec![(Carrier::Whole, ContentHash::of(&record))],
+            record: record.clone(),
+        };
         for header in record.headers.iter().filter(|header| !header.key.starts_with(REDRIVE_PREFIX)).take(MAX_FIELDS) {
             if let Some(name) = str::from_utf8(header.key).ok().filter(|name| is_plain(name) && !name.starts_with('.'))
             {
@@ -129,8 +124,10 @@ impl Sample {
             };
             for &encoding in encodings {
                 if let Some(Some(bytes)) = root.decode(&path, encoding) {
-                    self.contents
-                        .push((Carrier::Field(EnvelopeField { path: path.clone(), encoding }), content_hash(&bytes)));
+                    self.contents.push((
+                        Carrier::Field(EnvelopeField { path: path.clone(), encoding }),
+                        ContentHash::new(&bytes),
+                    ));
                 }
             }
             match Object::parse(json) {
@@ -163,14 +160,22 @@ impl Sample {
         self.text(place).filter(|name| is_topic_name(name))
     }
 
-    pub fn hashes(&self) -> impl Iterator<Item = u64> {
+    pub fn hashes(&self) -> impl Iterator<Item = ContentHash> {
         self.contents.iter().map(|(_, hash)| *hash)
     }
 
     /// Returns the places that hold the original's value, perhaps written again.
     pub fn carriers(&self, original: &Record) -> impl Iterator<Item = &Carrier> {
-        let hash = content(original);
-        self.contents.iter().filter(move |(_, other)| *other == hash).map(|(carrier, _)| carrier)
+        let hashes = Vec::from_iter(ContentHash::of_copies(original));
+        self.contents.iter().filter(move |(_, hash)| hashes.contains(hash)).map(|(carrier, _)| carrier)
+    }
+
+    /// Returns the fields that could hold a value, each with every encoding that it can be read in.
+    pub fn possible_values(&self) -> impl Iterator<Item = &EnvelopeField> {
+        self.contents.iter().filter_map(|(carrier, _)| match carrier {
+            Carrier::Field(field) => Some(field),
+            Carrier::Whole => None,
+        })
     }
 
     pub fn decode(&self, field: &EnvelopeField) -> Option<Option<Vec<u8>>> {

@@ -1,8 +1,10 @@
 //! Fetches a schema and everything that it refers to from a Confluent-compatible or Apicurio registry.
 
 mod api;
+mod subjects;
 
 use self::api::{Api, Document, Location, Reference};
+pub use self::subjects::SubjectFit;
 use super::cache::Lookup;
 use super::error::{PayloadError, RegistryError};
 use super::metrics::{RegistryMetrics, RegistryOutcome};

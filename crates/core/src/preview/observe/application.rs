@@ -14,9 +14,10 @@ pub struct Application {
     pub sources: BTreeSet<String>,
     /// Whether `sources` comes from the queue's spec, and so is complete.
     pub are_sources_declared: bool,
-    /// Whether it reads more than the one topic that its mapping assumes all messages to come from.
-    pub reads_unassumed_topic: bool,
+    /// Those that its messages come from, which excludes retry and replay topics.
+    pub main_sources: BTreeSet<String>,
     pub retry_topics: BTreeMap<String, TopicInfo>,
+    pub is_format_pending: bool,
 }
 
 /// Returns `None` if brokers write the queue's dead letters.
@@ -34,20 +35,27 @@ pub async fn observe(
         let subscribed = readers.iter().filter(|reader| reader.group == queue.group).flat_map(|reader| &reader.topics);
         sources.extend(committed.keys().map(|partition| &partition.topic).chain(subscribed).cloned());
     }
-    let reads_unassumed_topic = reads_unassumed_topic(queue, &sources).await?;
+    let main_sources = main_sources(queue, &sources).await?;
     let retry_topics = rule.retry_topics(&queue.admin, &queue.group, targets).await?;
     let retry_topics = look_up(&queue.admin, &retry_topics.into_iter().map(|retry| retry.name).collect()).await?;
-    Ok(Some(Application { rule: rule.clone(), sources, are_sources_declared, reads_unassumed_topic, retry_topics }))
+    Ok(Some(Application {
+        rule: rule.clone(),
+        sources,
+        are_sources_declared,
+        main_sources,
+        retry_topics,
+        is_format_pending: queue.is_format_pending,
+    }))
 }
 
-async fn reads_unassumed_topic(queue: &Queue, sources: &BTreeSet<String>) -> Result<bool, ScanError> {
-    let Some(assumed) = queue.format.assumed_topic() else { return Ok(false) };
+async fn main_sources(queue: &Queue, sources: &BTreeSet<String>) -> Result<BTreeSet<String>, ScanError> {
     let mut topics = sources.clone();
     if queue.declared_sources.is_empty() {
         // A consumer that commits only its successes has no offset on a topic whose messages all fail.
         topics.extend(queue.admin.partition_owners(&queue.group).await?.into_keys().map(|partition| partition.topic));
     }
-    let is_replay_topic =
-        |topic: &str| queue.replay_topic.as_ref().is_some_and(|replay_topic| replay_topic.matches(topic));
-    Ok(topics.iter().any(|topic| topic != assumed && *topic != queue.dead_letter_topic && !is_replay_topic(topic)))
+    topics.retain(|topic| {
+        *topic != queue.dead_letter_topic && !queue.is_replay_topic(topic) && !queue.settlement.is_retry_topic(topic)
+    });
+    Ok(topics)
 }

@@ -40,6 +40,8 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> PreviewObservation {
         history: History::default().into(),
         lineage: Default::default(),
         scan,
+        lookups: None,
+        subject_changes: Vec::new(),
         others: None,
         superseded: Default::default(),
         attempts: None,

@@ -8,12 +8,14 @@ mod groups;
 mod held_back;
 mod history;
 mod messages;
+mod originals;
 mod partitioning;
 mod positions;
 mod readers;
 mod replay_topic;
 mod rule;
 mod safety;
+mod subjects;
 mod warnings;
 
 pub use rule::RuleInput;
@@ -36,7 +38,9 @@ pub struct Evaluation {
 
 /// Rules for problems that can be avoided by skipping the affected messages.
 const MESSAGE_RULES: &[fn(&RuleInput<'_>) -> Vec<MessageProblem>] = &[
-    applications::no_coordinates,
+    originals::no_coordinates,
+    originals::same_original,
+    subjects::encrypted_for_source,
     applications::internal_topic,
     applications::not_committed,
     applications::inexact_copy,
@@ -66,6 +70,7 @@ const MESSAGE_WARNINGS: &[fn(&RuleInput<'_>) -> Vec<MessageProblem>] = &[
     warnings::received_since,
     history::predates_queue,
     history::reopened,
+    originals::not_found,
     applications::null_copies,
     warnings::headers_lost,
     positions::positions_differ,
@@ -103,7 +108,9 @@ const REPLAY_RULES: &[fn(&RuleInput<'_>) -> Vec<Problem>] = &[
     warnings::original_timestamps,
     edits::edit_unused,
     edits::edited_before,
-    edits::edit_corrected,
+    edits::version_differs,
+    edits::schema_unchecked,
+    subjects::subject_missing,
 ];
 
 pub fn find(input: &RuleInput<'_>) -> Evaluation {

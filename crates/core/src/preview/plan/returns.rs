@@ -31,7 +31,12 @@ pub(super) fn strength(
 
 pub(super) fn returns_unrecognized(input: &RuleInput<'_>) -> Vec<Problem> {
     let messages = input.observed.scan.messages;
-    if messages == 0 || input.settling_group.is_none() || input.observed.format.are_returns_recognizable() {
+    let sends_only_originals = input.observed.lookups.is_some() && !input.request.spec.allow_inexact_copies;
+    if messages == 0
+        || sends_only_originals
+        || input.settling_group.is_none()
+        || input.observed.format.are_returns_recognizable()
+    {
         return Vec::new();
     }
     let cause = format!(

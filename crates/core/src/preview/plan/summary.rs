@@ -55,6 +55,9 @@ pub fn scope(scan: &ScanResult, preview: &Preview, skipped: &PartitionSets, runn
     if scan.messages > 0 {
         parts.extend(preview.edit.as_ref().map(super::edit::summary));
     }
+    if let found @ 1.. = scan.readable_originals() {
+        parts.push(pluralize(found, &format!("found {found} original<|s> by value")));
+    }
     parts.extend(exclusions(scan, running_replay));
     clip(&parts.join("; "), MAX_SUMMARY_CHARS)
 }

@@ -1,5 +1,8 @@
 //! Samples a topic of home-made dead letters, and looks for their originals. The rules are in [`infer`].
 
+use super::names::says_retry;
+use super::retry_topics;
+use crate::api::RetryTopic;
 use crate::api::dlq_query::Inference;
 use crate::error::ScanError;
 use crate::format::infer::{self, Group, Located, Original, Sample};
@@ -9,12 +12,12 @@ use crate::kafka::reader::{Fetcher, Order, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
-use crate::queue::topics::look_up;
-use crate::scan::originals::OriginalSearch;
+use crate::message::resolve::KeyDigest;
+use crate::originals::search::Search;
+use crate::queue::topics::{TopicInfo, look_up};
 use bytes::BytesMut;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::ops::ControlFlow;
+use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::{Duration, Instant, timeout_at};
 
 const MAX_SAMPLES: usize = 24;
@@ -27,17 +30,21 @@ pub struct Inspector<'a> {
     pub settings: &'a Settings,
     pub group: &'a str,
     pub all_groups: &'a BTreeSet<String>,
+    pub all_topics: &'a BTreeSet<String>,
     pub sources: &'a BTreeSet<String>,
     pub committed: &'a BTreeMap<TopicPartition, i64>,
 }
 
 type Logs = BTreeMap<String, BTreeMap<i32, LogRange>>;
+type Topics = BTreeMap<String, TopicInfo>;
 
 impl Inspector<'_> {
-    pub async fn infer(&self, topic: &str, spans: &[Span]) -> Result<Inference, ScanError> {
-        let topics = look_up(self.admin, self.sources).await?;
-        let readable = topics.into_iter().filter(|(_, info)| info.is_readable());
-        let logs: Logs = readable.map(|(name, info)| (name, info.log_ranges)).collect();
+    pub async fn infer(&self, topic: &str, spans: &[Span]) -> Result<(Inference, Vec<RetryTopic>), ScanError> {
+        let mut topics = look_up(self.admin, self.sources).await?;
+        // A retry topic holds copies, so the originals are in the others.
+        let has_main_source = self.sources.iter().any(|name| !says_retry(name) && name != topic);
+        topics.retain(|name, info| info.is_readable() && !(has_main_source && says_retry(name)));
+        let logs: Logs = topics.iter().map(|(name, info)| (name.clone(), info.log_ranges.clone())).collect();
         if logs.is_empty() {
             let cause = match self.sources.first() {
                 Some(source) => {
@@ -47,11 +54,12 @@ impl Inspector<'_> {
                     "the group has no offsets and no members, so their source is unknown. Start its consumers".into()
                 }
             };
-            return Ok(Inference::Refused(cause));
+            return Ok((Inference::Refused(cause), Vec::new()));
         }
         let group = Group { id: self.group, sources: &logs, all: self.all_groups };
         let samples = self.sample(topic, spans).await?;
-        let mut inference = infer::infer(&group, &self.locate(samples.clone(), &logs).await?);
+        let mut located = self.locate(samples.clone(), &topics).await?;
+        let mut inference = infer::infer(&group, &located);
         if inference == Inference::OtherOwner {
             // The group's own may be anywhere between those of a busier one.
             let names_group = |record: &Record| Sample::new(record.clone()).mentions(self.group);
@@ -61,15 +69,17 @@ impl Inspector<'_> {
                 own = search(self.settings, topic, spans, names_source).await?.0;
             }
             let own = own.into_iter().map(Sample::new).chain(samples).collect();
-            inference = infer::infer(&group, &self.locate(own, &logs).await?);
+            located = self.locate(own, &topics).await?;
+            inference = infer::infer(&group, &located);
         }
-        if let Inference::Mapping(inferred) = &mut inference
-            && !inferred.mapping.has_owner()
-        {
-            let readers = self.admin.readers(self.sources).await?.into_iter().map(|reader| reader.group);
+
+        let Inference::Mapping(inferred) = &mut inference else { return Ok((inference, Vec::new())) };
+        let sources = logs.into_keys().collect();
+        if !inferred.mapping.has_owner() {
+            let readers = self.admin.readers(&sources).await?.into_iter().map(|reader| reader.group);
             inferred.other_readers = readers.filter(|reader| reader != self.group).take(3).collect();
         }
-        Ok(inference)
+        Ok((inference, retry_topics::home_made(self, topic, &sources, &located).await?))
     }
 
     /// The newest records show today's format, and are the likeliest to still have their originals. The mapping applies
@@ -97,15 +107,18 @@ impl Inspector<'_> {
     }
 
     /// Prefers a position with the same content, then the same content anywhere, then a position with the same key.
-    async fn locate(&self, samples: Vec<Sample>, logs: &Logs) -> Result<Vec<Located>, ScanError> {
+    async fn locate(&self, samples: Vec<Sample>, topics: &Topics) -> Result<Vec<Located>, ScanError> {
         let fetcher = Fetcher::read_committed(self.settings);
         let mut located = Vec::new();
         let mut similar = Vec::new();
         let is_in_log = |at: &Coordinates| {
-            logs[&at.topic].get(&at.partition).is_some_and(|log| (log.start..log.stable).contains(&at.offset))
+            topics[&at.topic]
+                .log_ranges
+                .get(&at.partition)
+                .is_some_and(|log| (log.start..log.stable).contains(&at.offset))
         };
         for sample in samples {
-            let claims = sample.claims(&sample.likely_sources(logs.keys()));
+            let claims = sample.claims(&sample.likely_sources(topics.keys()));
             let wanted = BTreeSet::from_iter(claims.iter().flat_map(infer::neighbors).chain(claims.iter().cloned()));
             let fetched = fetcher.fetch(&Vec::from_iter(wanted.into_iter().filter(is_in_log))).await?;
             let records: BTreeMap<_, _> = fetched.iter().collect();
@@ -116,57 +129,41 @@ impl Inspector<'_> {
             });
             located.push((sample, original));
         }
-        let timeout = SEARCH_TIMEOUT / logs.len() as u32;
-        for (topic, log) in logs {
-            self.find_by_content(&mut located, topic, log, timeout).await?;
-        }
+        self.find_by_content(&mut located, topics).await?;
         let with_similar = |((sample, original), similar): (Located, _)| (sample, original.or(similar));
         Ok(located.into_iter().zip(similar).map(with_similar).collect())
     }
 
-    async fn find_by_content(
-        &self,
-        located: &mut [Located],
-        topic: &str,
-        log: &BTreeMap<i32, LogRange>,
-        timeout: Duration,
-    ) -> Result<(), ScanError> {
-        let mut wanted = HashMap::<u64, Vec<usize>>::new();
-        let mut missing = BTreeSet::new();
-        for (index, (sample, original)) in located.iter().enumerate() {
-            if original.is_none() && sample.likely_sources(self.sources.iter()).iter().any(|source| *source == topic) {
-                sample.hashes().for_each(|hash| wanted.entry(hash).or_default().push(index));
-                missing.insert(index);
+    async fn find_by_content(&self, located: &mut [Located], topics: &Topics) -> Result<(), ScanError> {
+        let missing =
+            Vec::from_iter(located.iter().filter(|(_, original)| original.is_none()).map(|(sample, _)| sample));
+        let search = self.find_copies(&missing, topics).await?;
+
+        let fetcher = Fetcher::new(self.settings);
+        for (sample, original) in located {
+            let (sources, key) = (sample.likely_sources(topics.keys()), KeyDigest::from_record(&sample.record));
+            // Many records can have one value, so one that also has the key is the better match.
+            let best = (sample.hashes().flat_map(|hash| search.candidates(hash)))
+                .filter(|record| sources.contains(&&record.at.topic))
+                .min_by_key(|record| {
+                    (record.key != key, record.seems_replayed, record.timestamp.abs_diff(sample.record.timestamp))
+                });
+            if let (None, Some(best)) = (&original, best) {
+                let record = fetcher.fetch([&best.at]).await?.take(&best.at);
+                *original = record.map(|record| Original { topic: best.at.topic.clone(), record });
             }
         }
-        if missing.is_empty() {
-            return Ok(());
-        }
-        let committed = self.committed.iter().filter(|(at, _)| at.topic == topic);
-        let search = OriginalSearch {
-            admin: self.admin,
-            settings: self.settings,
-            topic,
-            log,
-            committed: committed.map(|(at, offset)| (at.partition, *offset)).collect(),
-            deadline: Instant::now() + timeout,
-        };
-        let times = missing.iter().map(|index| located[*index].0.record.timestamp).collect();
-        let visit = |record: Record| {
-            for index in wanted.get(&infer::content(&record)).into_iter().flatten() {
-                let (sample, original) = &mut located[*index];
-                // Many records can have one value, so one that also has the key is the better match.
-                if missing.remove(index)
-                    || (sample.record.key == record.key
-                        && original.as_ref().is_some_and(|other| other.record.key != record.key))
-                {
-                    *original =
-                        Some(Original { topic: topic.into(), record: record.clone().detached(&mut BytesMut::new()) });
-                }
-            }
-            if missing.is_empty() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-        };
-        search.run(&times, visit).await
+        Ok(())
+    }
+
+    /// Searches the topics for anything that could be the value of one of the samples.
+    pub async fn find_copies<'s>(&'s self, samples: &[&Sample], topics: &'s Topics) -> Result<Search<'s>, ScanError> {
+        let failures =
+            Vec::from_iter(samples.iter().map(|sample| (sample.record.timestamp, sample.hashes().collect())));
+        let contents = Vec::from_iter(samples.iter().flat_map(|sample| sample.hashes()));
+        let mut search = Search::new(self.admin, self.settings, topics, self.committed, contents);
+        search.find_likely(&failures, SEARCH_TIMEOUT).await?;
+        Ok(search)
     }
 }
 

@@ -34,8 +34,9 @@ impl DeadLetterNames {
 
     /// Includes a topic for everything, whose name is only the marker.
     pub fn of(&self, group: &str, sources: &BTreeSet<String>) -> BTreeSet<String> {
+        let connector = words(group.strip_prefix("connect-").unwrap_or(group));
         let group = words(group);
-        let mut stems = vec![Vec::new(), group.clone()];
+        let mut stems = vec![Vec::new(), group.clone(), connector];
         for source in sources.iter().map(|source| words(source)) {
             stems.extend([[group.clone(), source.clone()].concat(), [source.clone(), group.clone()].concat(), source]);
         }
@@ -51,10 +52,18 @@ pub fn framework_defaults(source: &str, group: &str) -> [String; 3] {
 
 /// Whether the topic's name has the group's in it, beyond any source of the same name.
 pub fn names_group(topic: &str, group: &str, sources: &BTreeSet<String>) -> bool {
-    let (topic, group) = (words(topic), words(group));
+    let (topic, group) = (words(topic), words(group.strip_prefix("connect-").unwrap_or(group)));
     let count = |words: &[String]| words.windows(group.len().max(1)).filter(|window| *window == group).count();
     let in_source = sources.iter().map(|source| count(&words(source))).max().unwrap_or(0);
     count(&topic) > in_source
+}
+
+pub fn says_retry(topic: &str) -> bool {
+    words(topic).iter().any(|word| word.starts_with("retry") || word == "retries")
+}
+
+pub fn says_dead_letters(topic: &str) -> bool {
+    !DeadLetterNames::new([topic.into()].into()).0.is_empty()
 }
 
 fn words(name: &str) -> Vec<String> {

@@ -2,13 +2,14 @@
 
 use super::inference::{Inspector, search};
 use super::names::{DeadLetterNames, framework_defaults, names_group};
+use super::retry_topics;
 use crate::api::dlq_query::{DiscoveredGroup, DiscoveredTopic, Inference, TopicContent};
 use crate::api::{ConsumerGroupDLQSpec, DeadLetterFormat, Kafka, QueueKind};
 use crate::error::ScanError;
 use crate::format::Format;
 use crate::kafka::admin::{Admin, AdminError, Topic, TopicLookup, required_acl};
 use crate::kafka::settings::Settings;
-use crate::kafka::{Isolation, TopicPartition};
+use crate::kafka::{Isolation, Span, TopicPartition};
 use crate::queue::samples::{self, Sample, Writer};
 use crate::queue::topics::{full_spans, log_ranges, readable};
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +31,8 @@ pub async fn add(
 ) -> Result<(), AdminError> {
     let deadline = Instant::now() + PAGE_TIMEOUT;
     let mut offsets = committed_offsets(admin, groups).await?;
-    let names = DeadLetterNames::new(if named.is_none() { admin.topic_names().await? } else { BTreeSet::new() });
+    let all_topics = &admin.topic_names().await?;
+    let names = DeadLetterNames::new(all_topics.clone());
     for index in 0..groups.len() {
         if index > 0 && Instant::now() >= deadline {
             groups.truncate(index);
@@ -46,8 +48,15 @@ pub async fn add(
             // A consumer that commits only its successes may have no offsets yet.
             sources.extend(admin.partition_owners(&group.id).await?.into_keys().map(|partition| partition.topic));
         }
-        let inspector =
-            Inspector { admin, settings, group: &group.id, all_groups, sources: &sources, committed: &committed };
+        let inspector = Inspector {
+            admin,
+            settings,
+            group: &group.id,
+            all_groups,
+            all_topics,
+            sources: &sources,
+            committed: &committed,
+        };
         group.topics = match named {
             Some(name) => vec![inspect(&inspector, name, &admin.topic(name).await?).await],
             None => with_usual_names(&inspector, &names).await?,
@@ -88,16 +97,40 @@ async fn with_usual_names(
 }
 
 async fn inspect(inspector: &Inspector<'_>, name: &str, lookup: &TopicLookup) -> DiscoveredTopic {
-    let (content, inference) = match lookup {
+    let mut found = DiscoveredTopic {
+        name: name.into(),
+        content: TopicContent::Missing,
+        inference: None,
+        retry_topics: Vec::new(),
+    };
+    match lookup {
         TopicLookup::Found(topic) => {
-            detect(inspector, topic).await.unwrap_or_else(|error| (TopicContent::Unreadable(error.to_string()), None))
+            if let Err(error) = describe(inspector, topic, &mut found).await {
+                found.content = TopicContent::Unreadable(error.to_string());
+            }
         }
         TopicLookup::NotAuthorized => {
-            (TopicContent::Unreadable(format!("the Kafka user needs {}", required_acl("Read", "topic", name))), None)
+            found.content =
+                TopicContent::Unreadable(format!("the Kafka user needs {}", required_acl("Read", "topic", name)));
         }
-        _ => (TopicContent::Missing, None),
-    };
-    DiscoveredTopic { name: name.into(), content, inference }
+        _ => {}
+    }
+    found
+}
+
+async fn describe(inspector: &Inspector<'_>, topic: &Topic, found: &mut DiscoveredTopic) -> Result<(), ScanError> {
+    let log = log_ranges(inspector.admin, topic).await?;
+    let spans = full_spans(&log);
+    let stable = full_spans(&readable(log, Isolation::ReadCommitted));
+    found.content = detect(inspector, topic, &spans, &stable).await?;
+
+    if found.content == TopicContent::Unknown {
+        let (inference, retry_topics) = Box::pin(inspector.infer(&topic.name, &stable)).await?;
+        (found.inference, found.retry_topics) = (Some(inference), retry_topics);
+    } else if found.content == TopicContent::DeadLetters(DeadLetterFormat::SpringRetryTopics) {
+        found.retry_topics = Box::pin(retry_topics::of_spring(inspector, &topic.name)).await?;
+    }
+    Ok(())
 }
 
 async fn committed_offsets(
@@ -119,38 +152,41 @@ async fn committed_offsets(
     Ok(offsets)
 }
 
-async fn detect(inspector: &Inspector<'_>, topic: &Topic) -> Result<(TopicContent, Option<Inference>), ScanError> {
-    let Inspector { admin, settings, group, sources, .. } = *inspector;
-    let log = log_ranges(admin, topic).await?;
-    let spans = full_spans(&log);
-    let stable = full_spans(&readable(log, Isolation::ReadCommitted));
+/// `stable` is the part of the `spans` that no open transaction hides.
+async fn detect(
+    inspector: &Inspector<'_>,
+    topic: &Topic,
+    spans: &[Span],
+    stable: &[Span],
+) -> Result<TopicContent, ScanError> {
+    let Inspector { settings, group, sources, .. } = *inspector;
     let spec = |format| ConsumerGroupDLQSpec::new(Kafka::default(), group, &topic.name, format);
     // Any format serves as the first guess, because a mismatch names the right one.
     let mut format = DeadLetterFormat::Spring;
-    let mut sampled = samples::read(settings, &spec(format), &spans).await?;
+    let mut sampled = samples::read(settings, &spec(format), spans).await?;
     match sampled.mismatch().map(|(_, writer)| writer) {
-        None if sampled.0.is_empty() => return Ok((TopicContent::Empty, None)),
+        None if sampled.0.is_empty() => return Ok(TopicContent::Empty),
         None => {}
-        Some(None) if sources.contains(&topic.name) => return Ok((TopicContent::Input, None)),
-        Some(None) => return Ok((TopicContent::Unknown, Some(Box::pin(inspector.infer(&topic.name, &stable)).await?))),
-        Some(Some(Writer::Broker)) => return Ok((TopicContent::BrokerDeadLetters, None)),
+        Some(None) if sources.contains(&topic.name) => return Ok(TopicContent::Input),
+        Some(None) => return Ok(TopicContent::Unknown),
+        Some(Some(Writer::Broker)) => return Ok(TopicContent::BrokerDeadLetters),
         Some(Some(Writer::Application(found))) => {
             format = found;
-            sampled = samples::read(settings, &spec(format), &spans).await?;
+            sampled = samples::read(settings, &spec(format), spans).await?;
         }
     }
     if sampled.0.contains(&Sample::Own) {
-        return Ok((TopicContent::DeadLetters(format), None));
+        return Ok(TopicContent::DeadLetters(format));
     }
     // The group's own may be anywhere between those of a busier one.
     let parser = Format::of_application(&spec(format));
     let is_own = |record: &_| parser.parse(record).is_ok_and(|dead_letter| dead_letter.group == group);
-    let content = match search(settings, &topic.name, &stable, is_own).await? {
+    let content = match search(settings, &topic.name, stable, is_own).await? {
         (found, _) if !found.is_empty() => TopicContent::DeadLetters(format),
         (_, true) => TopicContent::OtherOwner(format),
         (_, false) => TopicContent::Unreadable(format!(
             "it has too many {format} dead letters of other groups to search for this group's"
         )),
     };
-    Ok((content, None))
+    Ok(content)
 }

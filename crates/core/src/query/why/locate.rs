@@ -1,22 +1,20 @@
-//! Gives the messages without a position that of their original, so that they have neighbors to be compared with.
+//! Gives the messages without a position that of a likely original, so that they have neighbors to be compared with.
 
 use super::progress::GroupProgress;
 use crate::error::ScanError;
-use crate::format::content::content_hash;
+use crate::format::content::ContentHash;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::kafka::reader::{Order, Reader};
-use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, TopicId};
+use crate::ledger::dead_letter::{DeadLetterId, Source};
 use crate::ledger::{Position, PositionSet};
 use crate::message::Message;
-use crate::payload::prepare::REPLAY;
+use crate::originals::search::Search;
 use crate::query::snapshot::Snapshot;
 use crate::queue::scope::Scope;
 use crate::scan::classifier::Sources;
-use crate::scan::originals::OriginalSearch;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::ops::ControlFlow;
-use tokio::time::{Duration, Instant};
+use std::collections::{BTreeMap, BTreeSet};
+use tokio::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_millis(1500);
 /// The failures that are this close to a chosen one in the dead-letter topic must not pass for processed neighbors.
@@ -25,16 +23,15 @@ const MAX_BYTES: usize = 256 << 20;
 
 #[derive(Default)]
 pub struct Located {
-    /// By the partition and offset of the dead letter.
-    pub originals: BTreeMap<(i32, i64), Coordinates>,
+    /// Only for the messages whose original is not certain.
+    pub originals: BTreeMap<DeadLetterId, Coordinates>,
     /// The source records that have the content of a dead letter.
     pub failed: PositionSet,
-    /// The content hashes of the dead letters that were read, which include the newest.
-    pub contents: BTreeSet<u64>,
+    /// The contents of the dead letters that were read, which include the newest.
+    pub contents: BTreeSet<ContentHash>,
 }
 
-/// The chosen dead letters that have each content. The list is empty for the content of other dead letters.
-type Contents = HashMap<u64, Vec<(i32, i64)>>;
+type Contents = BTreeMap<DeadLetterId, ContentHash>;
 
 pub async fn locate(
     snapshot: &Snapshot<'_>,
@@ -42,42 +39,40 @@ pub async fn locate(
     messages: &[Message],
     progress: &GroupProgress,
 ) -> Result<Located, ScanError> {
-    let mut by_topic = BTreeMap::<&str, Vec<&Message>>::new();
-    for message in messages.iter().filter(|message| !message.dead_letter.source.is_known()) {
-        if let Some(topic) = message.dead_letter.source.topic() {
-            by_topic.entry(topic).or_default().push(message);
-        }
+    let messages = Vec::from_iter(messages.iter().filter(|message| {
+        matches!(message.dead_letter.source, Source::Found { .. } | Source::Unknown { topic: Some(_), .. })
+    }));
+    if messages.is_empty() {
+        return Ok(Located::default());
     }
-    let mut located = Located::default();
-    let share = TIMEOUT / by_topic.len().max(1) as u32;
-    for (topic, messages) in by_topic {
-        let Some(info) = sources.topics.get(topic).filter(|info| info.is_readable()) else { continue };
-        let mut contents = read_contents(snapshot, &messages).await?;
-        located.contents.extend(contents.keys());
-        let mut missing: usize = contents.values().map(Vec::len).sum();
-        let committed = progress.passed.iter().filter(|(at, _)| at.topic == topic);
-        let search = OriginalSearch {
-            admin: snapshot.scope.admin,
-            settings: snapshot.scope.settings,
-            topic,
-            log: &info.log_ranges,
-            committed: committed.map(|(at, offset)| (at.partition, *offset)).collect(),
-            deadline: Instant::now() + share,
-        };
-        let times: BTreeSet<_> = messages.iter().map(|message| message.dead_letter.timestamp).collect();
-        let visit = |record: Record| {
-            if let Some(waiting) = record.value.as_ref().and_then(|value| contents.get_mut(&content_hash(value))) {
-                let at = Coordinates::new(topic, record.partition, record.offset);
-                located.failed.insert(Position::new(&at, TopicId::nil()));
-                // A replayed record is an old message in a new place.
-                if let Some(dead_letter) = waiting.pop_if(|_| record.header(REPLAY).is_none()) {
-                    located.originals.insert(dead_letter, at);
-                    missing -= 1;
-                }
-            }
-            if missing == 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-        };
-        search.run(&times, visit).await?;
+    let by_dead_letter = read_contents(snapshot, &messages).await?;
+    let mut located = Located { contents: by_dead_letter.values().copied().collect(), ..Located::default() };
+    let chosen = Vec::from_iter(
+        messages
+            .iter()
+            .filter_map(|message| Some((&message.dead_letter, *by_dead_letter.get(&message.dead_letter.id())?))),
+    );
+
+    let topics =
+        BTreeMap::from_iter(messages.iter().filter_map(|message| sources.topics.get_key_value(message.main_topic())));
+    let Scope { admin, settings, .. } = snapshot.scope;
+    let mut search = Search::new(admin, settings, topics, &progress.passed, located.contents.clone());
+    let failures = Vec::from_iter(chosen.iter().map(|(dead_letter, content)| (dead_letter.timestamp, vec![*content])));
+    search.find_likely(&failures, TIMEOUT).await?;
+
+    let candidates = search.by_content.values().flat_map(|candidates| &candidates.list).map(|record| &record.at);
+    for at in candidates.chain(snapshot.past.lookups.originals()) {
+        located.failed.insert(Position::new(at, TopicId::nil()));
+    }
+    let mut taken = BTreeSet::new();
+    for (dead_letter, content) in chosen {
+        let Some(topic) = dead_letter.source.topic_alone() else { continue };
+        // A replayed record is an old message in a new place.
+        let mut live =
+            search.candidates(content).iter().filter(|record| !record.seems_replayed && record.at.topic == topic);
+        located
+            .originals
+            .extend(live.find(|record| taken.insert(&record.at)).map(|record| (dead_letter.id(), record.at.clone())));
     }
     Ok(located)
 }
@@ -94,7 +89,13 @@ async fn read_contents(snapshot: &Snapshot<'_>, messages: &[&Message]) -> Result
         }
         nearby.partition_mut(span.partition).union_with(&offsets.within(span.from, span.until));
     }
-    let mut reader = Reader::open(settings, dead_letter_topic, nearby.spans(), format.isolation(), Order::ByPartition);
+    let mut reader = Reader::open(
+        settings,
+        dead_letter_topic,
+        nearby.runs_or_spans(messages.len() + snapshot.spans.len()),
+        format.isolation(),
+        Order::ByPartition,
+    );
     let mut contents = Contents::new();
     let mut bytes = 0;
     while bytes < MAX_BYTES
@@ -102,9 +103,8 @@ async fn read_contents(snapshot: &Snapshot<'_>, messages: &[&Message]) -> Result
     {
         for record in batch?.into_iter().map(|record| format.unwrap(record)) {
             bytes += record.size();
-            let Some(value) = &record.value else { continue };
-            let waiting = contents.entry(content_hash(value)).or_default();
-            waiting.extend(Some((record.partition, record.offset)).filter(|at| chosen.contains(at.0, at.1)));
+            contents
+                .insert(DeadLetterId { partition: record.partition, offset: record.offset }, ContentHash::of(&record));
         }
     }
     Ok(contents)

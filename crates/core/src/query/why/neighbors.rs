@@ -3,7 +3,7 @@
 use super::locate::Located;
 use super::progress::GroupProgress;
 use crate::api::dlq_query::SourcePartition;
-use crate::format::content::content_hash;
+use crate::format::content::ContentHash;
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, TopicPartition};
@@ -139,7 +139,7 @@ impl SourceLogs {
 
     /// The original of a message that has no position, if it was found.
     pub fn located(&self, message: &Message) -> Option<&Coordinates> {
-        self.located.originals.get(&(message.dead_letter.partition, message.dead_letter.offset))
+        self.located.originals.get(&message.dead_letter.id())
     }
 
     pub fn coordinates(&self, position: Position) -> Coordinates {
@@ -175,8 +175,7 @@ impl SourceLogs {
     pub fn has_failed(&self, position: Position, record: &Record) -> bool {
         let contents = &self.located.contents;
         self.logs[position.partition].failed.contains(position.offset)
-            || (!contents.is_empty()
-                && record.value.as_ref().is_some_and(|value| contents.contains(&content_hash(value))))
+            || (!contents.is_empty() && ContentHash::of_copies(record).any(|content| contents.contains(&content)))
     }
 
     pub fn count_failures(&self, partition: usize, offsets: Range<i64>) -> u64 {
@@ -202,7 +201,10 @@ impl Attempt {
     fn record<'a>(self, message: &'a Message, located: &'a Located) -> &'a Coordinates {
         match self {
             Self::First => first_failure(message, located),
-            Self::Replay => message.main_source(),
+            Self::Replay => {
+                let record = message.returned.as_ref().map(|returned| &returned.record);
+                record.filter(|record| record.topic == message.main_topic()).unwrap_or(message.main_source())
+            }
         }
     }
 
@@ -223,7 +225,7 @@ impl Attempt {
 }
 
 fn first_failure<'a>(message: &'a Message, located: &'a Located) -> &'a Coordinates {
-    if let Some(original) = located.originals.get(&(message.dead_letter.partition, message.dead_letter.offset)) {
+    if let Some(original) = located.originals.get(&message.dead_letter.id()) {
         return original;
     }
     let source = message.dead_letter.source.record();

@@ -29,7 +29,7 @@ impl Rules<'_> {
     }
 
     pub fn fetches(&self, dead_letter: &DeadLetter, fetch: Fetch) -> bool {
-        if !self.sources.can_be_read(dead_letter.source.record()) {
+        if !self.sources.can_be_read(dead_letter.source.stored_at()) {
             return false;
         }
         let may_be_missing = || {
@@ -60,12 +60,15 @@ impl Rules<'_> {
     ) -> Message {
         let source = dead_letter.source.record();
         let age = self.sources.age(self.loaded.links, &dead_letter);
-        let record = originals.get(source);
+        let record = originals.get(dead_letter.source.stored_at());
         let needs_fingerprint =
             record.is_some() || age != Age::Current || fetch == Fetch::All || self.past.redeliveries.has_resent();
         let embedded = if dead_letter.has_payload && needs_fingerprint { embedded() } else { None };
         let resolution = if fetch == Fetch::Needed && age == Age::Current && !self.fetches(&dead_letter, fetch) {
             self.assume_resolution(&dead_letter)
+        } else if dead_letter.source.is_found() {
+            let payload = if record.is_some() { PayloadSource::Original } else { PayloadSource::Embedded };
+            Resolution { payload, replaced: false, is_original: Answer::Yes }
         } else {
             let claim = PositionClaim::new(&dead_letter, embedded);
             let evidence = resolve::Evidence { timestamp: dead_letter.timestamp, claim, age };
@@ -75,7 +78,7 @@ impl Rules<'_> {
         let timeline = self.sources.timeline(source);
         let source_id = if resolution.replaced {
             timeline.map(|timeline| timeline.earlier_id_at(dead_letter.timestamp))
-        } else if current_id.is_some() && (record.is_some() || age == Age::Current) {
+        } else if current_id.is_some() && (record.is_some() || age == Age::Current || dead_letter.source.is_found()) {
             current_id
         } else {
             let by_time = timeline.map(|timeline| timeline.latest_id_at(dead_letter.timestamp));
@@ -86,6 +89,7 @@ impl Rules<'_> {
         let replayed = self.loaded.links.of(position).map(|link| Box::new(self.replayed(&link, position)));
         let is_source_current = current_id == Some(source_id);
         Message {
+            returned: self.past.lookups.returned(dead_letter.id()).cloned().map(Box::new),
             dead_letter,
             state: State::Pending,
             facts: Facts::default(),
@@ -93,7 +97,6 @@ impl Rules<'_> {
             source_id,
             is_source_current,
             resolution,
-
             embedded,
             replayed,
             action: None,
@@ -173,7 +176,7 @@ impl Rules<'_> {
 
     /// Resolves a dead letter of the current topic from the log's offsets alone.
     fn assume_resolution(&self, dead_letter: &DeadLetter) -> Resolution {
-        let payload = if self.sources.can_be_read(dead_letter.source.record()) {
+        let payload = if self.sources.can_be_read(dead_letter.source.stored_at()) {
             PayloadSource::Original
         } else if dead_letter.has_payload {
             PayloadSource::Embedded

@@ -19,7 +19,7 @@ impl EarlierReplay {
     /// The replay that last handled the message, or that it returned from.
     pub fn of(message: &Message) -> Option<Self> {
         let returned_from =
-            || message.returned_from().map(|replay| Self { at: replay.started_at, replay: replay.clone() });
+            || message.last_return().map(|(replay, _)| Self { at: replay.started_at, replay: replay.clone() });
         message.action.as_ref().map(Self::from).or_else(returned_from)
     }
 }

@@ -243,7 +243,7 @@ impl<'a> Scanner<'a> {
             return self.fetch_summaries(loaded, "", dead_letters, fetch, options).await;
         }
         let main_topics: Vec<_> =
-            dead_letters.iter().map(|dead_letter| loaded.links.main_topic(dead_letter.source.record())).collect();
+            dead_letters.iter().map(|dead_letter| loaded.links.main_topic(dead_letter.source.stored_at())).collect();
         let topics: BTreeSet<&str> = main_topics.iter().map(AsRef::as_ref).collect();
         self.content.prepare(self.classifier.scope.payloads, &topics).await?;
         // A record does not name its topic, on which its schema may depend, so each topic is fetched on its own.

@@ -65,7 +65,7 @@ impl Scanner<'_> {
         limits: &SourceLimits,
     ) -> Findings {
         let Message { dead_letter, resolution, .. } = message;
-        let source = dead_letter.source.record();
+        let source = dead_letter.source.stored_at();
         let sources = self.classifier.sources();
         let is_source_known = dead_letter.source.is_known();
         let mut findings = Findings {
@@ -101,6 +101,7 @@ impl Scanner<'_> {
             findings.implausible |= is_implausible(timestamp, sources.now);
             findings.expires_soon = is_source_known && limits.expires_soon(timestamp, sources.now);
         }
+        findings.has_schema_id = record.has_schema_id;
         if !resolution.replaced {
             findings.key = record.info.key;
         }
@@ -110,7 +111,7 @@ impl Scanner<'_> {
         }
         if let Some(target) = limits.target {
             let context = if findings.context_too_large { 0 } else { content.context_bytes };
-            let overhead = self.overhead(source.topic.len(), message.origin().topic.len());
+            let overhead = self.overhead(dead_letter.source.record().topic.len(), message.origin().topic.len());
             findings.too_large = !record.fits(&target, overhead + context);
             findings.keyless = target.requires_key && record.info.key.is_none();
         }

@@ -42,7 +42,8 @@ impl Scanner<'_> {
         let mut stream = DeadLetterStream::new(self.classifier.scope, spans, Order::ByPartition);
         while let Some(candidates) = stream
             .next_batch(|record, parsed| {
-                let dead_letter = parsed.ok().filter(|dead_letter| is_excluded(self, dead_letter))?;
+                let dead_letter = Some(self.classifier.past.lookups.apply(parsed.ok()?))
+                    .filter(|dead_letter| is_excluded(self, dead_letter))?;
                 Some((dead_letter, self.content(&record)))
             })
             .await?
@@ -65,7 +66,7 @@ impl Scanner<'_> {
     pub(super) fn is_excluded(&self, dead_letter: &DeadLetter) -> bool {
         dead_letter.group == self.classifier.scope.group
             && self.matcher.is_excluded(dead_letter)
-            && self.may_match_source(dead_letter.source.record())
+            && self.may_match_source(dead_letter.source.stored_at())
     }
 
     /// The filters may match the origin of a replayed record instead.

@@ -197,12 +197,12 @@ impl<'a> IncrementalScanner<'a> {
         extract: impl Fn(&Record) -> T + Sync,
     ) -> Result<Vec<Option<ResolvedMessage<T>>>, ScanError> {
         let Scope { group, format, .. } = *self.scanner.classifier.scope;
-        let keeps_traces = self.keeps_traces;
+        let (keeps_traces, lookups) = (self.keeps_traces, &self.scanner.classifier.past.lookups);
         let read = |record: Record, _: &mut BytesMut| {
             let dead_letter = format.parse(&record).ok().filter(|dead_letter| dead_letter.group == group)?;
             let embedded = dead_letter.has_payload.then(|| fingerprint(&record));
             let error = ErrorDetails::new(format, &record, keeps_traces);
-            Some((dead_letter, (embedded, format.embedded(&record).as_ref().map(&extract), error)))
+            Some((lookups.apply(dead_letter), (embedded, format.embedded(&record).as_ref().map(&extract), error)))
         };
         let mut fetched = self.dead_letter_fetcher.fetch_as(offsets, read).await?;
         let present: Vec<_> = offsets.iter().map(|at| fetched.get(at).is_some_and(Option::is_some)).collect();
@@ -212,7 +212,7 @@ impl<'a> IncrementalScanner<'a> {
 
         let sources: Vec<_> = dead_letters
             .iter()
-            .map(|dead_letter| dead_letter.source.record())
+            .map(|dead_letter| dead_letter.source.stored_at())
             .filter(|source| self.sources().can_be_read(source))
             .collect();
         let options = SummaryOptions { fingerprint: true, hashes: false, max_bytes: usize::MAX };
@@ -226,7 +226,7 @@ impl<'a> IncrementalScanner<'a> {
             classifier.classify(loaded, dead_letters, |index| embedded[index].0, &originals, Fetch::All).await?;
 
         let mut resolved = messages.into_iter().zip(embedded).map(|(message, (_, embedded, error))| {
-            let source = message.dead_letter.source.record();
+            let source = message.dead_letter.source.stored_at();
             let record = match message.resolution.payload {
                 PayloadSource::Original => records.get(source).map(|(_, original)| original.clone()),
                 PayloadSource::Embedded => embedded,

@@ -34,7 +34,7 @@ impl Survey {
         if self.has_overflowed {
             return;
         }
-        let origin = message.origin_to_send();
+        let origin = message.sort_position();
         let index = *self.indexes.get_or_default(origin.partition()).get_or_insert_with(|| {
             self.partitions.push(origin.into());
             self.partitions.len() - 1
@@ -98,7 +98,7 @@ impl LimitPlanner {
 
     pub fn add(&mut self, message: &Message) {
         if self.seen.insert(message) {
-            self.add_origin(message.dead_letter.partition, message.origin_to_send());
+            self.add_origin(message.dead_letter.partition, message.sort_position());
         }
     }
 
@@ -151,7 +151,7 @@ impl Limit {
 
     /// Counts the message and returns true if it is within the limit.
     pub fn take(&mut self, message: &Message) -> bool {
-        let origin = message.origin_to_send();
+        let origin = message.sort_position();
         let partition = partition_of(origin);
         let is_within = self
             .partitions

@@ -32,8 +32,10 @@ impl Scanner<'_> {
             }
         };
         let past = self.classifier.past;
-        self.note_if_named(dead_letter.source.record());
-        let may_be_replayed = past.lineage.may_have_written(dead_letter.source.record());
+        let dead_letter = past.lookups.apply(dead_letter);
+        self.note_if_named(dead_letter.source.stored_at());
+        let may_be_replayed = past.lineage.may_have_written(dead_letter.source.record())
+            || past.lookups.returned(dead_letter.id()).is_some();
         let error_miss = || self.matcher.error_miss(&dead_letter, self.classifier.scope.format.error_texts(record));
         if let Some(filter) = self.matcher.miss(&dead_letter, may_be_replayed).or_else(error_miss) {
             self.result.matching.misses.add(filter, &dead_letter);
@@ -51,7 +53,8 @@ impl Scanner<'_> {
             self.result.skip_handled(&State::after(action.kind), Some(&action));
             return None;
         }
-        if !may_be_replayed && self.limit.as_ref().is_some_and(|limit| limit.is_beyond(dead_letter.source.record())) {
+        if !may_be_replayed && self.limit.as_ref().is_some_and(|limit| limit.is_beyond(dead_letter.source.stored_at()))
+        {
             return None;
         }
         Some((dead_letter, self.content(record)))
@@ -79,7 +82,7 @@ impl Scanner<'_> {
             return false;
         }
         if !self.is_searchable(message, content) {
-            let source = message.dead_letter.source.record();
+            let source = message.dead_letter.source.stored_at();
             self.result.skipped.add_unsearchable(source, self.classifier.sources().may_hide(source));
             return false;
         }

@@ -42,7 +42,7 @@ impl Addresses {
 
     /// Whether the dead letter or the record that failed is named.
     pub fn contains(&self, dead_letter: &DeadLetter) -> bool {
-        self.has_dead_letter(dead_letter) || self.has_record(dead_letter.source.record())
+        self.has_dead_letter(dead_letter) || self.has_record(dead_letter.source.stored_at())
     }
 
     pub fn has_dead_letter(&self, dead_letter: &DeadLetter) -> bool {

@@ -104,12 +104,12 @@ impl Misses {
 fn example(filter: Filter, dead_letter: &DeadLetter) -> Option<String> {
     Some(match filter {
         Filter::Offsets => format!("{}@{}", dead_letter.partition, dead_letter.offset),
-        Filter::SourceOffsets => dead_letter.source.record().to_string(),
+        Filter::SourceOffsets => dead_letter.source.stored_at().to_string(),
         Filter::Causes => format!("{:?}", dead_letter.cause),
         Filter::MessageContains | Filter::ErrorContains => format!("{:?}", clip(&dead_letter.message, 80)),
         Filter::MinDeliveries => dead_letter.deliveries.map_or("unknown".into(), |count| count.to_string()),
-        Filter::SourceTopics => dead_letter.source.record().topic.clone(),
-        Filter::SourcePartitions => dead_letter.source.record().partition.to_string(),
+        Filter::SourceTopics => dead_letter.source.stored_at().topic.clone(),
+        Filter::SourcePartitions => dead_letter.source.stored_at().partition.to_string(),
         _ => return None,
     })
 }

@@ -1,9 +1,12 @@
 //! Plans the queues of a consumer group, which has one for each dead-letter topic.
 
-use super::{Names, NewQueue, Plan, Planner, Settings, check_group, check_group_id, full_name, new_group_warning};
+use super::{
+    Detected, Names, NewQueue, Plan, Planner, Settings, check_group, check_group_id, full_name, new_group_warning,
+};
+use crate::api::QueueView;
 use crate::views::text::shell_quote;
-use redrive_api::dlq_query::{DiscoveredGroup, DiscoveredTopic, Inference, InferredMapping, TopicContent};
-use redrive_api::{DeadLetterFormat, QueueKind};
+use redrive_api::dlq_query::{DiscoveredGroup, DiscoveredTopic, Inference, TopicContent};
+use redrive_api::{DeadLetterFormat, FORMAT_PENDING, QueueKind};
 use serde_json::json;
 
 impl Planner<'_> {
@@ -37,13 +40,18 @@ impl Planner<'_> {
             }
         }
         for topic in &topics {
+            let detected = (self.format(group, topic, is_explicit))
+                .map(|format| Detected::new(&group.id, topic, format, self.discovered.finds_originals));
             if let Some(queue) = self.existing_queue(&group.id, QueueKind::ConsumerGroupDLQ, Some(&topic.name)) {
                 plan.covered.push((group.id.clone(), full_name(queue)));
+                if queue.is_format_pending() {
+                    add_late_format(queue, detected, plan);
+                }
                 continue;
             }
             check_group_id(&group.id)?;
-            let format = match self.format(group, topic, is_explicit) {
-                Ok(format) => format,
+            let detected = match detected {
+                Ok(detected) => detected,
                 Err(cause) => {
                     plan.skipped.push((group.id.clone(), cause));
                     continue;
@@ -58,16 +66,13 @@ impl Planner<'_> {
             plan.warnings.extend(new_group_warning(group, "consumer group"));
             let stem = if topics.len() == 1 { group.id.clone() } else { format!("{}-{}", group.id, topic.name) };
             let name = self.queue_name(group, &stem, names)?;
-            let mut spec = json!({"topic": {"name": topic.name}, "format": format});
-            let inferred = inferred(topic).filter(|_| format == DeadLetterFormat::Custom).cloned();
-            if let Some(inferred) = &inferred {
-                spec["custom"] = json!(inferred.mapping);
-                if !inferred.source_topics.is_empty() {
-                    spec["sourceTopics"] = json!(inferred.source_topics);
-                }
+            let mut spec = detected.spec();
+            spec["topic"] = json!({"name": topic.name});
+            let mut queue = self.new_queue(name, group, topic.name.clone(), Settings::Consumer(detected.format), spec);
+            if detected.is_pending() {
+                queue.manifest["metadata"]["annotations"] = json!({FORMAT_PENDING: "true"});
             }
-            let queue = self.new_queue(name, group, topic.name.clone(), Settings::Consumer(format), spec);
-            plan.queues.push(NewQueue { inferred, ..queue });
+            plan.queues.push(NewQueue { detected: Some(detected), ..queue });
         }
         Ok(())
     }
@@ -88,6 +93,7 @@ impl Planner<'_> {
                 shell_quote(name)
             )
         };
+        let is_connector = group.id.starts_with("connect-") && (is_explicit || custom_format(topic, false).is_ok());
         match (&topic.content, given) {
             (TopicContent::DeadLetters(found) | TopicContent::OtherOwner(found), Some(given)) if given != *found => {
                 Err(format!("the dead letters in {name} have format {found}, not {given}. Remove --format."))
@@ -100,30 +106,34 @@ impl Planner<'_> {
                 Err(format!("it reads {name}. Name the topic that it writes its dead letters to."))
             }
             // Connect writes no headers by default.
-            (TopicContent::Unknown | TopicContent::Empty, None) if is_explicit && group.id.starts_with("connect-") => {
-                Ok(DeadLetterFormat::Connect)
-            }
+            (TopicContent::Unknown | TopicContent::Empty, None) if is_connector => Ok(DeadLetterFormat::Connect),
             (TopicContent::Unknown, Some(DeadLetterFormat::Connect)) => Ok(DeadLetterFormat::Connect),
-            (TopicContent::Unknown, Some(given)) if inferred(topic).is_some() => Err(format!(
-                "the records in {name} do not have format {given}. Remove --format to infer their mapping."
-            )),
+            (TopicContent::Unknown, Some(given)) if matches!(topic.inference, Some(Inference::Mapping(_))) => Err(
+                format!("the records in {name} do not have format {given}. Remove --format to infer their mapping."),
+            ),
             (TopicContent::Unknown, _) => custom_format(topic, is_explicit),
             (_, Some(given)) => Ok(given),
             (TopicContent::Missing, None) => Err(format!(
                 "there is no topic {name}. Check the name. If the application will create it, add --format."
             )),
-            (TopicContent::Empty, None) => {
-                Err(format!("{name} is empty, so its format cannot be detected. {add_format}"))
-            }
+            (TopicContent::Empty, None) if is_explicit => Ok(DeadLetterFormat::Custom),
+            (TopicContent::Empty, None) => Err(format!(
+                "{name} is empty, so its format cannot be detected. If the group writes to it, name the group, with --dead-letter-topic {}.",
+                shell_quote(name)
+            )),
             (TopicContent::Unreadable(cause), None) => Err(format!("{name} cannot be read: {cause}. {add_format}")),
         }
     }
 }
 
-fn inferred(topic: &DiscoveredTopic) -> Option<&InferredMapping> {
-    match &topic.inference {
-        Some(Inference::Mapping(inferred)) => Some(inferred),
-        _ => None,
+fn add_late_format(queue: &QueueView, detected: Result<Detected, String>, plan: &mut Plan) {
+    match detected {
+        Ok(detected) if detected.is_pending() => plan.warnings.push(format!("{} is still empty.", detected.topic)),
+        Ok(detected) => {
+            let command = detected.patch_command(queue);
+            plan.late_formats.push((detected, command));
+        }
+        Err(cause) => plan.warnings.push(format!("The format of {} is still unknown: {cause}", queue.name())),
     }
 }
 

@@ -68,6 +68,9 @@ impl Planner<'_> {
     fn check_share_group(&self, group: &DiscoveredGroup) -> Result<(), String> {
         check_group(group)?;
         if !self.discovered.supports_share_group_dlq {
+            if let Some(similar) = &group.similar {
+                return Err(format!("Kafka has no such group. Did you mean {similar}?"));
+            }
             let consumer_group = "If it is a consumer group, check its name and add --dead-letter-topic.";
             let hint = if group.kind.is_none() { consumer_group } else { "Upgrade Kafka." };
             return Err(format!("a share group's queue needs Kafka 4.4 on every broker. {hint}"));

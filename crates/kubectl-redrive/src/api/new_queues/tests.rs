@@ -1,6 +1,6 @@
 use super::*;
 use crate::args::{Cli, Command};
-use DeadLetterFormat::{Connect, Spring, Streams};
+use DeadLetterFormat::{Connect, Custom, Spring, Streams};
 use clap::Parser;
 
 fn plan(words: &str, groups: Value) -> Plan {
@@ -11,6 +11,7 @@ fn plan(words: &str, groups: Value) -> Plan {
     };
     let discovered = DiscoverAnswer {
         cluster_id: "c1".into(),
+        finds_originals: true,
         supports_share_group_dlq: true,
         topic_name_prefix: "dlq.".into(),
         groups: serde_json::from_value(groups).expect("groups"),
@@ -74,7 +75,7 @@ fn format_is_detected_or_given_but_never_guessed() {
     for (group, flags, content, expected) in [
         ("a", "", json!({"DeadLetters": "Streams"}), Some(Streams)),
         ("a", " --format spring", json!({"DeadLetters": "Streams"}), None),
-        ("a", "", json!("Empty"), None),
+        ("a", "", json!("Empty"), Some(Custom)),
         ("a", " --format spring", json!("Empty"), Some(Spring)),
         ("a", " --format spring", json!("Missing"), Some(Spring)),
         ("a", " --format spring", json!("Unknown"), None),

@@ -1,17 +1,44 @@
 //! Shows an inferred mapping, and what a replay would send with it. No I/O.
 
-use crate::api::new_queues::NewQueue;
+use crate::api::new_queues::Detected;
 use crate::terminal::Column::*;
 use crate::terminal::{Page, Table, Tone};
 use redrive_api::dlq_query::InferredMapping;
-use redrive_api::{CopyFidelity, EnvelopeField, FieldEncoding, HeaderMapping, NumberEncoding, NumberHeader};
+use redrive_api::{
+    CopyFidelity, DeadLetterFormat, EnvelopeField, FieldEncoding, HeaderMapping, NumberEncoding, NumberHeader,
+};
 
-pub fn add(page: &mut Page, queue: &NewQueue) {
-    let Some(inferred) = &queue.inferred else { return };
+pub fn add(page: &mut Page, detected: &Detected) {
+    if let Some(inferred) = &detected.inferred {
+        add_mapping(page, detected, inferred);
+    }
+    if detected.is_pending() {
+        page.text(format!(
+            "{} is empty, so its format is not known yet. The queue counts failures and alerts on them. After the first one, run this command again to get the format.",
+            detected.topic
+        ));
+    }
+    for retry in &detected.retry_topics {
+        let delay = retry
+            .delay_seconds
+            .filter(|seconds| *seconds > 0)
+            .map(|seconds| format!(" after about {seconds} s"))
+            .unwrap_or_default();
+        page.text(format!(
+            "Group {} retries messages from {}{delay}. A replay waits for that.",
+            retry.group_id, retry.name
+        ));
+    }
+    if detected.format == DeadLetterFormat::Custom || !detected.retry_topics.is_empty() {
+        page.blank_line();
+    }
+}
+
+fn add_mapping(page: &mut Page, detected: &Detected, inferred: &InferredMapping) {
     let rows = rows(&inferred.mapping).into_iter().filter_map(|(meaning, place)| Some([meaning.into(), place?]));
-    page.text(format!("The dead letters in {} are read like this:", queue.topic));
+    page.text(format!("The dead letters in {} are read like this:", detected.topic));
     page.table(Table::new([Name("WHAT"), Text("WHERE")], rows, false));
-    let (tone, effect) = effect(inferred);
+    let (tone, effect) = effect(inferred, detected.finds_originals);
     match tone {
         Some(tone) => page.colored(tone, effect),
         None => page.text(effect),
@@ -22,10 +49,6 @@ pub fn add(page: &mut Page, queue: &NewQueue) {
             Tone::Warning,
             format!("Look at the others before you replay them, such as {position}. {causes}."),
         );
-    }
-    let mapping = &inferred.mapping;
-    if mapping.topic.is_none() && mapping.envelope.as_ref().is_none_or(|envelope| envelope.topic.is_none()) {
-        page.colored(Tone::Warning, "They name no topic, and the group reads several. Each replay needs --to.");
     }
     if !inferred.source_topics.is_empty() {
         page.text(format!(
@@ -38,11 +61,10 @@ pub fn add(page: &mut Page, queue: &NewQueue) {
             Tone::Warning,
             format!(
                 "They name no group, and {reader} reads their source too. Check that only {} writes them. A replay that only it receives needs a replay topic.",
-                queue.group
+                detected.group
             ),
         );
     }
-    page.blank_line();
 }
 
 fn rows(mapping: &HeaderMapping) -> [(&'static str, Option<String>); 11] {
@@ -90,7 +112,10 @@ fn field(EnvelopeField { path, encoding }: &EnvelopeField) -> String {
     }
 }
 
-fn effect(InferredMapping { mapping, sampled, found, .. }: &InferredMapping) -> (Option<Tone>, String) {
+fn effect(
+    InferredMapping { mapping, sampled, found, .. }: &InferredMapping,
+    finds_originals: bool,
+) -> (Option<Tone>, String) {
     let evidence = match found {
         0 => format!("Not verified: none of {sampled} sampled messages is in the source anymore."),
         _ => format!("Found {found} of {sampled} sampled messages in the source."),
@@ -112,13 +137,22 @@ fn effect(InferredMapping { mapping, sampled, found, .. }: &InferredMapping) -> 
             (*found == 0).then_some(Tone::Warning),
             format!("{evidence} A replay sends the original, for as long as that exists."),
         ),
-        (false, true) => {
-            (None, format!("{evidence} They have no position that matches it, so a replay sends the copy. {copies}."))
-        }
+        (false, _) if finds_originals => (
+            (*found == 0).then_some(Tone::Warning),
+            format!(
+                "{evidence} The dead letters do not name their source offsets, so a replay finds each original by its value, and sends that with its key and headers."
+            ),
+        ),
+        (false, true) => (
+            None,
+            format!(
+                "{evidence} The dead letters do not name their source offsets, so a replay sends the copy. {copies}."
+            ),
+        ),
         (false, false) => (
             Some(Tone::Warning),
             format!(
-                "{evidence} They have no position that matches it, so a replay can send only the copy. {copies}, so each replay needs --allow-inexact-copies."
+                "{evidence} The dead letters do not name their source offsets, so a replay can send only the copy. {copies}, so each replay needs --allow-inexact-copies."
             ),
         ),
     }

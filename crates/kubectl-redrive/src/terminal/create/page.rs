@@ -22,10 +22,15 @@ pub fn plan(cluster: &Cluster, args: &CreateArgs, plan: &Plan) -> Page {
         let columns = [Name("QUEUE"), Name("GROUP"), Name("DEAD-LETTER TOPIC"), Name("SETTINGS")];
         let row = |queue: &NewQueue| [queue.name.clone(), queue.group.clone(), queue.topic.clone(), settings(queue)];
         page.table(Table::new(columns, plan.queues.iter().map(row), true)).blank_line();
-        plan.queues.iter().for_each(|queue| mapping::add(&mut page, queue));
+        plan.queues.iter().flat_map(|queue| &queue.detected).for_each(|detected| mapping::add(&mut page, detected));
         add_effects(&mut page, plan);
         add_replay_topic(&mut page, args, plan);
         add_histories(&mut page, plan);
+    }
+    for (detected, command) in &plan.late_formats {
+        mapping::add(&mut page, detected);
+        page.text(format!("To give the existing queue the format of its dead letters ({}):", detected.format))
+            .verbatim(format!("  {}", cluster.with_connection_flags(command)));
     }
     for command in &plan.replay_topic_commands {
         page.text("To give the existing queue that replay topic:")

@@ -197,7 +197,7 @@ fn state(
             return (State::WaitingForConsumer, None);
         }
         Some(OpenCount::Counted { is_provisional, .. }) if inputs.is_ready => *is_provisional,
-        Some(OpenCount::Counting) if inputs.is_ready => return (State::Counting, None),
+        Some(OpenCount::Counting | OpenCount::Failing(_)) if inputs.is_ready => return (State::Counting, None),
         _ => return (State::QueueNotReady, None),
     };
     if status.waiting == 0 {

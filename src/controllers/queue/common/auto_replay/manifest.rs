@@ -3,8 +3,8 @@
 use super::pace::Pace;
 use super::schedule::Health;
 use crate::api::{
-    AUTO_REPLAY_RUN, Action, AutoReplay, Canary, DLQReplay, DLQReplaySpec, OnInterruption, OnUnsendable, QueueKind,
-    QueueResource, Selection,
+    AUTO_REPLAY_RUN, Action, AutoReplay, Canary, DLQReplay, DLQReplaySpec, EXCLUDE_FROM_BACKUP, OnInterruption,
+    OnUnsendable, QueueKind, QueueResource, Selection,
 };
 use crate::kafka::offset_set::PartitionSets;
 use kube::ResourceExt;
@@ -56,6 +56,7 @@ pub fn build(queue: &dyn QueueResource, policy: &AutoReplay, run: &Run<'_>) -> D
         ..DLQReplaySpec::preview_of(queue.dlq_ref())
     };
     let mut replay = DLQReplay::new(&name(queue, run.number), spec);
+    replay.labels_mut().insert(EXCLUDE_FROM_BACKUP.into(), "true".into());
     replay.labels_mut().insert(AUTO_REPLAY_RUN.into(), run.number.to_string());
     replay.owner_references_mut().extend(queue.owner_reference());
     replay

@@ -14,13 +14,14 @@ const FRESH_FOR: Duration = Duration::from_secs(10);
 /// would halve its speed. Ledger changes must still show within five seconds.
 const PAUSE: Duration = Duration::from_secs(2);
 const MAX_OFFSETS_WITHOUT_PAUSE: i64 = 10_000;
+/// Fewer consecutive failures are normal, for example while a broker restarts.
+const REPORTED_FAILURES: u32 = 3;
 
 #[derive(Default)]
 pub struct CountState {
     last: Option<Finished>,
     running: Option<Attempt>,
-    /// The number of consecutive failures, and the earliest time for a retry.
-    failed: Option<(u32, Instant)>,
+    failed: Option<Failed>,
     /// Set from the end of a count until a reconcile has reported it.
     is_unreported: bool,
 }
@@ -28,6 +29,12 @@ pub struct CountState {
 struct Attempt {
     inputs: CountInputs,
     started_at: Instant,
+}
+
+struct Failed {
+    times: u32,
+    retry_at: Instant,
+    cause: String,
 }
 
 struct Finished {
@@ -45,7 +52,7 @@ impl CountState {
         if self.running.is_some() {
             return false;
         }
-        if let Some((_, retry_at)) = self.failed {
+        if let Some(Failed { retry_at, .. }) = self.failed {
             return now >= retry_at;
         }
         let Some(last) = &self.last else { return true };
@@ -59,7 +66,7 @@ impl CountState {
 
     /// Returns when a failed count is due again, unless its retry has started.
     pub fn retry_at(&self) -> Option<Instant> {
-        self.failed.filter(|_| self.running.is_none()).map(|(_, retry_at)| retry_at)
+        self.failed.as_ref().filter(|_| self.running.is_none()).map(|failed| failed.retry_at)
     }
 
     /// Returns when the count may begin.
@@ -73,20 +80,25 @@ impl CountState {
         started_at
     }
 
-    /// `summary` is `None` if the count failed.
-    pub fn finish(&mut self, summary: Option<OpenSummary>, now: Instant) {
+    pub fn finish(&mut self, result: Result<OpenSummary, String>, now: Instant) {
         let Some(attempt) = self.running.take() else { return };
-        if let Some(summary) = summary {
-            let last = Some(Finished { attempt, ended_at: now, summary });
-            *self = Self { last, is_unreported: true, ..Self::default() };
-        } else {
-            let failures = self.failed.map_or(1, |(failures, _)| failures.saturating_add(1));
-            self.failed = Some((failures, now + backoff(failures)));
+        match result {
+            Ok(summary) => {
+                let last = Some(Finished { attempt, ended_at: now, summary });
+                *self = Self { last, is_unreported: true, ..Self::default() };
+            }
+            Err(cause) => {
+                let times = self.failed.as_ref().map_or(1, |failed| failed.times.saturating_add(1));
+                self.failed = Some(Failed { times, retry_at: now + backoff(times), cause });
+            }
         }
     }
 
     /// A quick check of the sources does not make the count provisional, or it would cause two status writes for no change.
     pub fn report(&mut self, inputs: &CountInputs, now: Instant) -> OpenCount {
+        if let Some(failed) = self.failed.as_ref().filter(|failed| failed.times >= REPORTED_FAILURES) {
+            return OpenCount::Failing(failed.cause.clone());
+        }
         let Some(last) = &self.last else { return OpenCount::Counting };
         let is_behind = !last.attempt.inputs.has_same_records(inputs) && !self.is_fresh(inputs, now);
         let is_slow = self.running.as_ref().is_some_and(|running| now - running.started_at > FRESH_FOR);
@@ -129,7 +141,7 @@ mod tests {
         state.start(inputs.clone(), now);
         assert!(!state.is_due(inputs, now));
         assert_eq!(state.report(inputs, now), OpenCount::Counting);
-        state.finish(Some(OpenSummary { count: 5, ..OpenSummary::default() }), now);
+        state.finish(Ok(OpenSummary { count: 5, ..OpenSummary::default() }), now);
         state
     }
 
@@ -140,7 +152,7 @@ mod tests {
         assert_eq!(state.retry_at(), None);
 
         state.start(inputs(6, 0), now);
-        state.finish(None, now);
+        state.finish(Err("timed out".into()), now);
         let retry_at = now + backoff(1);
         assert_eq!(state.retry_at(), Some(retry_at));
         assert!(state.is_due(&inputs(6, 0), retry_at));
@@ -189,7 +201,7 @@ mod tests {
         state.start(inputs(5, 1), now);
         assert_eq!(state.report(&inputs(5, 1), now), count(5, false));
         assert_eq!(state.report(&inputs(5, 1), now + 2 * FRESH_FOR), count(5, true));
-        state.finish(None, now);
+        state.finish(Err("timed out".into()), now);
         assert_eq!(state.report(&inputs(5, 1), now), count(5, true));
         assert!(!state.is_due(&inputs(5, 1), now));
         assert!(state.is_due(&inputs(5, 1), now + backoff(1)));

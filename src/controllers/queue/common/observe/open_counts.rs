@@ -54,8 +54,8 @@ impl QueueName {
 /// Dropping it cancels the count.
 struct RunningCount {
     _task: Task<()>,
-    /// Delivers the summary, `None` after an error, or the count's panic.
-    result: oneshot::Receiver<std::thread::Result<Option<OpenSummary>>>,
+    /// Delivers the summary, the error, or the count's panic.
+    result: oneshot::Receiver<std::thread::Result<Result<OpenSummary, String>>>,
 }
 
 struct QueueCount {
@@ -107,7 +107,7 @@ impl QueueCount {
         match result {
             Ok(summary) => self.state.finish(summary, Instant::now()),
             Err(panic) => {
-                self.state.finish(None, Instant::now());
+                self.state.finish(Err("the count has panicked".into()), Instant::now());
                 resume_unwind(panic);
             }
         }
@@ -308,7 +308,9 @@ impl OpenCounts {
                 tracing::warn!(queue.group, %error, "cannot count the open messages");
                 context.metrics.failed(controller, "ReadDeadLetter");
             }
-            if result_sender.send(counted.map(Result::ok)).is_ok() && done_sender.send(()).is_err() {
+            if result_sender.send(counted.map(|result| result.map_err(|error| error.to_string()))).is_ok()
+                && done_sender.send(()).is_err()
+            {
                 // A closed channel means that the controller has shut down.
                 let _ = outdated.send(name);
             }

@@ -37,9 +37,11 @@ impl QueueState<'_> {
     pub fn summary(&self) -> Option<&OpenSummary> {
         match &self.backlog?.open {
             OpenCount::Counted { summary, .. } => Some(summary),
-            OpenCount::Unknown | OpenCount::LedgerUnreadable(_) | OpenCount::EntriesLost(_) | OpenCount::Counting => {
-                None
-            }
+            OpenCount::Unknown
+            | OpenCount::LedgerUnreadable(_)
+            | OpenCount::EntriesLost(_)
+            | OpenCount::Counting
+            | OpenCount::Failing(_) => None,
         }
     }
 }
@@ -81,6 +83,8 @@ pub enum OpenCount {
     EntriesLost(String),
     /// This process has not finished a count yet.
     Counting,
+    /// Several counts in a row have failed. The text has the last cause.
+    Failing(String),
     Counted {
         summary: OpenSummary,
         is_provisional: bool,

@@ -40,7 +40,7 @@ fn build(object: &dyn QueueResource, kafka: &QueueState<'_>, stats: &BacklogStat
     let has_ledger = accepted_ledger(object, kafka) == kafka.ledger;
     let open = match &stats.open {
         OpenCount::Counted { summary, is_provisional } if has_ledger => counted(summary, *is_provisional),
-        OpenCount::Counting if has_ledger => {
+        OpenCount::Counting | OpenCount::Failing(_) if has_ledger => {
             Backlog { provisional: true, ..previous(object, kafka).unwrap_or_default() }
         }
         _ => {

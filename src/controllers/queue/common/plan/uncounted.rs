@@ -4,7 +4,7 @@
 
 use super::{Reason, Warning};
 use crate::api::{Backlog, DeadLetterFormat, QueueResource};
-use crate::controllers::queue::common::observe::snapshot::QueueState;
+use crate::controllers::queue::common::observe::snapshot::{OpenCount, QueueState};
 use redrive_core::format::is_reader_of_topic;
 
 pub fn expired(kafka: &QueueState<'_>, backlog: &Backlog) -> Option<Warning> {
@@ -14,6 +14,13 @@ pub fn expired(kafka: &QueueState<'_>, backlog: &Backlog) -> Option<Warning> {
         kafka.topic_name
     );
     backlog.expired.map(|_| Warning { reason: Reason::MessagesExpired, message })
+}
+
+pub fn failing(kafka: &QueueState<'_>) -> Option<Warning> {
+    let OpenCount::Failing(cause) = &kafka.backlog?.open else { return None };
+    let message =
+        format!("the open messages cannot be counted, so new failures raise no alert: {cause}. Redrive will retry");
+    Some(Warning { reason: Reason::CountFailing, message })
 }
 
 pub fn held_back(kafka: &QueueState<'_>) -> Option<Warning> {

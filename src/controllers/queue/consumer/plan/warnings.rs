@@ -1,6 +1,6 @@
 //! Collects warnings: problems that leave the object Ready but may lose dead letters or surprise a user.
 
-use crate::api::{Backlog, ConsumerGroupDLQ, DeadLetterFormat, DlqReason as Reason};
+use crate::api::{Backlog, ConsumerGroupDLQ, DeadLetterFormat, DlqReason as Reason, QueueResource};
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::Warning;
 use crate::controllers::queue::common::plan::identity::{ledger_hidden, ledger_lost, ledger_unreadable};
@@ -28,6 +28,8 @@ pub fn collect(
         ledger_unreadable(&state),
         ledger_hidden(&state),
         configs_hidden(kafka),
+        uncounted::failing(&state),
+        format_pending(object, kafka),
         unreadable_records(object, kafka),
         compacted(kafka),
         backlog.and_then(|backlog| expiry::expires_soon(object, &state, backlog, observed.now)),
@@ -91,13 +93,24 @@ fn unreadable_records(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<W
     Some(Warning { reason: Reason::FormatMismatch, message })
 }
 
+fn format_pending(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
+    (object.is_format_pending() && !samples(kafka).is_empty()).then(|| Warning {
+        reason: Reason::FormatPending,
+        message: format!(
+            "the queue was created before its first dead letter, so it does not know their format. To detect it, run \
+             kubectl redrive create again for this group, with --dead-letter-topic {}",
+            kafka.topic_name
+        ),
+    })
+}
+
 fn coordinates_missing(object: &ConsumerGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
     // Only the newest record counts, so that the warning ends once the headers are turned on.
     let is_missing =
         object.spec.format == DeadLetterFormat::Connect && *samples(kafka).first()? == Sample::WithoutCoordinates;
     is_missing.then(|| Warning {
         reason: Reason::CoordinatesMissing,
-        message: "the newest dead letter does not say where it came from or why it failed, so replaying it needs a target topic. Set \
+        message: "the newest dead letter does not say where it came from or why it failed, so its original may not be found. Set \
                   errors.deadletterqueue.context.headers.enable=true on the connector"
             .into(),
     })

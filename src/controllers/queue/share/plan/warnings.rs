@@ -45,6 +45,7 @@ pub fn collect(
         schemas::unused_masks(&observed.schemas),
         limits::size_below_source(object, kafka),
         backlog.and_then(|backlog| expiry::messages_lost(object, backlog)),
+        uncounted::failing(&kafka.state()),
         backlog.and_then(|backlog| uncounted::expired(&kafka.state(), backlog)),
         limits::source_expires_first(object, kafka),
         schemas::unavailable(object, &observed.schemas),

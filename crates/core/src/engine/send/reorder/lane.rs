@@ -119,7 +119,7 @@ impl Waiting {
 /// Whether the dead letter names a first failure and claims nothing about its record, as those of a share group do by default.
 fn is_plain(ParsedDeadLetter { dead_letter, claim }: &ParsedDeadLetter) -> bool {
     matches!(claim, PositionClaim { timestamp: None, text_key: None, embedded: None, .. })
-        && dead_letter.source.is_known()
+        && matches!(dead_letter.source, Source::Known(_))
         && dead_letter.replayed_from.is_none()
         && dead_letter.attempt == 1
 }

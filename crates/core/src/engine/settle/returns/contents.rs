@@ -3,33 +3,29 @@
 
 use crate::api::CopyFidelity;
 use crate::engine::settle::offsets::Offsets;
+use crate::format::content::ContentHash;
 use crate::kafka::Coordinates;
 use crate::kafka::reader::{Fetcher, ReadError};
 use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
 use crate::message::Answer;
+use crate::message::resolve::KeyDigest;
 use std::collections::{BTreeMap, HashMap};
-use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Beyond this many messages in flight, a record may be a copy of any, because an equal one may lie past the limit.
 const MAX_RECORDS: usize = 50_000;
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 struct Digest {
-    key: u64,
-    value: u64,
+    key: Option<KeyDigest>,
+    /// See [`ContentHash::of_copies`].
+    values: Vec<ContentHash>,
 }
 
 impl Digest {
     fn new(record: &Record) -> Self {
-        Self { key: hash(&record.key), value: hash(&record.value) }
+        Self { key: KeyDigest::from_record(record), values: ContentHash::of_copies(record).collect() }
     }
-}
-
-fn hash(value: impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    value.hash(&mut hasher);
-    hasher.finish()
 }
 
 #[derive(Debug, Default)]
@@ -37,7 +33,7 @@ pub struct SentContents {
     /// The positions that were asked for. Some may be beyond the limit, or deleted.
     loaded: Offsets,
     /// Each record's position and the hash of its key, by the hash of its value.
-    by_value: HashMap<u64, Vec<(Coordinates, u64)>>,
+    by_value: HashMap<ContentHash, Vec<(Coordinates, Option<KeyDigest>)>>,
     is_complete: bool,
 }
 
@@ -72,12 +68,14 @@ impl SentContents {
         }
         let mut known = BTreeMap::new();
         for (value, records) in &self.by_value {
-            known.extend(records.iter().map(|(at, key)| (at, Digest { key: *key, value: *value })));
+            for (at, key) in records {
+                known.entry(at).or_insert(Digest { key: *key, values: Vec::new() }).values.push(*value);
+            }
         }
         let missing: Vec<_> = positions.iter().filter(|at| !known.contains_key(at)).collect();
         let fetched = Fetcher::new(settings).fetch_as(missing, |record, _| Digest::new(&record)).await?;
         let digests =
-            positions.iter().filter_map(|at| Some((at.clone(), *known.get(at).or(fetched.get(at))?))).collect();
+            positions.iter().filter_map(|at| Some((at.clone(), known.get(at).or(fetched.get(at))?.clone()))).collect();
         *self = Self::new(wanted, digests);
         Ok(())
     }
@@ -86,22 +84,24 @@ impl SentContents {
         let is_complete = loaded.values().map(|offsets| offsets.len()).sum::<u64>() == digests.len() as u64;
         let mut by_value: HashMap<_, Vec<_>> = HashMap::new();
         for (at, digest) in digests {
-            by_value.entry(digest.value).or_default().push((at, digest.key));
+            for value in digest.values {
+                by_value.entry(value).or_default().push((at.clone(), digest.key));
+            }
         }
         Self { loaded, by_value, is_complete }
     }
 
-    /// `copy` is what the record's queue declares. Without one, only equal bytes are a sign of anything.
+    /// `copy` is what the record's queue declares. Without one, only an equal value is a sign of anything.
     pub fn find(&self, record: &Record, copy: Option<CopyFidelity>) -> Copies {
         if copy.is_some() && self.loaded.values().map(|offsets| offsets.len()).sum::<u64>() > MAX_RECORDS as u64 {
             return Copies::OfAny;
         }
-        let digest = Digest::new(record);
-        let same_value = self.by_value.get(&digest.value).map(Vec::as_slice).unwrap_or_default();
+        let own_key = KeyDigest::from_record(record);
+        let same_value = self.by_value.get(&ContentHash::of(record)).map(Vec::as_slice).unwrap_or_default();
         let may_lack_key = copy == Some(CopyFidelity::ExactValue)
             || (record.key.is_none() && !copy.is_some_and(CopyFidelity::is_trusted));
         let equal: Vec<_> =
-            same_value.iter().filter(|(_, key)| may_lack_key || *key == digest.key).map(|(at, _)| at.clone()).collect();
+            same_value.iter().filter(|(_, key)| may_lack_key || *key == own_key).map(|(at, _)| at.clone()).collect();
         let may_differ = copy.is_some_and(|copy| copy == CopyFidelity::Reserialized || !self.is_complete);
         if equal.is_empty() && may_differ { Copies::OfAny } else { Copies::Of(equal) }
     }

@@ -187,8 +187,13 @@ impl<'a> Search<'a> {
 
     async fn compare(&mut self, topic: &WatchedTopic, record: &Record) -> Result<Copies, WatchError> {
         let copy = match topic.declared_format().map(Format::identifying_copy) {
-            // In this format, a return would have a position or the headers.
-            Some(None) if record.header(REPLAY).is_none() => return Ok(Copies::Of(Vec::new())),
+            // In this format, a return would have a position or the headers. A home-made retry may have neither.
+            Some(None)
+                if record.header(REPLAY).is_none()
+                    && !self.poll.job.declared_queue.settlement.is_retry_topic(&topic.name) =>
+            {
+                return Ok(Copies::Of(Vec::new()));
+            }
             copy => copy.flatten(),
         };
         if !self.are_contents_loaded {

@@ -159,6 +159,13 @@ pub struct ConfluentSchema {
 }
 
 impl ConfluentSchema {
+    /// Whether a rule encrypts some fields or the whole payload.
+    pub fn encrypts(&self) -> bool {
+        let mut rules = self.rule_set["encodingRules"].as_array().into_iter().flatten();
+        !self.encryption().rules.is_empty()
+            || rules.any(|rule| rule["type"] == "ENCRYPT_PAYLOAD" && rule["disabled"] != true)
+    }
+
     fn encryption(&self) -> Encryption {
         let tags = |tags: &Value| {
             tags.as_array().into_iter().flatten().filter_map(|tag| Some(tag.as_str()?.to_owned())).collect()

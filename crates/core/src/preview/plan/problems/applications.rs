@@ -1,35 +1,11 @@
 //! Problems that arise only where an application writes the dead letters and commits offsets.
 
 use super::messages::{for_target, grant};
+use super::originals::needs_format;
 use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::text::pluralize;
 use crate::api::{CommitOrder, Problem, ProblemSubtype, ProblemType, Remedy, SpecField};
 use crate::format::is_internal_topic;
-
-pub(super) fn no_coordinates(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    // Such a message returns as a new one, so automatic replay could not count its attempts.
-    if input.request.routing.fixed_target().is_some() && !input.request.is_automatic {
-        return Vec::new();
-    }
-    let scan = &input.observed.scan;
-    let has_other_sources =
-        input.observed.application.as_ref().is_some_and(|application| application.reads_unassumed_topic);
-    let dead_letters = if input.request.is_automatic || has_other_sources {
-        scan.without_source.clone()
-    } else {
-        scan.without_topic()
-    };
-    let sources = input.observed.application.iter().flat_map(|application| &application.sources);
-    let example = sources.take(3).map(String::as_str).collect::<Vec<_>>().join(", ");
-    let example = if example.is_empty() { example } else { format!(" (the group reads {example})") };
-    let found = MessageProblem::new(ProblemType::TargetMissing, &dead_letters, |count| {
-        format!(
-            "{count} dead <letter does|letters do> not say which topic <its message|their messages> came from{example}"
-        )
-    });
-    let name_target = Remedy::set("name the target", [SpecField::TargetTopic.to_choose()]);
-    Vec::from_iter(found.map(|found| found.with_subtype(ProblemSubtype::NoCoordinates).with_remedy(name_target)))
-}
 
 pub(super) fn not_committed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if !is_own_group(input) || input.request.spec.allow_uncommitted {
@@ -58,12 +34,17 @@ pub(super) fn not_committed(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 }
 
 pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    if input.request.spec.allow_inexact_copies {
+    if input.request.spec.allow_inexact_copies || needs_format(input) {
         return Vec::new();
     }
+    // A search for originals reports its own causes.
+    let (cause, missing) = match input.observed.lookups {
+        Some(_) => ("", "the key, headers and fields,"),
+        None => (", because of retention, a migration, or a position that is missing or never existed", "fields"),
+    };
     let found = MessageProblem::new(ProblemType::PayloadUnavailable, &input.observed.scan.payloads.inexact, |count| {
         format!(
-            "the <original|originals> of {count} dead <letter|letters> cannot be found, because of retention, a migration, or a position that is missing or never existed. Only the application's own <copy is|copies are> left, which can lack fields or differ from the original. Inspect <it|them> first"
+            "the <original|originals> of {count} dead <letter|letters> cannot be found{cause}. Only the application's own <copy is|copies are> left, which can lack {missing} or differ from the original. Inspect <it|them> first"
         )
     });
     let allow = Remedy::set("send the <copy|copies> anyway", [SpecField::AllowInexactCopies.to(true)]);
@@ -170,7 +151,8 @@ pub(super) fn retry_topics(input: &RuleInput<'_>) -> Vec<Problem> {
     let Some(application) = input.observed.application.as_ref().filter(|_| is_own_group(input)) else {
         return Vec::new();
     };
-    if application.rule.order != CommitOrder::Chained || input.targets.is_empty() {
+    let has_retries = application.rule.order == CommitOrder::Chained || !application.retry_topics.is_empty();
+    if !has_retries || input.targets.is_empty() {
         return Vec::new();
     }
     let messages = input.observed.scan.messages;

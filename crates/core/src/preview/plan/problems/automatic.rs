@@ -70,14 +70,17 @@ fn of_subtype(subtype: Subtype) -> Handling {
         | Subtype::InternalTopic
         | Subtype::LedgerWasLost
         | Subtype::NoCoordinates
+        | Subtype::OriginalNotFound
         | Subtype::OtherVersionSent
         | Subtype::PositionsDiffer
         | Subtype::PositionsSuspect
         | Subtype::PredatesQueue
         | Subtype::ReceivedSince
         | Subtype::Reopened
+        | Subtype::SameOriginal
         | Subtype::Tombstones => Handling::Holds,
-        Subtype::KeyOrder
+        Subtype::EncryptedForSource
+        | Subtype::KeyOrder
         | Subtype::NotCommitted
         | Subtype::ReplayTopicInvalid
         | Subtype::ReplayTopicMissing
@@ -90,7 +93,9 @@ fn of_subtype(subtype: Subtype) -> Handling {
         | Subtype::HeldBack
         | Subtype::HiddenReaders
         | Subtype::Republished
-        | Subtype::ReturnsUnrecognized => Handling::Harmless,
+        | Subtype::ReturnsUnrecognized
+        | Subtype::SchemaUnchecked
+        | Subtype::SubjectMissing => Handling::Harmless,
         // It applies to every replay of a Streams application, so whoever sets the policy has accepted it.
         Subtype::RepeatsEffects => Handling::Harmless,
     }

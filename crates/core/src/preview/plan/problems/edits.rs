@@ -7,6 +7,7 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{Start, StartedReplay};
 use crate::preview::plan::input::target_topic;
 use redrive_payload::edit::{Typo, TypoEffect};
+use std::collections::BTreeMap;
 
 const MAX_TYPOS: usize = 3;
 
@@ -67,11 +68,21 @@ pub(super) fn edit_unused(input: &RuleInput<'_>) -> Vec<Problem> {
         return warnings;
     }
     let unchanged = edit.unchanged.count();
-    if unchanged == 0 || edit.changed.count() + edit.already_edited.count() > 0 {
+    if unchanged == 0
+        || edit.changed.count() + edit.already_edited.count() > 0
+        || (may_change_version(input) && !other_versions(input).is_empty())
+    {
         return Vec::new();
     }
     let message = "the edit changes none of the messages; check its paths and header names".into();
     vec![problem(ProblemType::ExclusionUnused, unchanged, message).with_subtype(ProblemSubtype::EditUnused)]
+}
+
+pub(super) fn schema_unchecked(input: &RuleInput<'_>) -> Vec<Problem> {
+    let Some(edit) = &input.observed.scan.edit else { return Vec::new() };
+    let warnings =
+        edit.schema_warnings.iter().map(|text| problem(ProblemType::HeadersLost, edit.changed.count(), text.clone()));
+    warnings.map(|warning| warning.with_subtype(ProblemSubtype::SchemaUnchecked)).collect()
 }
 
 /// A rule such as one that adds a prefix corrupts a message that already has it.
@@ -91,13 +102,12 @@ pub(super) fn edit_unfinished(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         return Vec::new();
     }
     let mut problems = Vec::new();
-    let candidates = input.observed.history.candidates_for(&input.observed.scan.selected);
-    for replay in candidates.filter(|replay| replay.is_for_group(input.request.group) && replay.start().edit.is_some())
-    {
+    for replay in earlier_replays(input).values().filter(|replay| replay.start().edit.is_some()) {
         let start = replay.start();
         let mut unsent = intersection(&input.observed.scan.selected, &start.selected);
         unsent.subtract(&start.skipped);
         unsent.subtract(&replay.sent_or_uncertain_to(start.destination.topic.as_deref()));
+        unsent.add(&returned_unedited(input, start));
         let found = MessageProblem::new(ProblemType::AlreadyReplayed, &unsent, |count| {
             format!(
                 "{} was to send {count} of these messages with an edit, and this replay sends <it|them> unedited; to keep the edit, continue that replay instead",
@@ -124,7 +134,8 @@ pub(super) fn remainder_has_other_edit(input: &RuleInput<'_>) -> Vec<MessageProb
     let Some(start) = start.filter(|start| start.edit.is_some() && !has_same_edit(input, start)) else {
         return Vec::new();
     };
-    let unsent = intersection(&input.observed.scan.selected, &start.selected);
+    let mut unsent = intersection(&input.observed.scan.selected, &start.selected);
+    unsent.add(&returned_unedited(input, start));
     unsendable(ProblemSubtype::EditMismatch, &unsent, |count| {
         format!(
             "{} was to send {count} of these messages with an edit, which a remainder does not inherit. State the same edit, or select <it|them> from the whole queue instead of as a remainder",
@@ -133,56 +144,84 @@ pub(super) fn remainder_has_other_edit(input: &RuleInput<'_>) -> Vec<MessageProb
     })
 }
 
-/// Keeps an original and its edit from both being sent when a selection takes messages that were sent before.
+/// A message without a position that returns is read from its original again, and so loses the replay's edit.
+fn returned_unedited(input: &RuleInput<'_>, start: &Start) -> PartitionSets {
+    let mut returned = PartitionSets::new();
+    let Some(lookups) = &input.observed.lookups else { return returned };
+    for (id, _) in input.observed.scan.originals.iter() {
+        if lookups.returned(id).is_some_and(|from| from.replay.uid == start.uid) {
+            id.add_to(&mut returned);
+        }
+    }
+    returned
+}
+
+/// Another version needs an edit, even one that changes nothing, because that is what the verb `edit` and approvals guard.
+fn may_change_version(input: &RuleInput<'_>) -> bool {
+    let spec = input.request.spec;
+    spec.edit.is_some() && spec.selection.as_ref().is_some_and(|selection| selection.include_replayed)
+}
+
 pub(super) fn other_version_sent(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    unsendable(ProblemSubtype::OtherVersionSent, &other_versions(input).conflicts, |count| {
+    if may_change_version(input) {
+        return Vec::new();
+    }
+    unsendable(ProblemSubtype::OtherVersionSent, &other_versions(input), |count| {
         format!(
-            "{count} <message was|messages were> sent before with a different edit or none, and an original and its edit are never both sent. State the same edit as then"
+            "{count} <message was|messages were> sent before with a different edit or none. State the same edit as then. To send another version, include replayed messages and give an edit. One that only sets a header sends the original value"
         )
     })
 }
 
-/// A wrong edit can be corrected, although the consumer has received it.
-pub(super) fn edit_corrected(input: &RuleInput<'_>) -> Vec<Problem> {
-    let count = other_versions(input).corrected.count();
-    let message = format!(
-        "{count} <message was|messages were> sent before with another edit. The consumer receives <it|them> AGAIN, as the original with this edit, and nothing undoes what the first version did"
-    );
-    already_replayed(ProblemSubtype::EditedBefore, count, &message)
-}
-
-#[derive(Default)]
-struct OtherVersions {
-    conflicts: PartitionSets,
-    /// Those for which one edit follows another, at the user's request.
-    corrected: PartitionSets,
-}
-
-fn other_versions(input: &RuleInput<'_>) -> OtherVersions {
-    let mut found = OtherVersions::default();
-    let Some(selection) = input.request.spec.selection.as_ref().filter(|selection| selection.may_resend()) else {
-        return found;
-    };
-    let (history, scan) = (&input.observed.history, &input.observed.scan);
-    let by_message = scan.earlier.replayed_by.keys().filter_map(|uid| history.started(uid));
-    let replays = history.candidates_for(&scan.selected).chain(by_message);
-    for replay in replays.filter(|replay| replay.is_for_group(input.request.group)) {
-        if has_same_edit(input, replay.start()) {
+/// Says how the version to send relates to the last one that the consumer has received.
+pub(super) fn version_differs(input: &RuleInput<'_>) -> Vec<Problem> {
+    let Some(edit) = input.observed.scan.edit.as_ref().filter(|_| may_change_version(input)) else { return Vec::new() };
+    let mut remaining = other_versions(input);
+    let mut problems = Vec::new();
+    for replay in earlier_replays(input).values().rev() {
+        let start = replay.start();
+        let resent = intersection(&remaining, &sent_by(input, replay));
+        remaining.subtract(&resent);
+        if has_same_edit(input, start) {
             continue;
         }
-        let mut conflicts = sent_differently(input, &replay);
-        if let Some(edit) = scan.edit.as_ref().filter(|_| selection.include_replayed && replay.start().edit.is_some()) {
-            found.corrected.add(&intersection(&conflicts, &edit.changed));
-            conflicts.subtract(&edit.changed);
+        let last =
+            start.edit.as_ref().map_or("unedited".into(), |edit| format!("with another edit ({})", edit.description));
+        for (dead_letters, next) in [(&edit.changed, "the original with this edit"), (&edit.unchanged, "the original")]
+        {
+            let count = intersection(&resent, dead_letters).count();
+            let message = format!(
+                "{count} <message was|messages were> sent before {last}, last by {}. The consumer receives <it|them> AGAIN, as {next}, and nothing undoes what the earlier version did",
+                start.name
+            );
+            problems.extend(already_replayed(ProblemSubtype::EditedBefore, count, &message));
         }
-        found.conflicts.add(&conflicts);
     }
-    found.corrected.subtract(&found.conflicts);
+    problems
+}
+
+/// The selected dead letters of which another version was sent.
+fn other_versions(input: &RuleInput<'_>) -> PartitionSets {
+    let mut found = PartitionSets::new();
+    if input.request.spec.selection.as_ref().is_some_and(|selection| selection.may_resend()) {
+        for replay in earlier_replays(input).values().filter(|replay| !has_same_edit(input, replay.start())) {
+            found.add(&sent_differently(input, replay));
+        }
+    }
     found
 }
 
-/// The selected dead letters that conflict with what a replay with another edit, or with none, has sent for them.
-fn sent_differently(input: &RuleInput<'_>, replay: &StartedReplay) -> PartitionSets {
+/// The group's replays that may have handled a selected message, by their start time and UID.
+fn earlier_replays(input: &RuleInput<'_>) -> BTreeMap<(i64, String), StartedReplay> {
+    let (history, scan) = (&input.observed.history, &input.observed.scan);
+    let by_message = scan.earlier.replayed_by.keys().filter_map(|uid| history.started(uid));
+    let replays = history.candidates_for(&scan.selected).chain(by_message);
+    let own = replays.filter(|replay| replay.is_for_group(input.request.group));
+    own.map(|replay| ((replay.start().at, replay.start().uid.clone()), replay)).collect()
+}
+
+/// The selected dead letters whose messages the replay has sent to this one's target.
+fn sent_by(input: &RuleInput<'_>, replay: &StartedReplay) -> PartitionSets {
     let start = replay.start();
     let scan = &input.observed.scan;
     let target = target_topic(input.request.spec).map(String::as_str);
@@ -194,7 +233,13 @@ fn sent_differently(input: &RuleInput<'_>, replay: &StartedReplay) -> PartitionS
             sent.partition_mut(*partition).union_with(&offsets.within(0, end));
         }
     }
-    let changed = scan.edit.as_ref().map(|edit| intersection(&sent, &edit.changed)).unwrap_or_default();
+    sent
+}
+
+/// The selected dead letters that conflict with what a replay with another edit, or with none, has sent for them.
+fn sent_differently(input: &RuleInput<'_>, replay: &StartedReplay) -> PartitionSets {
+    let (start, sent) = (replay.start(), sent_by(input, replay));
+    let changed = input.observed.scan.edit.as_ref().map(|edit| intersection(&sent, &edit.changed)).unwrap_or_default();
     let mut unconfirmed = replay.uncertain_offsets();
     for offsets in replay.unconfirmed.iter().flat_map(|entry| [&entry.expired, &entry.skipped]) {
         unconfirmed.add(offsets);

@@ -82,13 +82,13 @@ pub(super) fn republished(input: &RuleInput<'_>) -> Vec<Problem> {
 }
 
 /// Returns `None` if the addresses are too many for a command.
-fn message_flag(dead_letters: &PartitionSets) -> Option<String> {
+pub(super) fn message_flag(dead_letters: &PartitionSets) -> Option<String> {
     let (ranges, is_complete) = first_ranges(dead_letters);
     let addresses = addresses(&ranges);
     (is_complete && addresses.len() <= MAX_ADDRESS_BYTES).then(|| format!("--message {addresses}"))
 }
 
-fn dismiss_command(input: &RuleInput<'_>, filter: &str) -> String {
+pub(super) fn dismiss_command(input: &RuleInput<'_>, filter: &str) -> String {
     let queue = &input.request.spec.dlq_ref;
     let kind = if queue.kind == QueueKind::ConsumerGroupDLQ { "cgdlq" } else { "sgdlq" };
     format!("kubectl redrive dismiss {kind}/{} {filter} -n {}", queue.name, input.request.namespace)

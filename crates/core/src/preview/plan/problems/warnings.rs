@@ -274,8 +274,12 @@ pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<MessageProblem
             format!(
                 "{found}. The source topic is compacted, so a replayed record would overwrite the newer value, or bring back a deleted key"
             )
-        } else {
+        } else if input.request.is_automatic {
             format!("{found}. A tombstone has deleted the key since, so a replayed record would bring it back")
+        } else {
+            format!(
+                "{found}. If the application keeps one row for each key, a replayed record would revert it, or bring back one that a tombstone has deleted"
+            )
         };
         let found = problem(ProblemType::NewerRecordSameKey, count, pluralize(count, &cause));
         if input.request.is_automatic {

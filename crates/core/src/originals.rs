@@ -1,0 +1,14 @@
+//! Finds the originals of dead letters that name no position. See docs/design/messages.md.
+//!
+//! - `search` reads the sources around some times, and collects the records with certain values. `create` and `why` use it to
+//!   find likely originals.
+//! - `choice` decides whether one of those records is certain enough to send.
+//! - `lookup` does both for a set of dead letters, and `cache` keeps the results for a queue.
+
+mod cache;
+mod choice;
+mod lookup;
+mod retention;
+pub mod search;
+
+pub use self::cache::{MAX_DEAD_LETTERS, OriginalCache, Request};

@@ -1,0 +1,179 @@
+//! Keeps a queue's lookups, so that a query, a preview and its replay search only once for each dead letter.
+
+use super::choice::Wanted;
+use super::lookup::Sources;
+use crate::error::ScanError;
+use crate::format::content::ContentHash;
+use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::reader::Order;
+use crate::kafka::record::Record;
+use crate::kafka::{Span, TopicId};
+use crate::ledger::dead_letter::{DeadLetter, DeadLetterId};
+use crate::message::lookups::{Lookups, Miss};
+use crate::message::resolve::KeyDigest;
+use crate::past::Past;
+use crate::past::closed::offsets_of;
+use crate::queue::Queue;
+use crate::queue::scope::Scope;
+use crate::queue::stream::{DeadLetterStream, Kept};
+use crate::scan::select::Matcher;
+use crate::task;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::sync::oneshot;
+
+/// Keeps the cache, a search and a replay's ledger entry each within a few tens of megabytes.
+pub const MAX_DEAD_LETTERS: usize = 100_000;
+const MAX_SPANS: usize = 10_000;
+
+pub struct Request<'a> {
+    pub queue: &'a Queue,
+    pub past: &'a Past,
+    /// The offsets of the dead-letter topic that may be selected.
+    pub spans: &'a [Span],
+    pub matcher: &'a Matcher,
+    /// Whether dead letters that were replayed or dismissed may be selected.
+    pub takes_closed: bool,
+    /// Whether to search again for what was past a limit. Only a new preview does, so that its replay finds the same.
+    pub continues: bool,
+}
+
+#[derive(Default)]
+pub struct OriginalCache {
+    /// Held during an update.
+    turn: Arc<tokio::sync::Mutex<()>>,
+    state: Arc<Mutex<State>>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The sources for which the lookups hold.
+    topic_ids: BTreeMap<String, TopicId>,
+    lookups: Arc<Lookups>,
+    /// The offsets that have a lookup or need none.
+    done: PartitionSets,
+}
+
+impl Kept for Wanted {
+    fn holds_response(&self) -> bool {
+        false
+    }
+}
+
+impl OriginalCache {
+    pub fn latest(&self) -> Arc<Lookups> {
+        self.state.lock().lookups.clone()
+    }
+
+    /// Looks up the dead letters that are new. If the call is canceled, its search goes on for the next caller.
+    pub async fn update(&self, request: Request<'_>) -> Result<Arc<Lookups>, ScanError> {
+        let turn = self.turn.clone().lock_owned().await;
+        let sources = Sources::read(request.queue, request.past.dlq_id, request.past.timelines.clone()).await?;
+        self.state.lock().prepare(&sources, &request);
+        let wanted = self.read_wanted(&request).await?;
+        if wanted.is_empty() {
+            return Ok(self.latest());
+        }
+
+        let state = self.state.clone();
+        let (sender, receiver) = oneshot::channel();
+        let search = task::spawn(async move {
+            let result = sources.look_up(&wanted).await.map(|lookups| state.lock().add(lookups));
+            drop(turn);
+            if let Err(Err(error)) = sender.send(result) {
+                tracing::warn!(%error, sources.queue.group, "cannot search for originals");
+            }
+        });
+        search.detach();
+        receiver.await.expect("the search for originals has panicked")
+    }
+
+    /// Returns the oldest dead letters that need a lookup, as many as there is room for.
+    async fn read_wanted(&self, request: &Request<'_>) -> Result<Vec<Wanted>, ScanError> {
+        let Request { queue, past, spans, matcher, .. } = *request;
+        let mut unread =
+            offsets_of(&if matcher.reads_only_addressed() { matcher.addressed(spans) } else { spans.to_vec() });
+        unread.subtract(&self.state.lock().done);
+        if !request.takes_closed {
+            unread.subtract(&past.closed.skippable);
+        }
+        unread.remove_empty_partitions();
+
+        let room = MAX_DEAD_LETTERS.saturating_sub(self.latest().0.len());
+        let scope = Scope::new(queue);
+        let mut stream = DeadLetterStream::new(&scope, unread.runs_or_spans(MAX_SPANS), Order::ByTime);
+        let mut wanted = Vec::new();
+        while wanted.len() < room {
+            let batch = stream.next_batch(|record, parsed| match parsed {
+                Ok(dead_letter) if dead_letter.group == queue.group && !dead_letter.source.is_known() => {
+                    let is_wanted = dead_letter.id().is_in(&unread) && request.may_select(&dead_letter);
+                    is_wanted.then(|| describe(queue, &dead_letter, &record)).map(|wanted| (dead_letter, wanted))
+                }
+                _ => {
+                    self.state.lock().done.insert(record.partition, record.offset);
+                    None
+                }
+            });
+            let Some(batch) = batch.await? else { break };
+            wanted.extend(batch.into_iter().map(|(_, wanted)| wanted));
+        }
+        wanted.truncate(room);
+        Ok(wanted)
+    }
+}
+
+impl Request<'_> {
+    fn may_select(&self, dead_letter: &DeadLetter) -> bool {
+        self.matcher.matches_time(dead_letter.timestamp) && !self.skips_as_closed(dead_letter.id())
+    }
+
+    fn skips_as_closed(&self, id: DeadLetterId) -> bool {
+        !self.takes_closed && self.past.closed_by(id.partition, id.offset).is_some()
+    }
+}
+
+impl State {
+    /// Drops the lookups that no longer hold, and makes room.
+    fn prepare(&mut self, sources: &Sources, request: &Request<'_>) {
+        let topic_ids = sources.topics.keys().map(|name| (name.clone(), sources.id_of(name))).collect();
+        if self.topic_ids != topic_ids {
+            *self = Self { topic_ids, ..Self::default() };
+        }
+
+        let count = self.lookups.0.len();
+        let mut dropped = Vec::new();
+        for (&id, lookup) in &self.lookups.0 {
+            let is_past_limit = count >= MAX_DEAD_LETTERS || matches!(lookup.original, Err(Miss::PastLimit));
+            if (request.continues && is_past_limit) || (count >= MAX_DEAD_LETTERS / 10 && request.skips_as_closed(id)) {
+                dropped.push(id);
+            }
+        }
+        for id in dropped {
+            Arc::make_mut(&mut self.lookups).0.remove(&id);
+            self.done.remove(id.partition, id.offset);
+        }
+    }
+
+    fn add(&mut self, lookups: Lookups) -> Arc<Lookups> {
+        lookups.0.keys().for_each(|id| id.add_to(&mut self.done));
+        Arc::make_mut(&mut self.lookups).0.extend(lookups.0);
+        self.lookups.clone()
+    }
+}
+
+fn describe(queue: &Queue, dead_letter: &DeadLetter, record: &Record) -> Wanted {
+    let topic = dead_letter.source.topic().filter(|topic| {
+        queue.format.assumed_topic() != Some(topic)
+            && !queue.settlement.is_retry_topic(topic)
+            && !queue.is_replay_topic(topic)
+    });
+    Wanted {
+        id: dead_letter.id(),
+        time: dead_letter.timestamp,
+        content: ContentHash::of(record),
+        key: KeyDigest::from_record(record),
+        is_key_exact: dead_letter.is_exact,
+        topic: topic.map(Into::into),
+    }
+}

@@ -1,0 +1,295 @@
+//! Reads source topics around the times of some failures, and collects the records that have certain values.
+//!
+//! No record is read twice. A consumer may lag, so the window grows for the failures that have no candidate yet.
+
+use crate::error::ScanError;
+use crate::format::REDRIVE_PREFIX;
+use crate::format::content::ContentHash;
+use crate::kafka::admin::{Admin, OffsetSpec};
+use crate::kafka::offset_set::{OffsetSet, PartitionSets};
+use crate::kafka::reader::{Order, Reader};
+use crate::kafka::record::Record;
+use crate::kafka::settings::Settings;
+use crate::kafka::{Coordinates, Isolation, TopicPartition};
+use crate::message::resolve::KeyDigest;
+use crate::past::closed::runs;
+use crate::payload::prepare::REPLAY;
+use crate::queue::topics::TopicInfo;
+use crate::time::Millis;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use tokio::time::{Duration, timeout};
+
+pub const MAX_RECORDS: u64 = 10_000_000;
+const MAX_BYTES: u64 = 16 << 30;
+/// A producer's clock may be this far ahead of the consumer's.
+const CLOCK_TOLERANCE: Millis = 2000;
+/// The failures are divided into at most this many periods, because each costs requests for its offsets.
+const MAX_PERIODS: usize = 32;
+/// Every value may have this many candidates. Further ones share [`SPARE_CANDIDATES`], up to [`MAX_CANDIDATES`] each.
+const FREE_CANDIDATES: usize = 4;
+const SPARE_CANDIDATES: usize = 100_000;
+const MAX_CANDIDATES: usize = 1000;
+const MINUTE: Millis = 60_000;
+
+/// What is read for a failure.
+#[derive(Clone, Copy)]
+pub struct Window {
+    /// The time before it.
+    pub time: Millis,
+    /// The offsets on each side of that, for all partitions together, because a producer can set any timestamp.
+    margin: i64,
+}
+
+/// It often holds the original, but is too short to show that no other record has its value.
+const GLANCE: Window = Window { time: 10_000, margin: 2000 };
+pub const WINDOWS: [Window; 5] = [
+    Window { time: 15 * MINUTE, margin: 100_000 },
+    Window { time: 60 * MINUTE, margin: 400_000 },
+    Window { time: 240 * MINUTE, margin: 1_600_000 },
+    Window { time: 1440 * MINUTE, margin: 1_600_000 },
+    Window { time: Millis::MAX, margin: MAX_RECORDS as i64 },
+];
+
+/// A source record that has a wanted value.
+#[derive(Clone, Debug)]
+pub struct Candidate {
+    pub at: Coordinates,
+    pub timestamp: Millis,
+    pub key: Option<KeyDigest>,
+    /// A hash of the topic, key, headers and bytes.
+    pub digest: u64,
+    /// Whether its headers say that a replay wrote it.
+    pub seems_replayed: bool,
+}
+
+impl Candidate {
+    pub fn new(topic: &str, record: &Record) -> Self {
+        let mut hasher = DefaultHasher::new();
+        (topic, &record.key, &record.value).hash(&mut hasher);
+        for header in record.headers.iter().filter(|header| !header.key.starts_with(REDRIVE_PREFIX)) {
+            (header.key, header.value).hash(&mut hasher);
+        }
+        Self {
+            at: Coordinates::new(topic, record.partition, record.offset),
+            timestamp: record.timestamp,
+            key: KeyDigest::from_record(record),
+            digest: hasher.finish(),
+            seems_replayed: record.header(REPLAY).is_some(),
+        }
+    }
+
+    pub fn precedes(&self, failure: Millis) -> bool {
+        self.timestamp <= failure.saturating_add(CLOCK_TOLERANCE)
+    }
+}
+
+#[derive(Default)]
+pub struct Candidates {
+    pub list: Vec<Candidate>,
+    pub has_overflowed: bool,
+}
+
+impl Candidates {
+    pub fn add(&mut self, candidate: Candidate) {
+        if self.list.iter().all(|other| other.at != candidate.at) {
+            // Nearly every value has exactly one.
+            self.list.reserve_exact(1);
+            self.list.push(candidate);
+        }
+    }
+}
+
+pub struct Search<'a> {
+    admin: &'a Admin,
+    settings: &'a Settings,
+    sources: BTreeMap<&'a str, &'a TopicInfo>,
+    /// The group's offsets. However far it lags, its latest failures are just before them.
+    committed: &'a BTreeMap<TopicPartition, i64>,
+    /// The offsets that were read, by topic.
+    read: BTreeMap<&'a str, PartitionSets>,
+    bytes: u64,
+    spare_candidates: usize,
+    pub by_content: HashMap<ContentHash, Candidates>,
+    /// For each compacted topic, the time of the latest record that follows a missing one.
+    pub compacted_until: BTreeMap<&'a str, Millis>,
+}
+
+impl<'a> Search<'a> {
+    /// Ignores the sources that cannot be read.
+    pub fn new(
+        admin: &'a Admin,
+        settings: &'a Settings,
+        sources: impl IntoIterator<Item = (&'a String, &'a TopicInfo)>,
+        committed: &'a BTreeMap<TopicPartition, i64>,
+        contents: impl IntoIterator<Item = ContentHash>,
+    ) -> Self {
+        let readable = sources.into_iter().filter(|(_, topic)| topic.is_readable());
+        Self {
+            admin,
+            settings,
+            sources: readable.map(|(name, topic)| (name.as_str(), topic)).collect(),
+            committed,
+            read: BTreeMap::new(),
+            bytes: 0,
+            spare_candidates: SPARE_CANDIDATES,
+            by_content: contents.into_iter().map(|content| (content, Candidates::default())).collect(),
+            compacted_until: BTreeMap::new(),
+        }
+    }
+
+    pub fn candidates(&self, content: ContentHash) -> &[Candidate] {
+        self.by_content.get(&content).map_or(&[], |candidates| &candidates.list)
+    }
+
+    pub fn records_read(&self) -> u64 {
+        self.read.values().map(PartitionSets::count).sum()
+    }
+
+    /// Reads until each failure has a candidate with one of its values, or the time is up. That proves nothing.
+    pub async fn find_likely(
+        &mut self,
+        failures: &[(Millis, Vec<ContentHash>)],
+        limit: Duration,
+    ) -> Result<(), ScanError> {
+        let search = async {
+            for window in [GLANCE].into_iter().chain(WINDOWS) {
+                let mut times = BTreeSet::new();
+                for (time, contents) in failures {
+                    if contents.iter().flat_map(|content| self.candidates(*content)).all(|found| found.seems_replayed) {
+                        times.insert(*time);
+                    }
+                }
+                self.read_around(&times, window).await?;
+            }
+            Ok(())
+        };
+        timeout(limit, search).await.unwrap_or(Ok(()))
+    }
+
+    /// Reads the window of each failure, oldest first. Returns the failures whose window was past the limit.
+    pub async fn read_around(
+        &mut self,
+        failures: &BTreeSet<Millis>,
+        window: Window,
+    ) -> Result<BTreeSet<Millis>, ScanError> {
+        let mut unread = BTreeSet::new();
+        for (first, last) in periods(failures, window.time) {
+            let offsets = self.unread_offsets(first, last, window).await?;
+            let fits = self.records_read() + offsets.values().map(PartitionSets::count).sum::<u64>() <= MAX_RECORDS;
+            if fits {
+                for (topic, offsets) in offsets {
+                    self.read_topic(topic, &offsets).await?;
+                }
+            }
+            if !fits || self.bytes > MAX_BYTES {
+                unread.extend(failures.range(first..=last));
+            }
+        }
+        Ok(unread)
+    }
+
+    async fn unread_offsets(
+        &self,
+        first: Millis,
+        last: Millis,
+        window: Window,
+    ) -> Result<BTreeMap<&'a str, PartitionSets>, ScanError> {
+        let (starts, ends) = tokio::try_join!(
+            self.offsets_at(first.saturating_sub(window.time)),
+            self.offsets_at(last.saturating_add(CLOCK_TOLERANCE + 1))
+        )?;
+        let margin = window.margin / starts.len().max(1) as i64;
+
+        let mut unread = BTreeMap::<&str, PartitionSets>::new();
+        for (&name, topic) in &self.sources {
+            let of_topic = unread.entry(name).or_default();
+            for (&partition, log) in &topic.log_ranges {
+                let at = TopicPartition::new(name, partition);
+                let mut offsets = OffsetSet::new();
+                offsets.insert_range((starts[&at] - margin).max(0)..=ends[&at].max(starts[&at]) + margin);
+                if let Some(&committed) =
+                    self.committed.get(&at).filter(|committed| (0..starts[&at]).contains(committed))
+                {
+                    offsets.insert_range((committed - margin).max(0)..=committed + margin);
+                }
+                *of_topic.partition_mut(partition) = offsets.within(log.start, log.end);
+            }
+            if let Some(read) = self.read.get(name) {
+                of_topic.subtract(read);
+            }
+        }
+        Ok(unread)
+    }
+
+    /// Returns the first offset of each partition from this time on, or else its end.
+    async fn offsets_at(&self, time: Millis) -> Result<BTreeMap<TopicPartition, i64>, ScanError> {
+        let mut offsets = BTreeMap::new();
+        for (&name, topic) in &self.sources {
+            offsets.extend(
+                topic.log_ranges.iter().map(|(partition, log)| (TopicPartition::new(name, *partition), log.end)),
+            );
+        }
+        let partitions = offsets.keys().cloned().collect();
+        for (partition, offset) in
+            self.admin.offsets(&partitions, OffsetSpec::AtTime(time.max(0)), Isolation::ReadUncommitted).await?
+        {
+            match offset {
+                Ok(offset) => offsets.extend((offset >= 0).then_some((partition, offset))),
+                Err(error) => return Err(ScanError::ReadOffsets { partition, error }),
+            }
+        }
+        Ok(offsets)
+    }
+
+    /// Includes uncommitted records, because a consumer may have failed on one.
+    async fn read_topic(&mut self, topic: &'a str, offsets: &PartitionSets) -> Result<(), ScanError> {
+        let spans = Vec::from_iter(offsets.iter().flat_map(|(partition, offsets)| runs(*partition, offsets)));
+        let mut reader = Reader::open(self.settings, topic, spans, Isolation::ReadUncommitted, Order::ByPartition);
+        let is_compacted = self.sources[topic].is_compacted();
+        let mut last_offsets = BTreeMap::new();
+        while self.bytes <= MAX_BYTES
+            && let Some(batch) = reader.next_batch().await
+        {
+            for record in batch? {
+                if is_compacted
+                    && last_offsets.insert(record.partition, record.offset).unwrap_or(-1) != record.offset - 1
+                    && offsets.contains(record.partition, record.offset - 1)
+                {
+                    let until = self.compacted_until.entry(topic).or_default();
+                    *until = record.timestamp.max(*until);
+                }
+                self.visit(topic, &record);
+            }
+            tokio::task::yield_now().await;
+        }
+        self.read.entry(topic).or_default().add(offsets);
+        Ok(())
+    }
+
+    fn visit(&mut self, topic: &str, record: &Record) {
+        self.bytes += record.size() as u64;
+        for content in ContentHash::of_copies(record) {
+            let Some(candidates) = self.by_content.get_mut(&content) else { continue };
+            let needs_spare = candidates.list.len() >= FREE_CANDIDATES;
+            if needs_spare && (self.spare_candidates == 0 || candidates.list.len() >= MAX_CANDIDATES) {
+                candidates.has_overflowed = true;
+                continue;
+            }
+            self.spare_candidates -= usize::from(needs_spare);
+            candidates.add(Candidate::new(topic, record));
+        }
+    }
+}
+
+/// Returns the first and the last time of each period. A period is longer than `length` only if there would be too many.
+fn periods(times: &BTreeSet<Millis>, length: Millis) -> Vec<(Millis, Millis)> {
+    let mut periods: Vec<(Millis, Millis)> = Vec::new();
+    for &time in times {
+        match periods.last_mut() {
+            Some((first, last)) if time.saturating_sub(*first) <= length => *last = time,
+            _ => periods.push((time, time)),
+        }
+    }
+    if periods.len() > MAX_PERIODS { self::periods(times, length.saturating_mul(2)) } else { periods }
+}
