@@ -84,7 +84,7 @@ test-version: rust-tools kafka
 # Each benchmark runs in its own process, so that its brokers stop before the next one starts. BENCH selects benchmarks
 # (docs/performance.md); `soak` and `busy` run only when they are named. By default they measure the binaries that the image ships,
 # which take ten minutes or more to build. REDRIVE_OPERATOR and REDRIVE_PLUGIN select other binaries.
-BENCH ?= sending transactions concurrent load age takeover previewing partitions applications reordering querying explaining filtering finding editing masking painting declaring regression
+BENCH ?= sending transactions concurrent load age takeover previewing partitions applications originals reordering querying explaining filtering finding editing masking painting declaring regression
 RUNS ?= 1
 bench: export REDRIVE_OPERATOR ?= $(target)/image/redrive
 bench: export REDRIVE_PLUGIN ?= $(target)/image/kubectl-redrive

@@ -48,11 +48,6 @@ async fn invalid_spec_is_rejected_with_a_message() {
         ("a mapping with a preset", json!({"custom": {}}), only_custom),
         ("a connector for Spring", json!({"connector": "sink"}), "connector requires format: Connect"),
         ("retry topics for Spring", json!({"retryTopics": retry_topics()}), "retryTopics requires"),
-        (
-            "retry topics without a chain",
-            merge_patch(&custom(json!({})), json!({"retryTopics": retry_topics()})),
-            "retryTopics requires",
-        ),
         ("no sources", json!({"sourceTopics": []}), "at least 1 items"),
         (
             "its own topic as a source",
@@ -88,6 +83,7 @@ async fn valid_spec_is_accepted() {
     let mut rows = vec![
         ("a connector", json!({"format": "Connect", "connector": "sink"}), ACCEPTED),
         ("retry topics", merge_patch(&chain, json!({"format": "SpringRetryTopics"})), ACCEPTED),
+        ("home-made retries", merge_patch(&chain, custom(json!({}))), ACCEPTED),
         ("a custom chain", merge_patch(&chain, custom(json!({"commit": "Chained"}))), ACCEPTED),
         ("no coordinates", custom(json!({})), ACCEPTED),
         ("a fixed topic", coordinates(json!({"value": "orders"})), ACCEPTED),

@@ -67,6 +67,11 @@ pub async fn fill(scenario: &GroupScenario, count: usize) {
             .collect();
         sender = next_sender.transact(dead_letters, |_| Vec::new()).await.expect("the dead letters are sent").0;
     }
+    commit_all(scenario).await;
+}
+
+pub async fn commit_all(scenario: &GroupScenario) {
+    let base = &scenario.base;
     let ends = base.clients.request("offsets", json!({"topic": base.name})).await;
     for partition in 0..PARTITIONS {
         let end = &ends[partition.to_string()]["end"];

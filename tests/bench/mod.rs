@@ -12,6 +12,7 @@ mod filtering;
 mod finding;
 mod load;
 mod masking;
+mod originals;
 mod painting;
 mod querying;
 mod queues;

@@ -32,6 +32,7 @@ const RUN_ELSEWHERE: &[(&str, &str)] = &[
     ("docs/how-to/adopt.md: ", "plugin::manual"),
     ("kubectl redrive dismiss .kind.", "frameworks::history"),
     ("text: kubectl -n shop patch sgdlq .queue. ", "plugin::replay_topic"),
+    ("kubectl -n shop patch consumergroupdlq .*(findOriginals|'.patch.'$)", "frameworks::originals"),
     ("docs/how-to/edit.md: ", "plugin::editing"),
     ("docs/how-to/sensitive-data.md: |text: kubectl redrive check$", "install::sensitive_data"),
     ("kubectl redrive dashboard$", "dashboard"),

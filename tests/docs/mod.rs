@@ -92,7 +92,7 @@ fn demo_stop_removes_only_demo_directories() {
 /// docs/design/architecture.md shows the main modules in this order.
 #[test]
 fn core_modules_depend_in_one_direction() {
-    let layers = "time typos task cache memory leadership resolver message format payload error queue past scan backlog engine preview query start";
+    let layers = "time typos task cache memory leadership resolver message format payload error queue past scan originals backlog engine preview query start";
     let layer = |name: &str| layers.split(' ').position(|other| other == name);
     let root = Path::new("crates/core/src");
     for path in files_under(root) {

@@ -115,7 +115,7 @@ provide() { # TOOL
     # Distributions have older versions, whose functions differ in details.
     jq) from_conda_forge "$1" 'jq>=1.8' && return ;;
     # grpcio-tools provides protoc.
-    confluent-kafka) from_pypi "$1" 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2' grpcio-tools==1.86.0; return ;;
+    confluent-kafka) from_pypi "$1" 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2' grpcio-tools==1.86.0 tink==1.16.1; return ;;
     # moto serves STS through Flask.
     moto) from_pypi "$1" moto==5.2.5 flask flask-cors aws-msk-iam-sasl-signer-python==1.0.2; return ;;
   esac

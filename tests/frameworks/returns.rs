@@ -132,7 +132,7 @@ async fn failure_without_headers_is_recognized_by_its_content() {
 async fn failure_that_cannot_be_matched_leaves_the_step_unconfirmed() {
     let name = "fw-envelope";
     let (incident, user) =
-        start(name, &[("style", "handwritten"), ("envelope", "%s\\t")], without_headers("Reserialized")).await;
+        start(name, &[("style", "handwritten"), ("addsField", "true")], without_headers("Reserialized")).await;
     let status = incident
         .scenario
         .replay("try", json!({"allowInexactCopies": true, "target": {"topic": name}}), "Unconfirmed")

@@ -7,9 +7,6 @@ use serde_json::json;
 use std::panic::AssertUnwindSafe;
 
 const ORDERS: usize = 40;
-const BLOCKED: i32 = 4;
-/// Their copies lack the key, and they name no position.
-const KEYLESS: [&str; 5] = ["watermill", "python-topic", "flink", "faststream", "kafkajs-envelope"];
 const REFUSED: [(&str, &str); 3] = [
     ("bakdata-avro", "only JSON envelopes can be unwrapped"),
     ("kstreamplify", "only JSON envelopes can be unwrapped"),
@@ -45,14 +42,12 @@ impl Service {
         self.python.lines(&format!("failed {shape} ")).len()
     }
 
-    /// Each order must have its own bytes, and its key unless the copies lose that.
+    /// Each order must have its own bytes and key.
     pub async fn until_processed_once(&self, shape: &str) {
-        let has_keys = !KEYLESS.contains(&shape);
         let lines = async || self.python.lines(&format!("processed {shape} "));
         let processed = until(shape, lines, |lines| lines.len() >= ORDERS).await;
         for number in 0..ORDERS {
-            let key = if has_keys { format!("order-{number}") } else { String::new() };
-            let count = processed.iter().filter(|line| line.starts_with(&format!("{number} True {key}"))).count();
+            let count = processed.iter().filter(|line| **line == format!("{number} True order-{number}")).count();
             assert_eq!(count, 1, "{shape}: order {number} in {processed:?}");
         }
         assert_eq!(processed.len(), ORDERS, "{shape}");
@@ -85,13 +80,7 @@ async fn listed_shapes_are_replayed_or_refused_with_the_cause() {
         let why = user.json(&format!("why {name}"), 0).await;
         assert!(why["findings"][0]["where"].to_string().contains(".iban"), "{shape}: {why}\n{created}");
         service.fix(&shape);
-        let mut replay = format!("replay {name} --yes");
-        if KEYLESS.contains(&shape.as_str()) {
-            assert_contains(&created, &["lack the key", "--allow-inexact-copies"]);
-            user.expect_output(&replay, BLOCKED, &["--allow-inexact-copies"]).await;
-            replay += " --allow-inexact-copies";
-        }
-        user.run(&replay, 0).await;
+        user.run(&format!("replay {name} --yes"), 0).await;
         service.until_processed_once(&shape).await;
     };
     let shapes = service.python.lines("shape ");
@@ -108,7 +97,7 @@ async fn envelope_without_position_is_found_by_name_and_its_return_is_seen() {
     let (_scenario, service, user, flags) = start("usual", &["faust"]).await;
     let name = service.name("faust");
     let created = user.run(&format!("create {name} {flags}"), 0).await;
-    assert_contains(&created, &["field .raw_value, as text", "match byte for byte, so the queue trusts them"]);
+    assert_contains(&created, &["field .raw_value, as text", "finds each original by its value"]);
     shorten_waits(&user, &name).await;
     user.expect_output(&format!("why {name} -o wide"), 0, &["--error-contains 'order has no IBAN'"]).await;
     let failures = service.failures("faust");
@@ -136,5 +125,27 @@ async fn envelope_stands_in_for_an_expired_original() {
     for record in scenario.clients.read(&name, "read_committed").await {
         let own: Vec<_> = record.headers.iter().filter(|(name, _)| !name.starts_with(b"redrive.")).collect();
         assert_eq!(own, [&(b"tenant".to_vec(), Some(b"eu".to_vec()))]);
+    }
+}
+
+#[tokio::test]
+async fn envelope_is_mapped_by_its_names_if_all_originals_have_expired() {
+    let shapes = ["sarama-envelope", "franz-envelope"];
+    let (scenario, service, user, flags) = start("unverified", &shapes).await;
+    for shape in shapes {
+        let name = service.name(shape);
+        for partition in 0..2 {
+            scenario
+                .clients
+                .request("deleteRecords", json!({"topic": name, "partition": partition, "before": -1}))
+                .await;
+        }
+        user.expect_output(&format!("create {name} {flags}"), 0, &["Not verified", "field .offset", "field .value"])
+            .await;
+        shorten_waits(&user, &name).await;
+        service.fix(shape);
+        user.expect_output(&format!("replay {name} --yes"), 4, &["--allow-inexact-copies"]).await;
+        user.run(&format!("replay {name} --yes --allow-inexact-copies"), 0).await;
+        service.until_processed_once(shape).await;
     }
 }

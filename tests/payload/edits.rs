@@ -94,6 +94,29 @@ async fn json_schema_and_encrypt_rule_stop_an_edit() {
 }
 
 #[tokio::test]
+async fn json_schema_defaults_to_draft_7_and_only_warns_of_formats() {
+    let topic = "payload-draft";
+    let (shop, registry) = tokio::join!(Shop::start(topic), Registry::shared());
+    let properties = json!({"pair": {"items": [{"type": "integer"}]}, "day": {"format": "date"}});
+    let text = json!({"title": "Visit", "type": "object", "properties": properties}).to_string();
+    let schema = Schema { format: Format::Json, files: vec![("visit.json", text)], message: None };
+    let value = json!({"day": "2026-01-31", "pair": [1]});
+    shop.fail(&registry.serialize(topic, &schema, Framing::Confluent, &[value]).await).await;
+    shop.configure(json!({"schemaRegistry": {"url": registry.confluent_url()}}), DlqReason::SchemasAvailable).await;
+    shop.scenario.start_consumer(accept()).await;
+
+    let replay = |rule: &str| format!("replay {topic} --edit '{rule}' --yes");
+    shop.user.expect_output(&replay(r#".pair[0] = "x""#), 4, &["breaks the keyword type"]).await;
+    shop.user
+        .expect_output(&replay(r#".day = "31.1.""#), 0, &[".day does not have the format", "Done: 1 processed."])
+        .await;
+    assert_eq!(
+        serde_json::from_slice::<Value>(&replayed(&shop).await[0][5..]).expect("JSON"),
+        json!({"day": "31.1.", "pair": [1]})
+    );
+}
+
+#[tokio::test]
 async fn branch_of_an_avro_union_is_found_and_kept() {
     let topic = "payload-union";
     let (shop, registry) = tokio::join!(Shop::start(topic), Registry::shared());

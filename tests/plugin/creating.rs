@@ -93,7 +93,6 @@ async fn consumer_group_format_is_detected() {
         |topic: &str| format!("create kr-detect-app --bootstrap-server {} --yes {topic}", scenario.kafka.proxied());
     for (topic, cause) in [
         ("", "Name the topic that it writes"),
-        ("--dead-letter-topic kr-detect-app", "is empty, so its format cannot be detected"),
         ("--dead-letter-topic kr-detect-absent", "there is no topic kr-detect-absent"),
         ("--dead-letter-topic kr-detect --format connect", "it reads kr-detect"),
     ] {

@@ -20,6 +20,8 @@ use tokio::sync::OnceCell;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum KafkaVersion {
     V4_4,
+    /// The last version in which a fetch's wait is the timeout of a remote read.
+    V3_7,
     /// The oldest version that can replay. It has no share groups.
     V3_6,
     V3_5,
@@ -194,6 +196,11 @@ impl Kafka {
         Self::segment_bytes(self.nodes[0].dir.join(format!("data/{topic}-0")))
     }
 
+    /// Whether the first broker's disk still has the first segment of the first partition.
+    pub fn has_first_segment(&self, topic: &str) -> bool {
+        self.nodes[0].dir.join(format!("data/{topic}-0/{:020}.log", 0)).exists()
+    }
+
     /// Returns the size of all partitions on a single broker, which is 0 if the topic does not exist.
     pub fn topic_bytes(&self, topic: &str) -> usize {
         let partitions = (0..).map(|partition| self.nodes[0].dir.join(format!("data/{topic}-{partition}")));
@@ -254,9 +261,12 @@ impl Node {
                 command.args(["-Dlog.level=WARN", "-cp", &classpath]);
                 self.share_version.to_string()
             }
-            KafkaVersion::V3_5 | KafkaVersion::V3_6 => {
-                let jars =
-                    cache(if self.version == KafkaVersion::V3_5 { "old-kafka/3.5.2" } else { "old-kafka/3.6.2" });
+            old => {
+                let jars = cache(match old {
+                    KafkaVersion::V3_5 => "old-kafka/3.5.2",
+                    KafkaVersion::V3_6 => "old-kafka/3.6.2",
+                    _ => "old-kafka/3.7.2",
+                });
                 let classpath = format!("{}/test-kafka.jar:{}/*", dir.display(), jars.display());
                 command.args(["-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", &classpath]);
                 "none".into()

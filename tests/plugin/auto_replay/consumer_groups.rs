@@ -272,7 +272,7 @@ async fn recreated_queue_sends_nothing_from_before_the_ledger_was_lost() {
 }
 
 #[tokio::test]
-async fn connect_preview_warns_of_a_deletion_in_a_topic_that_is_not_compacted() {
+async fn connect_preview_warns_of_newer_records_in_a_topic_that_is_not_compacted() {
     let name = "auto-deleted";
     let scenario = GroupScenario { group: format!("connect-{name}"), ..GroupScenario::start(name).await };
     let mut records = [("a", Some("1")), ("b", Some("1")), ("a", Some("2")), ("b", None)]
@@ -291,5 +291,5 @@ async fn connect_preview_warns_of_a_deletion_in_a_topic_that_is_not_compacted() 
     scenario.until_open(2).await;
     let problems = scenario.preview("stale", json!({})).await.problems;
     let warning = problems.iter().find(|problem| problem.name() == "NewerRecordSameKey").expect("a warning");
-    assert_contains(&warning.message, &["1 message has", "(auto-deleted-0@1)", "tombstone"]);
+    assert_contains(&warning.message, &["2 messages have", "auto-deleted-0@0", "auto-deleted-0@1", "tombstone"]);
 }

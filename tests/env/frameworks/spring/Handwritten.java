@@ -12,7 +12,7 @@ import org.springframework.kafka.core.KafkaTemplate;
 import tools.jackson.databind.json.JsonMapper;
 
 /**
- * A listener that writes its own dead letters, without any headers. The setting {@code envelope} is a format string for their
+ * A listener that writes its own dead letters, without any headers. The setting {@code addsField} changes their
  * value. A record that is not an order takes 100 ms until the fix, which lets a test build up lag.
  */
 @ImportAutoConfiguration(KafkaAutoConfiguration.class)
@@ -46,7 +46,10 @@ class Handwritten {
         try {
             deployment.charge(JsonMapper.shared().readValue(record.value(), Order.class));
         } catch (MissingIbanException failure) {
-            String value = deployment.get("envelope", "%s").formatted(record.value());
+            String value = record.value();
+            if (Boolean.parseBoolean(deployment.get("addsField", "false"))) {
+                value = "{\"failed%d\":true,%s".formatted(System.nanoTime(), value.substring(1));
+            }
             template.send(deployment.get("deadLetterTopic"), record.key(), value).join();
         }
     }

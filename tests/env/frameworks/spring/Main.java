@@ -34,6 +34,7 @@ final class Main {
             case "cloudStream" -> CloudStream.configure(properties, deployment);
             case "routing" -> Routing.configure(properties, deployment);
             case "handwritten" -> Handwritten.configure(properties);
+            case "wrapping" -> Wrapping.configure(properties);
             default -> throw new IllegalArgumentException("unknown style " + deployment.get("style"));
         };
         SpringApplication application = new SpringApplication(configuration);

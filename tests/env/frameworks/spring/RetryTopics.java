@@ -23,13 +23,19 @@ class RetryTopics {
         boolean oneGroup = Boolean.parseBoolean(deployment.get("oneGroup", "false"));
         properties.put("spring.kafka.consumer.group-id", deployment.get("group"));
         properties.put("listenerGroup", oneGroup ? "" : deployment.get("group"));
+        properties.put("retrySuffix", deployment.get("retrySuffix", "-retry"));
+        properties.put("dltSuffix", deployment.get("dltSuffix", "-dlt"));
         Recoverer.configure(properties);
         // A partition that is paused for a backoff resumes only between two polls.
         properties.put("spring.kafka.listener.poll-timeout", "300ms");
         return RetryTopics.class;
     }
 
-    @RetryableTopic(attempts = "3", backOff = @BackOff(delay = 300, multiplier = 2))
+    @RetryableTopic(
+        attempts = "3",
+        backOff = @BackOff(delay = 300, multiplier = 2),
+        retryTopicSuffix = "${retrySuffix}",
+        dltTopicSuffix = "${dltSuffix}")
     @KafkaListener(topics = "${topic}", groupId = "${listenerGroup}")
     void listen(Order order, @Header(KafkaHeaders.RECEIVED_TOPIC) String topic) throws InterruptedException {
         if (!topic.equals(deployment.get("topic"))) {
