@@ -401,7 +401,10 @@ async fn replay_topic_is_created_through_kafka_topic_and_outlives_the_queue() {
     let topic = format!("{name}.replay");
     until("the topic", || strimzi.partitions(&topic), |partitions| *partitions == Some(3)).await;
     let kafka_topic = strimzi.topic(&topic).await.expect("a KafkaTopic");
-    assert_eq!(kafka_topic.data["spec"]["config"], json!({"cleanup.policy": "delete", "max.message.bytes": "2000000"}));
+    assert_eq!(
+        kafka_topic.data["spec"]["config"],
+        json!({"cleanup.policy": "delete", "max.message.bytes": "2000000", "retention.ms": "604800000"})
+    );
     assert_eq!(kafka_topic.metadata.owner_references.unwrap_or_default(), []);
 }
 

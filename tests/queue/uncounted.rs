@@ -151,8 +151,13 @@ async fn sent_messages_are_shown_until_they_settle() {
         queue.create_replay("all", json!({"action": "Replay", "canary": {"stepTimeoutSeconds": 1}})).await;
         assert_eq!(scenario.until_finished("all").await.0, "NoneSettled", "{kind}");
         queue.until_backlog("unsettled", 2).await;
-        assert_reported(&queue, &scenario.operator, "2 messages sent but not settled", "redrive_unsettled_messages")
-            .await;
+        assert_reported(
+            &queue,
+            &scenario.operator,
+            "2 messages sent, with no result yet",
+            "redrive_unsettled_messages",
+        )
+        .await;
 
         let consumer = json!({"name": name, "group": name, "topics": [name], "rules": {"default": "ACCEPT"}});
         scenario.clients.request(&format!("start{client}"), consumer).await;

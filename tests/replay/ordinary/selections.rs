@@ -108,7 +108,7 @@ async fn returned_message_with_two_dead_letters_is_sent_once() {
     user.expect_output(&format!("preview {older}"), 0, &["select its newer dead letter instead"]).await;
     preview(&scenario, "all", json!({"selection": {"includeReplayed": true}})).await;
     replay_expecting(&scenario, "all", "AllSettled").await;
-    user.expect_output("show typed-both", 0, &["4 settled"]).await;
+    user.expect_output("show typed-both", 0, &["all 4 processed"]).await;
     let newer = [4, 5, 6, 7].map(|offset| format!("dlq.typed-both-0@{offset}"));
     assert_eq!(scenario.replayed("typed-both", "all", "read_committed").await, newer);
 }
