@@ -56,7 +56,7 @@ mod tests {
     use crate::fixtures::topic_info;
 
     #[test]
-    fn quiet_partition_is_told_from_a_purged_or_full_one() {
+    fn quiet_partition_differs_from_a_purged_or_full_one() {
         let since = |first_times: [Millis; 2], bytes| {
             let configs = [("cleanup.policy", "delete"), ("retention.ms", "700"), ("retention.bytes", bytes)];
             let sources = BTreeMap::from([("orders".into(), topic_info("orders", 5..9, &configs))]);

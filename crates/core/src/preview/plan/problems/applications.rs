@@ -37,11 +37,13 @@ pub(super) fn inexact_copy(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     if input.request.spec.allow_inexact_copies || needs_format(input) {
         return Vec::new();
     }
-    // A search for originals reports its own causes.
-    let (cause, missing) = match input.observed.lookups {
-        Some(_) => ("", "the key, headers and fields,"),
-        None => (", because of retention, a migration, or a position that is missing or never existed", "fields"),
+    let cause = match input.observed.lookups {
+        None => ", because of retention, a migration, or a position that is missing or never existed",
+        Some(_) if input.observed.scan.without_source.is_empty() => ", because of retention or a migration",
+        // The search reports its own causes.
+        Some(_) => "",
     };
+    let missing = if input.observed.lookups.is_some() { "the key, headers and fields," } else { "fields" };
     let found = MessageProblem::new(ProblemType::PayloadUnavailable, &input.observed.scan.payloads.inexact, |count| {
         format!(
             "the <original|originals> of {count} dead <letter|letters> cannot be found{cause}. Only the application's own <copy is|copies are> left, which can lack {missing} or differ from the original. Inspect <it|them> first"

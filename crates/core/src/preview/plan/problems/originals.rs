@@ -66,7 +66,7 @@ fn format_pending(input: &RuleInput<'_>) -> Option<MessageProblem> {
             "the queue was created before its first dead letter, so it does not know the format of {count} message<|s>"
         )
     })?;
-    let detect = Remedy::manual("run kubectl redrive create again for this group, with its --dead-letter-topic");
+    let detect = Remedy::manual("run kubectl redrive create again with this group and its --dead-letter-topic");
     Some(found.with_subtype(ProblemSubtype::NoCoordinates).with_remedy(detect))
 }
 
