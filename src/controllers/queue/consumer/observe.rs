@@ -193,13 +193,17 @@ async fn read_kafka_state(
     };
     sources.extend(read.filter(|topic| spec.source_topics.is_empty() || is_implied(topic)));
     let described = describe_sources(admin, &sources).await?;
-    let (topic_configs, backlog) = match topic.found() {
-        Some(topic) => {
+    let (topic, topic_configs, backlog) = match topic {
+        TopicLookup::Found(topic) => {
             let configs = admin.topic_config(&topic.name, ConfigNames::only(TOPIC_CONFIGS));
-            let (configs, backlog) = tokio::try_join!(configs, backlog::read(admin, &context.metrics, KIND, topic))?;
-            (configs.ok(), backlog)
+            let (configs, backlog) = tokio::try_join!(configs, backlog::read(admin, &context.metrics, KIND, &topic))?;
+            match configs {
+                // The topic was deleted after the lookup.
+                Err(error) if error.is_unknown() => (TopicLookup::Missing, None, None),
+                configs => (TopicLookup::Found(topic), configs.ok(), backlog),
+            }
         }
-        None => (None, None),
+        other => (other, None, None),
     };
     let samples = Ok(Samples::default());
     Ok(KafkaState {

@@ -170,11 +170,11 @@ async fn read_kafka_state(
         admin.group_config(group, ConfigNames::only(plan::group_keys(object))),
         sources(admin, &cluster, source_topics, object)
     )?;
-    let (topic_configs, backlog) = match &topic {
+    let (topic, topic_configs, backlog) = match topic {
         TopicLookup::Found(topic) => {
-            let configs = admin.topic_config(&topic_name, plan::topic_keys(object, topic));
+            let configs = admin.topic_config(&topic_name, plan::topic_keys(object, &topic));
             let backlog = async {
-                let stats = backlog::read(admin, metrics, QueueKind::ShareGroupDLQ, topic);
+                let stats = backlog::read(admin, metrics, QueueKind::ShareGroupDLQ, &topic);
                 match object.metadata.deletion_timestamp {
                     None => stats.await,
                     // The backlog only adds detail to the deletion Event, so it must not delay the deletion.
@@ -182,9 +182,13 @@ async fn read_kafka_state(
                 }
             };
             let (configs, backlog) = tokio::try_join!(configs, backlog)?;
-            (Some(configs), backlog)
+            match configs {
+                // The topic was deleted after the lookup.
+                Err(error) if error.is_unknown() => (TopicLookup::Missing, None, None),
+                configs => (TopicLookup::Found(topic), Some(configs), backlog),
+            }
         }
-        _ => (None, None),
+        other => (other, None, None),
     };
     let (group_config_error, described, topic_users) = tokio::try_join!(
         group_config_error(admin, object, &group_configs),
