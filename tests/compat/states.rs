@@ -6,8 +6,14 @@ use super::queue::Queue;
 use super::snapshot::Snapshot;
 use super::stored::{assert_ledger_queries_match, ids_in, parse_objects, string_at};
 use super::{CONSUMER_GROUP_675E2EE2, R675E2EE2, Release, assert_preserved};
-use crate::support::{message, reason, until};
+use crate::support::{WAIT_TIMEOUT, message, reason, until};
 use serde_json::{Value, json};
+use std::time::Instant;
+
+/// A query gives up on its counts after two seconds, which a busy machine can exceed.
+fn lacks_count(recorded: &Value, printed: &Value) -> bool {
+    ["open", "uncertain"].iter().any(|count| !recorded[count].is_null() && printed[count].is_null())
+}
 
 /// A queue of the fixture under the current operator and plugin.
 struct Upgraded {
@@ -44,10 +50,14 @@ impl Upgraded {
     async fn assert_answers_match(&mut self, file: &str) {
         for row in self.snapshot.read(file).lines() {
             let cells: Vec<_> = row.split('\t').collect();
-            let (output, printed) = self.session.run_json(cells[0]).await;
-            assert_eq!(output.status.code(), cells[1].parse().ok(), "{}: {output:?}", cells[0]);
-
             let recorded: Value = serde_json::from_str(cells[2]).expect("JSON");
+            let (mut output, mut printed) = self.session.run_json(cells[0]).await;
+            let deadline = Instant::now() + WAIT_TIMEOUT;
+            while output.status.success() && lacks_count(&recorded, &printed) && Instant::now() < deadline {
+                (output, printed) = self.session.run_json(cells[0]).await;
+            }
+
+            assert_eq!(output.status.code(), cells[1].parse().ok(), "{}: {output:?}", cells[0]);
             assert_preserved(&recorded, &printed, cells[0]);
             // These fields are omitted when they do not apply, so their absence is part of a state too.
             for field in ["/message/unconfirmed", "/message/redelivery"] {
