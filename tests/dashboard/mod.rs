@@ -3,6 +3,7 @@
 
 use crate::support::{Cluster, Kafka, Operator, Scenario, accept, cache, free_port, tool, until};
 use serde_json::{Value, json};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::Stdio;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -100,7 +101,12 @@ impl<'c> BrowserHarness<'c> {
     }
 
     pub async fn run(mut self, flow: &str) {
-        let mut node = Command::new(tool("node"));
+        let mut node = Command::new("setpriv");
+        // As root, Chromium raises its own priority, which starves the brokers and operators of other tests.
+        if std::fs::metadata("/proc/self").expect("the process").uid() == 0 {
+            node.args(["--bounding-set=-sys_nice", "--inh-caps=-sys_nice"]);
+        }
+        node.arg(tool("node"));
         node.arg(format!("{ROOT}/tests/dashboard/{flow}.js")).env("NODE_PATH", cache("tools/node_modules"));
         node.env("TOOLS", cache("tools/bin"));
         let built = Path::new(env!("CARGO_BIN_EXE_redrive")).with_file_name("kubectl-redrive");
