@@ -1,5 +1,6 @@
 //! Counts the open messages that a replay did not select, so that its result does not suggest that the queue is empty.
 
+use crate::api::outcome::Reason;
 use crate::controllers::context::Context;
 use crate::ledger::{PositionSet, ReplayHistory};
 use redrive_core::backlog::OpenMessages;
@@ -8,11 +9,14 @@ use redrive_core::queue::handle::QueueHandle;
 use std::time::Duration;
 
 /// The final status waits for the count, so it is left out if it takes longer than this.
-const COUNT_TIMEOUT: Duration = Duration::from_secs(2);
+const COUNT_TIMEOUT: Duration = Duration::from_secs(10);
+/// A user is waiting to hear that sending has stopped.
+const CANCEL_COUNT_TIMEOUT: Duration = Duration::from_secs(2);
 
-pub async fn find(context: &Context, queue: &Queue, handle: &QueueHandle, uid: &str) -> Option<u64> {
-    let history = tokio::time::timeout(COUNT_TIMEOUT, handle.history());
-    let (open, history) = tokio::join!(context.backlogs.count_within(queue, COUNT_TIMEOUT), history);
+pub async fn find(context: &Context, queue: &Queue, handle: &QueueHandle, uid: &str, reason: Reason) -> Option<u64> {
+    let timeout = if reason == Reason::Cancelled { CANCEL_COUNT_TIMEOUT } else { COUNT_TIMEOUT };
+    let history = tokio::time::timeout(timeout, handle.history());
+    let (open, history) = tokio::join!(context.backlogs.count_within(queue, timeout), history);
     let history =
         history.ok()?.inspect_err(|error| tracing::warn!(%error, "cannot count the other open messages")).ok()?;
     let open = open?;

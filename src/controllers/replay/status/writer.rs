@@ -165,7 +165,7 @@ impl StatusWriter {
         if !snapshot.reason.is_final() || snapshot.is_unconfirmed || is_reported {
             return None;
         }
-        other_open::find(&self.context, &self.queue, &self.handle, &self.object.uid()?).boxed().await
+        other_open::find(&self.context, &self.queue, &self.handle, &self.object.uid()?, snapshot.reason).boxed().await
     }
 
     /// Builds the full status or, after a rejection, new conditions on top of the last accepted status.
