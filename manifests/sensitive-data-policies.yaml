@@ -29,6 +29,14 @@ spec:
     expression: "dyn(object).metadata.?annotations[?'redrive.dev/approved-by'].orValue('')"
   - name: approverBefore
     expression: "oldObject == null ? '' : dyn(oldObject).metadata.?annotations[?'redrive.dev/approved-by'].orValue('')"
+  - name: declineReason
+    expression: "dyn(object).metadata.?annotations[?'redrive.dev/decline-reason'].orValue('')"
+  - name: declineReasonBefore
+    expression: "oldObject == null ? '' : dyn(oldObject).metadata.?annotations[?'redrive.dev/decline-reason'].orValue('')"
+  - name: decliner
+    expression: "dyn(object).metadata.?annotations[?'redrive.dev/declined-by'].orValue('')"
+  - name: declinerBefore
+    expression: "oldObject == null ? '' : dyn(oldObject).metadata.?annotations[?'redrive.dev/declined-by'].orValue('')"
   - name: editor
     expression: "dyn(object).metadata.?annotations[?'redrive.dev/edited-by'].orValue('')"
   - name: editorBefore
@@ -53,6 +61,8 @@ spec:
     expression: "authorizer.group('redrive.dev').resource(variables.resource).namespace(request.namespace).name(object.spec.dlqRef.name)"
   - name: approves
     expression: "variables.approver != '' && (variables.approver != variables.approverBefore || variables.approvalId != variables.approvalIdBefore)"
+  - name: declines
+    expression: "variables.decliner != '' && (variables.decliner != variables.declinerBefore || variables.declineReason != variables.declineReasonBefore)"
   - name: starts
     expression: >-
       dyn(object).spec.?action.orValue('Preview') != (oldObject == null ? 'Preview' : dyn(oldObject).spec.?action.orValue('Preview'))
@@ -62,7 +72,10 @@ spec:
   - expression: "!variables.approves || variables.approver == variables.user"
     message: "the annotation redrive.dev/approved-by must name the requesting user; leave it out of a copied DLQReplay"
     reason: Forbidden
-  - expression: "!variables.approves || variables.dlq.check('approve').allowed()"
+  - expression: "!variables.declines || variables.decliner == variables.user"
+    message: "the annotation redrive.dev/declined-by must name the requesting user; leave it out of a copied DLQReplay"
+    reason: Forbidden
+  - expression: "!(variables.approves || variables.declines) || variables.dlq.check('approve').allowed()"
     messageExpression: "variables.user + ' may not approve: the verb approve on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.approves || (variables.user != variables.starter && variables.user != variables.editor)"

@@ -1,4 +1,4 @@
-# Hides card numbers, email addresses and a token from everyone who reads this queue's messages, and makes every edit wait for a
+# Hides card numbers and email addresses from everyone who reads this queue's messages, and makes every edit wait for a
 # second person. Replays still send the true values.
 apiVersion: redrive.dev/v1alpha1
 kind: ShareGroupDLQ
@@ -13,9 +13,10 @@ spec:
     create: Always
   payload:
     mask:
-    - path: .payment.card.pan
+    - pattern: CardNumber
       keepLast: 4
-    - field: email
-    - path: $headers.authorization
+    - pattern: Email
+    - field: pan
+      keepLast: 4
   approval:
     required: Edits

@@ -134,7 +134,7 @@ impl Controller {
         let page = self.read_with_progress(query, &superseded, &*dlq, spec).await?;
         if let Ok(page) = &page {
             limits.consume(page.answer.len());
-            let read = Read { query: &query.metadata, spec, dlq: &*dlq, messages: page.messages };
+            let read = Read { query: &query.metadata, spec, dlq: &*dlq, contents: &page.contents };
             self.audit.record(&self.context, read).await;
         }
         Ok(page)

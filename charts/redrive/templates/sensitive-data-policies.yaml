@@ -21,7 +21,7 @@ spec:
       operations: [CREATE, UPDATE]
       scope: "*"
   variables:
-  {{- range $variable, $annotation := dict "verifies" "verify-names" "starter" "replay-requested-by" "editor" "edited-by" "approver" "approved-by" "approvalId" "approval-id" "reader" "queried-by" }}
+  {{- range $variable, $annotation := dict "verifies" "verify-names" "starter" "replay-requested-by" "editor" "edited-by" "approver" "approved-by" "approvalId" "approval-id" "decliner" "declined-by" "declineReason" "decline-reason" "reader" "queried-by" }}
   - name: {{ $variable }}
     expression: "dyn(object).metadata.?annotations[?'redrive.dev/{{ $annotation }}'].orValue('')"
   - name: {{ $variable }}Before
@@ -35,6 +35,8 @@ spec:
     expression: "authorizer.group('redrive.dev').resource(variables.resource).namespace(request.namespace).name(object.spec.dlqRef.name)"
   - name: approves
     expression: "variables.approver != '' && (variables.approver != variables.approverBefore || variables.approvalId != variables.approvalIdBefore)"
+  - name: declines
+    expression: "variables.decliner != '' && (variables.decliner != variables.declinerBefore || variables.declineReason != variables.declineReasonBefore)"
   - name: starts
     expression: >-
       dyn(object).spec.?action.orValue('Preview') != (oldObject == null ? 'Preview' : dyn(oldObject).spec.?action.orValue('Preview'))
@@ -44,7 +46,10 @@ spec:
   - expression: "!variables.approves || variables.approver == variables.user"
     message: "the annotation redrive.dev/approved-by must name the requesting user; leave it out of a copied DLQReplay"
     reason: Forbidden
-  - expression: "!variables.approves || variables.dlq.check('approve').allowed()"
+  - expression: "!variables.declines || variables.decliner == variables.user"
+    message: "the annotation redrive.dev/declined-by must name the requesting user; leave it out of a copied DLQReplay"
+    reason: Forbidden
+  - expression: "!(variables.approves || variables.declines) || variables.dlq.check('approve').allowed()"
     messageExpression: "variables.user + ' may not approve: the verb approve on ' + variables.resource + '/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
   - expression: "!variables.approves || (variables.user != variables.starter && variables.user != variables.editor)"

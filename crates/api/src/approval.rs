@@ -7,6 +7,7 @@ use crate::{Action, DLQReplay, DLQReplaySpec, DlqRef};
 use kube::ResourceExt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::fmt;
 
 /// Annotation on a DLQReplay. If it is `true` from the start, the API server checks [`REPLAY_REQUESTED_BY`](crate::REPLAY_REQUESTED_BY)
 /// and [`EDITED_BY`](crate::EDITED_BY).
@@ -15,6 +16,11 @@ pub const VERIFY_NAMES: &str = "redrive.dev/verify-names";
 pub const APPROVED_BY: &str = "redrive.dev/approved-by";
 /// Annotation on a DLQReplay: the `status.approval.id` that the user approves.
 pub const APPROVAL_ID: &str = "redrive.dev/approval-id";
+/// Annotation on a DLQReplay: the user who declines it.
+pub const DECLINED_BY: &str = "redrive.dev/declined-by";
+/// Annotation on a DLQReplay: why that user declines it.
+pub const DECLINE_REASON: &str = "redrive.dev/decline-reason";
+pub const MAX_DECLINE_REASON_CHARS: usize = 512;
 /// Annotation on a DLQQuery: the user who created it.
 pub const QUERIED_BY: &str = "redrive.dev/queried-by";
 
@@ -54,6 +60,31 @@ pub struct ApprovalStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub approved_by: Option<String>,
+    /// Set if an approver has turned the replay down. It then ends as Cancelled.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub declined: Option<Declined>,
+}
+
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+pub struct Declined {
+    /// The approver.
+    #[schemars(length(max = 1024))]
+    pub by: String,
+    /// The reason that they gave.
+    #[schemars(length(max = 1024))]
+    pub reason: String,
+}
+
+impl fmt::Display for Declined {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "declined by {}: {}", self.by, self.reason)
+    }
+}
+
+impl DLQReplay {
+    pub fn declined(&self) -> Option<&Declined> {
+        self.status.as_ref()?.approval.as_ref()?.declined.as_ref()
+    }
 }
 
 /// Returns an object with a forged approval. Create it only as a dry run: see [`is_probe_denial`].

@@ -80,8 +80,8 @@ pub struct OpenMessages {
 }
 
 /// The cluster ID, the dead-letter topic and the group. It includes the queue's namespace, because credentials differ by namespace.
-/// A new format, or a new selection for automatic replay, starts a new count.
-type Key = (String, String, String, String, Format, Option<AutoReplaySelection>);
+/// A new format, or a change in what automatic replay needs, starts a new count.
+type Key = (String, String, String, String, Format, Option<AutoReplaySelection>, bool);
 
 fn key(queue: &Queue) -> Key {
     let namespace = queue.connector.namespace.clone();
@@ -92,6 +92,7 @@ fn key(queue: &Queue) -> Key {
         queue.group.clone(),
         queue.format.clone(),
         queue.auto_replay_selection(),
+        queue.tracks_all_keys(),
     )
 }
 

@@ -12,7 +12,7 @@ pub mod infer;
 mod json;
 mod mapped;
 
-use self::exception::{Exception, classes_and_frames};
+use self::exception::{Exception, classes_and_frames, looks_like_class};
 use self::mapped::MappedFormat;
 use crate::api::{ConsumerGroupDLQSpec, CopyFidelity, DeadLetterFormat, DeadLetterTime, HeaderMapping};
 use crate::kafka::Coordinates;
@@ -224,6 +224,11 @@ impl Format {
         } else {
             trace.into()
         })
+    }
+
+    /// Whether a search for this text would need the part of the errors that masks hide.
+    pub fn may_hide_error(&self, text: &str) -> bool {
+        self.0.as_ref().is_some_and(|mapped| mapped.is_masked && !(mapped.has_classes() && looks_like_class(text)))
     }
 
     /// Returns what may be searched of the headers that describe the application's error.

@@ -29,7 +29,7 @@ mod view;
 mod why;
 
 pub use self::error::QueryError;
-pub use self::page::Page;
+pub use self::page::{Contents, Page};
 pub use self::superseded::SupersededCache;
 
 use self::snapshot::Snapshot;

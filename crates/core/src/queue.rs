@@ -126,6 +126,11 @@ impl Queue {
         self.auto_replay.as_ref().map(|policy| policy.selection.clone())
     }
 
+    /// Any open message can await an approval, and automatic replay then holds back its key.
+    pub fn tracks_all_keys(&self) -> bool {
+        self.auto_replay.is_some() && self.approval.is_some()
+    }
+
     pub fn is_replay_topic(&self, topic: &str) -> bool {
         self.replay_topic.as_ref().is_some_and(|replay_topic| replay_topic.matches(topic))
     }

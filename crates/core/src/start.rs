@@ -1,5 +1,6 @@
 //! Decides whether a DLQReplay may start. The queue is scanned again, and only what the preview showed is run.
 
+mod decline;
 mod edit;
 mod error;
 mod job;
@@ -8,6 +9,7 @@ mod object;
 mod rules;
 mod scan;
 
+pub use self::decline::record_decline;
 pub use self::error::StartError;
 pub use self::job::watch_job;
 use self::job::{destination, new_job, resumed_job};

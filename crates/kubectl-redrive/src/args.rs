@@ -146,13 +146,8 @@ pub enum Command {
     },
     /// Start an existing preview
     Start(StartArgs),
-    /// Review a replay that another user has started, and let it run
-    Approve {
-        #[command(flatten)]
-        replay: ReplayArg,
-        #[command(flatten)]
-        script: ScriptFlags,
-    },
+    /// Review a replay that another user has started, and let it run or decline it
+    Approve(ApproveArgs),
     /// Replay what a finished replay did not send, and what failed again
     #[command(after_help = "The edit, rate, step and tolerance flags default to the values of the finished replay.")]
     Rest(RestArgs),
@@ -329,6 +324,20 @@ pub struct RestArgs {
     pub steps: StepFlags,
     #[command(flatten)]
     pub overrides: Overrides,
+    #[command(flatten)]
+    pub script: ScriptFlags,
+}
+
+#[derive(Args)]
+pub struct ApproveArgs {
+    #[command(flatten)]
+    pub replay: ReplayArg,
+    /// Turn the replay down; requires --reason
+    #[arg(long, requires = "reason")]
+    pub decline: bool,
+    /// Why you decline it, or unmask its values; it is recorded without masks
+    #[arg(long, value_name = "TEXT")]
+    pub reason: Option<String>,
     #[command(flatten)]
     pub script: ScriptFlags,
 }

@@ -112,7 +112,7 @@ pub async fn run(cli: Cli) -> Result<Exit, Failure> {
         Command::Preview(args) => replay::preview(&session.await?, &args).await,
         Command::Replay { args, script } => replay::replay(&session.await?, &args, script).await,
         Command::Start(args) => replay::start(&session.await?, &args).await,
-        Command::Approve { replay, script } => approve::approve(&session.await?, &replay.name, script).await,
+        Command::Approve(args) => approve::approve(&session.await?, &args).await,
         Command::Rest(args) => replay::rest(&session.await?, &args).await,
         Command::Edit(args) => edit::edit(&session.await?, &args).await,
         Command::Dismiss(args) => replay::dismiss(&session.await?, &args).await,

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// One entry about one dead-letter topic. Later entries with the same [key](LedgerEntry::key) replace earlier ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "entries are held only until they are written or applied")]
 pub enum LedgerEntry {
     Claim(Claim),
     Start(Start),
@@ -59,6 +60,9 @@ pub struct Start {
     pub requested_by: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved_by: Option<String>,
+    /// Set if the replay never ran. It then selects nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub declined: Option<Box<Declined>>,
     /// Whether the operator started the replay for `spec.autoReplay`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub automatic: bool,
@@ -156,7 +160,16 @@ impl Start {
     }
 }
 
-/// The edit that a replay applies. Its rules and values are payload data, so the ledger has only their digest.
+/// An approver has turned a replay down.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Declined {
+    pub by: String,
+    pub reason: String,
+    /// How many messages the replay asked for.
+    pub messages: u64,
+}
+
+/// The edit that a replay applies. Its constants are payload data, so the ledger has only their digest.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Edit {
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -169,6 +182,9 @@ pub struct Edit {
     /// Where it changes them, without names that look like data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub paths: Vec<String>,
+    /// The rules and header changes without their constants, if an approver has reviewed them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rules: Vec<String>,
 }
 
 /// Where a replay sends its messages. This is stored because it comes from the previewed DLQReplay, which may have been deleted.

@@ -53,8 +53,8 @@ pub use archive::Checkpoint;
 pub use codec::{DecodeError, VERSION};
 pub use contents::{Generation, UnreadableEntry};
 pub use entry::{
-    Claim, Destination, Dismissal, Dismissed, Edit, End, Intent, IntentTarget, Invalidation, LedgerEntry, Loss,
-    Outcome, Owned, Release, Settled, Start, Uncertain, Unconfirmed, WatchStart,
+    Claim, Declined, Destination, Dismissal, Dismissed, Edit, End, Intent, IntentTarget, Invalidation, LedgerEntry,
+    Loss, Outcome, Owned, Release, Settled, Start, Uncertain, Unconfirmed, WatchStart,
 };
 pub use error::LedgerError;
 pub use evidence::{Copied, Evidence};

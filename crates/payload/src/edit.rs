@@ -14,6 +14,7 @@ mod failure;
 mod json;
 mod masked;
 mod protobuf;
+mod redact;
 mod rule;
 #[cfg(test)]
 mod tests;
@@ -28,6 +29,7 @@ pub(crate) use apply::change;
 pub use diff::{Change, Diff, DiffLimits, diff, diff_text};
 pub use document::{document, replace};
 pub use failure::{Cause, Failure};
+pub use redact::redact;
 pub use typos::{Typo, TypoCheck, TypoEffect};
 
 use crate::filter::expr::Expr;
@@ -109,9 +111,9 @@ impl Edit {
         encode(message, &self.draft(message)?, max_bytes(message))
     }
 
-    /// Applies the rules to what the masks have left of a message, and makes the same changes to the `real` one.
+    /// Applies the rules to the `real` message, unless they need more of it than is `shown`.
     pub fn apply_masked(&self, shown: &DecodedMessage<'_>, real: &DecodedMessage<'_>) -> Outcome {
-        self.draft(shown).and_then(|draft| masked::encode(&draft, shown, real)).unwrap_or_else(Outcome::Failed)
+        masked::apply(self, shown, real).unwrap_or_else(Outcome::Failed)
     }
 
     /// Returns the changed value without encoding it.
@@ -121,7 +123,11 @@ impl Edit {
 
     /// The first masked value that a rule changes, or of which it asks more than whether it is missing, null or of some type.
     pub fn masked_path(&self, masks: &Masks) -> Option<Path> {
-        let Usage { inspected, written, .. } = Usage::of_rules(&self.0);
+        let Usage { inspected, written, copied, .. } = Usage::of_rules(&self.0);
+        // Rules that fill a masked field from another one may only move a hidden value, which each message has to show.
+        if !copied.is_empty() && written.iter().any(|path| masks.covers(path)) {
+            return None;
+        }
         written.into_iter().chain(inspected).find(|path| masks.covers(path))
     }
 

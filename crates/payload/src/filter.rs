@@ -49,6 +49,8 @@ pub enum Outcome {
     Error(EvalError),
     /// The result depends on a value that cannot be decoded.
     Undecodable,
+    /// The result depends on a value that a mask hides.
+    Hidden,
 }
 
 /// The parts of a message that an expression may read.
@@ -71,10 +73,10 @@ impl Filter {
 
     /// A message matches if any result is neither false nor null, as with jq's `select`.
     pub fn evaluate(&self, message: &DecodedMessage<'_>) -> Outcome {
-        let mut stop_if_true = |value: &_| if eval::is_true(value) { Err(Stop::Done) } else { Ok(()) };
-        match eval::run(&self.0.expr, message, &mut stop_if_true) {
-            Ok(()) => Outcome::NoMatch,
-            Err(Stop::Done) => Outcome::Match,
+        match eval::holds(&self.0.expr, message) {
+            Ok(false) => Outcome::NoMatch,
+            Ok(true) | Err(Stop::Done) => Outcome::Match,
+            Err(Stop::Hidden) => Outcome::Hidden,
             Err(Stop::Error(error)) => Outcome::Error(error),
             Err(Stop::Undecodable) => Outcome::Undecodable,
         }

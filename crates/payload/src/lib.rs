@@ -26,7 +26,7 @@ pub use decode::{
     MAX_DEPTH, MAX_ITEMS, MAX_TEXT_BYTES, Note, Part, Settings, to_hex,
 };
 pub use filter::{Column, EvalError, Filter, FilterError, Outcome, Reads};
-pub use mask::{HIDDEN, Mask, MaskedRecord, Masks};
+pub use mask::{HIDDEN, Mask, MaskedRecord, Masks, Pattern};
 pub use schema::{Encryption, Schema, SchemaError, SchemaFile, SchemaId, SchemaKind, Schemas};
 pub use search::{Exact, Excerpt, RawSearch, Search, SearchError};
-pub use value::{Number, Object, Text, Value, quote, visible};
+pub use value::{Hidden, Number, Object, Text, Value, quote, visible};

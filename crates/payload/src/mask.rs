@@ -1,7 +1,8 @@
 //! Hides the parts of a message that a queue's masks name.
 //!
 //! [`Masks::apply`] builds a [`MaskedRecord`], which holds nothing of what is hidden, not even its length. Filters, searches and
-//! rules read that record in place of the real one, so none of them can reveal more than it shows.
+//! rules read that record in place of the real one, so none of them can reveal more than it shows. To them a
+//! [`Hidden`] value is unknown, so whatever they do conclude is also true of the real record.
 //!
 //! ```
 //! # use redrive_payload::{DecodedMessage, Mask, Masks};
@@ -13,24 +14,27 @@
 //! });
 //! ```
 
+mod named;
 mod parse;
+mod pattern;
+mod placeholder;
 mod record;
+mod scrub;
 mod secrets;
 #[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
 
+pub use pattern::Pattern;
+use placeholder::Placeholder;
 pub use record::MaskedRecord;
 
 use crate::filter::{Path, Root, Step};
-use crate::{DecodedMessage, Value};
+use crate::{DecodedMessage, Hidden};
 
 /// Stands in for whatever is hidden.
 pub const HIDDEN: &str = "****";
-/// A hidden value that is not text names its type, so that a wrong type stays visible.
-const TYPE_SUFFIXES: [(&str, &str); 4] =
-    [("number", " (number)"), ("boolean", " (boolean)"), ("array", " (array)"), ("object", " (object)")];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mask {
@@ -43,11 +47,15 @@ enum Target {
     Path(Path),
     /// A name at any depth, in lowercase.
     Field(String),
+    Pattern(Pattern),
 }
 
 /// It is cheap to clone. The default hides nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Masks(Arc<[Mask]>);
+pub struct Masks {
+    list: Arc<[Mask]>,
+    placeholder: Placeholder,
+}
 
 impl Mask {
     /// Returns `None` unless the path is one such as `.items[].pan`, `$key` or `$headers["x-token"]`.
@@ -59,6 +67,14 @@ impl Mask {
         Self { target: Target::Field(name.to_lowercase()), keep_last }
     }
 
+    pub fn pattern(pattern: Pattern, keep_last: usize) -> Self {
+        Self { target: Target::Pattern(pattern), keep_last }
+    }
+
+    fn is_pattern(&self) -> bool {
+        matches!(self.target, Target::Pattern(_))
+    }
+
     fn covers(&self, path: &Path) -> bool {
         let names = |path: &Path| {
             let names = path.steps.iter().map(|step| if let Step::Field(name) = step { Some(name) } else { None });
@@ -67,7 +83,7 @@ impl Mask {
         match &self.target {
             Target::Field(name) => names(path).iter().flatten().any(|other| other == name),
             Target::Path(masked) if masked.root == path.root => is_below(&names(path), &names(masked)),
-            Target::Path(_) => false,
+            Target::Path(_) | Target::Pattern(_) => false,
         }
     }
 }
@@ -84,7 +100,12 @@ fn is_below(path: &[Option<String>], mask: &[Option<String>]) -> bool {
 
 impl Masks {
     pub fn new(masks: Vec<Mask>) -> Self {
-        Self(masks.into())
+        Self { list: masks.into(), placeholder: Placeholder::Asterisks }
+    }
+
+    /// Returns masks whose placeholders no search can find. Their records are not fit for display.
+    pub fn for_matching(&self) -> Self {
+        Self { list: self.list.clone(), placeholder: Placeholder::Gap }
     }
 
     /// Hides the value, the key and every header.
@@ -95,12 +116,17 @@ impl Masks {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.list.is_empty()
     }
 
     /// Whether the path names a masked value, or a part of one.
     pub fn covers(&self, path: &Path) -> bool {
-        self.0.iter().any(|mask| mask.covers(path))
+        self.list.iter().any(|mask| mask.covers(path))
+    }
+
+    /// Whether the mask that has found a value would also find it at this path.
+    pub(crate) fn would_hide(&self, hidden: &Hidden, path: &Path) -> bool {
+        hidden.mask().map(|index| &self.list[index]).is_some_and(|mask| mask.is_pattern() || mask.covers(path))
     }
 
     pub fn covers_header(&self, name: &str) -> bool {
@@ -119,33 +145,4 @@ impl Masks {
             None => read(message),
         }
     }
-}
-
-/// Returns the type of the value that a masked one stands for.
-pub(crate) fn type_name(shown: &Value) -> &'static str {
-    let hidden = shown.as_str().filter(|text| text.starts_with(HIDDEN));
-    let named = hidden.and_then(|text| TYPE_SUFFIXES.iter().find(|(_, suffix)| text.ends_with(suffix)));
-    named.map_or(shown.type_name(), |(name, _)| name)
-}
-
-/// Whether some part of a value from a masked record is hidden.
-pub(crate) fn has_hidden_part(shown: &Value) -> bool {
-    match shown {
-        Value::String(text) => text.contains(HIDDEN),
-        Value::Array(items) => items.iter().any(has_hidden_part),
-        Value::Object(object) => object.iter().any(|(name, value)| name.contains(HIDDEN) || has_hidden_part(value)),
-        Value::Null | Value::Bool(_) | Value::Number(_) => false,
-    }
-}
-
-/// Returns the text that replaces a value, without its type. At most half of a value is shown.
-fn placeholder(text: &str, keep_last: usize) -> String {
-    let starts = || text.char_indices().rev().map(|(start, _)| start);
-    let kept = keep_last.checked_sub(1).filter(|_| starts().nth(2 * keep_last - 1).is_some());
-    [HIDDEN, kept.and_then(|index| starts().nth(index)).map_or("", |start| &text[start..])].concat()
-}
-
-fn with_type(mut placeholder: String, original: &Value) -> Value {
-    placeholder.extend(TYPE_SUFFIXES.iter().find(|(name, _)| *name == original.type_name()).map(|(_, suffix)| *suffix));
-    placeholder.into()
 }

@@ -114,8 +114,7 @@ impl Search {
             Ok(Value::String(text)) => {
                 self.find_in_text(label, text).or_else(|| self.find_in_text(label, &visible(text)))
             }
-            Ok(value) => self.find_in_text(label, &value.to_json()),
-            Err(_) => self.find_in_text(label, &String::from_utf8_lossy(bytes)),
+            _ => self.find_in_text(label, &display(decoded, Some(bytes))),
         };
         in_text.or_else(|| self.find_hex(label, bytes))
     }
@@ -202,8 +201,8 @@ fn first_chars(text: &str, count: usize) -> &str {
 fn display(decoded: &Decoded, bytes: Option<&[u8]>) -> String {
     match &decoded.value {
         Ok(Value::String(text)) => text.to_string(),
+        Ok(Value::Hidden(_)) | Err(_) => String::from_utf8_lossy(bytes.unwrap_or_default()).into_owned(),
         Ok(value) => value.to_json(),
-        Err(_) => String::from_utf8_lossy(bytes.unwrap_or_default()).into_owned(),
     }
 }
 

@@ -1,6 +1,7 @@
 //! The tree that every format decodes to.
 
 mod decimal;
+mod hidden;
 mod number;
 mod render;
 #[cfg(test)]
@@ -11,6 +12,8 @@ use std::collections::hash_map::Entry;
 use std::fmt;
 
 pub(crate) use decimal::Decimal;
+pub use hidden::Hidden;
+pub(crate) use hidden::Shown;
 pub use number::Number;
 pub use render::{quote, visible};
 
@@ -29,6 +32,19 @@ pub enum Value {
     String(Text),
     Array(Vec<Value>),
     Object(Object),
+    /// Only a masked record has these.
+    Hidden(Hidden),
+}
+
+/// The types of values, in jq's order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Type {
+    Null,
+    Bool,
+    Number,
+    String,
+    Array,
+    Object,
 }
 
 impl Value {
@@ -56,27 +72,39 @@ impl Value {
         out
     }
 
+    pub(crate) fn type_(&self) -> Type {
+        match self {
+            Self::Null => Type::Null,
+            Self::Bool(_) => Type::Bool,
+            Self::Number(_) => Type::Number,
+            Self::String(_) => Type::String,
+            Self::Array(_) => Type::Array,
+            Self::Object(_) => Type::Object,
+            Self::Hidden(hidden) => hidden.type_(),
+        }
+    }
+
     /// The name that jq's `type` returns.
     pub fn type_name(&self) -> &'static str {
-        match self {
-            Self::Null => "null",
-            Self::Bool(_) => "boolean",
-            Self::Number(_) => "number",
-            Self::String(_) => "string",
-            Self::Array(_) => "array",
-            Self::Object(_) => "object",
+        match self.type_() {
+            Type::Null => "null",
+            Type::Bool => "boolean",
+            Type::Number => "number",
+            Type::String => "string",
+            Type::Array => "array",
+            Type::Object => "object",
         }
     }
 
     /// The type as an error message names it.
     pub(crate) fn type_with_article(&self) -> &'static str {
-        match self {
-            Self::Null => "null",
-            Self::Bool(_) => "a boolean",
-            Self::Number(_) => "a number",
-            Self::String(_) => "a string",
-            Self::Array(_) => "an array",
-            Self::Object(_) => "an object",
+        match self.type_() {
+            Type::Null => "null",
+            Type::Bool => "a boolean",
+            Type::Number => "a number",
+            Type::String => "a string",
+            Type::Array => "an array",
+            Type::Object => "an object",
         }
     }
 

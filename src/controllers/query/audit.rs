@@ -7,6 +7,7 @@ use crate::controllers::policies;
 use crate::runtime::telemetry::AUDIT_TARGET;
 use kube::core::ObjectMeta;
 use parking_lot::Mutex;
+use redrive_core::query::Contents;
 use std::collections::HashMap;
 use tokio::time::{Duration, Instant};
 
@@ -18,7 +19,7 @@ pub struct Read<'a> {
     pub query: &'a ObjectMeta,
     pub spec: &'a DLQQuerySpec,
     pub dlq: &'a dyn QueueResource,
-    pub messages: usize,
+    pub contents: &'a Contents,
 }
 
 #[derive(Default)]
@@ -30,7 +31,8 @@ pub struct Audit {
 }
 
 impl Audit {
-    pub async fn record(&self, context: &Context, Read { query, spec, dlq, messages }: Read<'_>) {
+    pub async fn record(&self, context: &Context, Read { query, spec, dlq, contents }: Read<'_>) {
+        let messages = contents.messages;
         let unmask = spec.unmask.as_ref().filter(|_| !dlq.masks().is_empty());
         if messages == 0 && unmask.is_none() {
             return;
@@ -50,6 +52,7 @@ impl Audit {
             kind,
             messages,
             position = spec.message.as_ref().map(|message| format!("{}@{}", message.partition, message.offset)),
+            positions = unmask.map(|_| positions(contents)),
             unmasked = unmask.is_some(),
             reason = unmask.map(|unmask| unmask.reason.as_str()),
             "messages were read"
@@ -90,4 +93,12 @@ impl Audit {
         self.verified.lock().insert(dlq.queue_namespace().into(), (Instant::now(), verified));
         verified
     }
+}
+
+/// Names each dead letter on its own, because a search of the log would not find one inside a range.
+fn positions(contents: &Contents) -> String {
+    let partitions = contents.dead_letters.iter();
+    let positions =
+        partitions.flat_map(|(partition, offsets)| offsets.iter().map(move |offset| format!("{partition}@{offset}")));
+    Vec::from_iter(positions).join(",")
 }

@@ -1,8 +1,8 @@
 //! Decides whether a replay has the approval that its queue requires. Pure.
 
 use crate::api::{
-    APPROVAL_ID, APPROVED_BY, Action, ApprovalStatus, DLQReplay, EDITED_BY, Preview, QueueResource,
-    REPLAY_REQUESTED_BY, VERIFY_NAMES,
+    APPROVAL_ID, APPROVED_BY, Action, ApprovalStatus, DECLINE_REASON, DECLINED_BY, DLQReplay, Declined, EDITED_BY,
+    MAX_DECLINE_REASON_CHARS, Preview, QueueResource, REPLAY_REQUESTED_BY, VERIFY_NAMES, clip,
 };
 use kube::ResourceExt;
 use redrive_core::preview::token;
@@ -17,6 +17,8 @@ pub enum Verdict {
     /// The status is `None` for an automatic replay, which the queue's spec has approved.
     Proceed(Option<ApprovalStatus>),
     Wait(ApprovalStatus, &'static str),
+    /// Holds the ID that was to be approved.
+    Decline(String, Declined),
     /// No approval could count.
     Block(&'static str),
 }
@@ -41,9 +43,13 @@ pub fn judge(object: &DLQReplay, preview: &Preview) -> Verdict {
         return Verdict::Block(DIFF_UNLISTED);
     }
     let id = id(object, preview);
+    if let Some(by) = annotation(DECLINED_BY) {
+        let reason = clip(annotation(DECLINE_REASON).unwrap_or("no reason given"), MAX_DECLINE_REASON_CHARS);
+        return Verdict::Decline(id, Declined { by: by.into(), reason });
+    }
     let approver = annotation(APPROVED_BY).filter(|_| annotation(APPROVAL_ID) == Some(&id));
     let approved_by = approver.filter(|name| ![starter, editor].contains(&Some(name))).map(Into::into);
-    let status = ApprovalStatus { id, approved_by };
+    let status = ApprovalStatus { id, approved_by, declined: None };
     if status.approved_by.is_some() { Verdict::Proceed(Some(status)) } else { Verdict::Wait(status, WAITING) }
 }
 

@@ -1364,10 +1364,18 @@ spec:
                             ^(write a path like .card.pan, without an index or a
                             wildcard){0}(\.|\$key|\$headers|(\$key|\$headers|\.\[\]|\.\["[^"]+"\]|\.[^.\[\]"|*\s]+)(\.?\[\]|\.?\["[^"]+"\]|\.[^.\[\]"|*\s]+)*)$
                           type: string
+                        pattern:
+                          description: "CardNumber or Email. It hides such values wherever they are: in any field, in the key, in a header or in free text."
+                          enum:
+                          - CardNumber
+                          - Email
+                          type: string
                       type: object
                       x-kubernetes-validations:
-                      - message: set either path, such as .card.pan, or field, such as pan
-                        rule: has(self.path) != has(self.field)
+                      - message: >-
+                          set either path, such as .card.pan, or field, such as pan, or pattern, such as
+                          CardNumber
+                        rule: "has(self.pattern) ? !has(self.path) && !has(self.field) : has(self.path) != has(self.field)"
                     maxItems: 64
                     minItems: 1
                     type: array

@@ -928,6 +928,21 @@ spec:
                     description: The user whose approval the operator has accepted.
                     maxLength: 1024
                     type: string
+                  declined:
+                    description: Set if an approver has turned the replay down. It then ends as Cancelled.
+                    properties:
+                      by:
+                        description: The approver.
+                        maxLength: 1024
+                        type: string
+                      reason:
+                        description: The reason that they gave.
+                        maxLength: 1024
+                        type: string
+                    required:
+                    - by
+                    - reason
+                    type: object
                   id:
                     description: >-
                       Identifies this object's UID, action, token and overrides. An approver copies
@@ -1435,6 +1450,14 @@ spec:
                         - messages
                         - reason
                         type: object
+                      hidden:
+                        description: >-
+                          The number of messages that do not match because the result depends on what the
+                          queue masks.
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 0
+                        type: integer
                       missingPaths:
                         description: Paths in selection.where that no scanned message has.
                         items:
@@ -1959,6 +1982,36 @@ spec:
                       skipped.
                     maxLength: 4096
                     type: string
+                  selectedOffsets:
+                    description: >-
+                      The selected dead letters, which automatic replay leaves alone while this waits
+                      for an approval. Omitted unless the queue requires approval, or if they are too
+                      scattered to list.
+                    items:
+                      properties:
+                        partition:
+                          description: Partition of the dead-letter topic.
+                          format: int32
+                          maximum: 1000000
+                          minimum: 0
+                          type: integer
+                        ranges:
+                          description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                          maxLength: 65536
+                          minLength: 1
+                          minimum: 0
+                          pattern: >-
+                            ^(write offsets like
+                            0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                          x-kubernetes-int-or-string: true
+                      required:
+                      - partition
+                      - ranges
+                      type: object
+                    maxItems: 1000
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
                   selection:
                     description: "The selection and target in words, such as: every dead letter of the group, back to orders."
                     maxLength: 1024

@@ -356,6 +356,8 @@ pub struct Activity {
     pub by: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved_by: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub declined: Option<crate::Declined>,
     /// Whether the operator started it for `spec.autoReplay`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub automatic: bool,

@@ -61,6 +61,9 @@ pub struct DiscoveredGroup {
     /// Why the group's configs or offsets cannot be read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// The topics that the group is known to read.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub source_topics: Vec<String>,
     /// The topics that a consumer group may write its dead letters to.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub topics: Vec<DiscoveredTopic>,

@@ -55,6 +55,9 @@ pub struct EditDiff {
     /// Set with an error if no other edit could change the value either, not even a replacement.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub read_only: bool,
+    /// Set if masks hide some of the change, so that the old and the new value cannot be compared.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub masked: bool,
 }
 
 /// One changed field or header. Long values are cut.
@@ -88,4 +91,7 @@ pub struct ActivityEdit {
     /// Where it changes them, without names that look like data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub paths: Vec<String>,
+    /// The rules and header changes without their strings and long numbers, if an approver has reviewed them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rules: Vec<String>,
 }

@@ -1,5 +1,6 @@
 //! What a scan noticed while it applied `selection.where` and `selection.contains`.
 
+use crate::text::{counted, pluralize};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -20,6 +21,11 @@ pub struct FilterReport {
     /// Messages that do not match because their value cannot be decoded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub undecodable: Option<Unmatched>,
+
+    /// The number of messages that do not match because the result depends on what the queue masks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub hidden: Option<i64>,
 
     /// Paths in selection.where that no scanned message has.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -74,7 +80,12 @@ impl FilterReport {
         let undecodable =
             self.undecodable.iter().map(|undecodable| undecodable.describe("the value cannot be decoded"));
         let cautions = self.cautions.iter().map(|caution| format!("{CAUTION}{caution}"));
-        missing.chain(cautions).chain(failed).chain(undecodable).collect()
+        let hidden = self.hidden.map(|count| {
+            let note =
+                "could not be judged and <is|are> left out, because the queue masks values that the filter reads";
+            format!("{} {}", counted(count, "message"), pluralize(count, note))
+        });
+        missing.chain(cautions).chain(failed).chain(undecodable).chain(hidden).collect()
     }
 
     /// Whether a part of a summary is one of the [notes](Self::notes).
@@ -94,6 +105,9 @@ impl FilterReport {
             if let Some(Unmatched { messages, reason }) = part {
                 total.get_or_insert(Unmatched { messages: 0, reason }).messages += messages;
             }
+        }
+        if let Some(count) = page.hidden {
+            *merged.hidden.get_or_insert(0) += count;
         }
         for caution in page.cautions {
             if !merged.cautions.contains(&caution) {

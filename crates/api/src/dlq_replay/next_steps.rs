@@ -157,6 +157,9 @@ impl Advice {
         } else if reason(replay) == Some(Reason::AwaitingApproval) {
             let command = format!("approve {}", adviser.name);
             adviser.step(NextStepType::Approve, "Ask another user to run", progress(replay).selected, command);
+        } else if replay.declined().is_some() {
+            // `rest` would ask for the same again.
+            adviser.step(NextStepType::ShowQueue, "See what is open", left.unsent, format!("show {queue}"));
         } else if status::is_finished(replay) && replay.spec.action != Action::Preview {
             adviser.unsettled();
             adviser.without_members();

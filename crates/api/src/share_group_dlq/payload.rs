@@ -33,11 +33,11 @@ pub struct PayloadSpec {
     pub columns: Vec<String>,
 }
 
-/// Values to hide. Set either path or field.
+/// Values to hide. Set one of pattern, path and field.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
-#[x_kube(validation = Rule::new("has(self.path) != has(self.field)")
-    .message("set either path, such as .card.pan, or field, such as pan"))]
+#[x_kube(validation = Rule::new("has(self.pattern) ? !has(self.path) && !has(self.field) : has(self.path) != has(self.field)")
+    .message("set either path, such as .card.pan, or field, such as pan, or pattern, such as CardNumber"))]
 pub struct Mask {
     /// A path such as .payment.card.pan, .items[].iban, $key or $headers.authorization, in any letter case.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -49,16 +49,35 @@ pub struct Mask {
     #[schemars(with = "Option<schema::MaskField>")]
     pub field: Option<String>,
 
+    /// CardNumber or Email. It hides such values wherever they are: in any field, in the key, in a header or in free text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pattern: Option<MaskPattern>,
+
     /// How many characters to show at the end. A value with fewer than twice as many shows none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 8))]
     pub keep_last: Option<i32>,
 }
 
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+pub enum MaskPattern {
+    CardNumber,
+    Email,
+}
+
 impl Mask {
-    /// The path or the field.
+    /// The path, the field or the pattern.
     pub fn target(&self) -> &str {
-        self.path.as_deref().or(self.field.as_deref()).unwrap_or_default()
+        self.path.as_deref().or(self.field.as_deref()).or(self.pattern.map(Into::into)).unwrap_or_default()
+    }
+
+    /// Whether one of the `masks` has the same target, and shows no more of it.
+    pub fn is_among(&self, masks: &[Self]) -> bool {
+        masks.iter().any(|other| {
+            other.pattern == self.pattern
+                && other.target().eq_ignore_ascii_case(self.target())
+                && other.keep_last.unwrap_or(0) <= self.keep_last.unwrap_or(0)
+        })
     }
 }
 

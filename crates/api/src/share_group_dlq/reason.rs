@@ -118,6 +118,10 @@ pub enum DlqReason {
     HiddenReaders,
     /// No recent message has what a mask names.
     MaskUnused,
+    /// Automatic replay selects by an error text that the masks hide.
+    ErrorTextMasked,
+    /// Another queue for the same messages has a mask or an approval that this one lacks.
+    LessProtected,
     /// The open messages could not be counted several times in a row.
     CountFailing,
     /// The queue was created for an empty topic, which now has records to detect the format from.

@@ -24,6 +24,8 @@ pub struct Attempts {
     /// The first [`MAX_MESSAGES`] selected dead letters, sorted.
     failures: Arc<Vec<Failure>>,
     overflow: Arc<Vec<Overflow>>,
+    /// As many of the other dead letters, if the queue tracks all keys.
+    others: Arc<Vec<Failure>>,
     /// When the oldest of all other open messages first failed.
     oldest_other: Option<Millis>,
 }
@@ -47,6 +49,7 @@ impl Attempts {
 pub struct AttemptTally {
     failures: Vec<Failure>,
     overflow: Vec<Overflow>,
+    others: Vec<Failure>,
     oldest_other: Option<Millis>,
 }
 
@@ -58,9 +61,11 @@ impl AttemptTally {
 
     /// `message` must be open.
     pub fn add(&mut self, message: &Message, candidate: Candidate) {
-        match Failure::new(message, candidate) {
-            Some(failure) => self.failures.push(failure),
-            None => keep_oldest(&mut self.oldest_other, message.first_failed_at()),
+        if candidate.may_be_retried(message) {
+            self.failures.push(Failure::new(message, candidate));
+        } else {
+            keep_oldest(&mut self.oldest_other, message.first_failed_at());
+            self.others.extend(candidate.is_tracked.then(|| Failure::new(message, candidate)));
         }
     }
 
@@ -71,18 +76,22 @@ impl AttemptTally {
     /// Estimates the memory in bytes.
     pub fn size(&self) -> usize {
         let overflow = self.overflow.iter().map(|overflow| size_of::<Overflow>() + overflow.offsets.size());
-        overflow.sum::<usize>() + size_of_val(self.failures.as_slice())
+        overflow.sum::<usize>() + size_of_val(self.failures.as_slice()) + size_of_val(self.others.as_slice())
     }
 
     /// Forgets the details of all but the first [`MAX_MESSAGES`] dead letters, so that a huge queue can still be counted.
     pub fn limit<'a>(tallies: impl Iterator<Item = &'a mut Self>) {
-        let mut room = MAX_MESSAGES;
+        let (mut room, mut room_for_others) = (MAX_MESSAGES, MAX_MESSAGES);
         for tally in tallies {
             for failure in tally.failures.split_off(room.min(tally.failures.len())) {
                 tally.add_overflow(failure);
             }
             tally.failures.shrink_to_fit();
             room -= tally.failures.len();
+
+            tally.others.truncate(room_for_others);
+            tally.others.shrink_to_fit();
+            room_for_others -= tally.others.len();
         }
     }
 
@@ -99,6 +108,7 @@ impl AttemptTally {
 
     pub fn merge(&mut self, other: &Self) {
         self.failures.extend(&other.failures);
+        self.others.extend(&other.others);
         self.overflow.extend_from_slice(&other.overflow);
         self.oldest_other = self.oldest_other.into_iter().chain(other.oldest_other).min();
     }
@@ -106,7 +116,12 @@ impl AttemptTally {
     pub fn add_up<'a>(tallies: impl Iterator<Item = &'a Self>) -> Attempts {
         let mut total = Self::default();
         tallies.for_each(|tally| total.merge(tally));
-        Attempts { overflow: total.overflow.into(), oldest_other: total.oldest_other, ..Attempts::new(total.failures) }
+        Attempts {
+            overflow: total.overflow.into(),
+            others: total.others.into(),
+            oldest_other: total.oldest_other,
+            ..Attempts::new(total.failures)
+        }
     }
 }
 

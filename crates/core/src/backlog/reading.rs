@@ -57,7 +57,7 @@ pub async fn read_chunks(
         let needs_fingerprints = dead_letters.iter().any(|dead_letter| dead_letter.has_payload);
         let options = SummaryOptions { fingerprint: needs_fingerprints, hashes: false, max_bytes: usize::MAX };
         let summarize = |record: &Record| RecordSummary::new(record, None, options);
-        let fetch = Candidate::fetch(auto_replay, &dead_letters);
+        let fetch = Candidate::fetch(auto_replay, classifier.scope.tracks_all_keys, &dead_letters);
         let originals = classifier.fetch_originals(loaded, &dead_letters, fetch, summarize).await?;
         let embedded = |index: usize| Some(fingerprint(&records[index]));
         let messages = classifier.classify(loaded, dead_letters, embedded, &originals, fetch).await?;

@@ -91,6 +91,12 @@ pub fn class_name(text: &[u8]) -> Option<&str> {
     str::from_utf8(text).ok().filter(|_| is_class)
 }
 
+/// Tells `SocketTimeout` and `shop.Declined` from the words of a message, such as `Timeout` and `ECONNRESET`.
+pub fn looks_like_class(text: &str) -> bool {
+    class_name(text.as_bytes())
+        .is_some_and(|name| name[1..].contains(char::is_uppercase) && name.contains(char::is_lowercase))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

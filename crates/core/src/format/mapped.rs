@@ -107,6 +107,10 @@ impl MappedFormat {
         }
     }
 
+    pub fn has_classes(&self) -> bool {
+        !self.mapping.error.class.is_empty() || !self.mapping.error.trace.is_empty()
+    }
+
     pub fn unmasked(&self) -> Self {
         Self { is_masked: false, ..self.clone() }
     }

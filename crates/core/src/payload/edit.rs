@@ -77,6 +77,10 @@ pub enum InvalidEdit {
     )]
     Masked(String),
     #[error(
+        "the edit contains {HIDDEN}, which the consumer would get in place of a masked value; nothing is sent. Leave masked values out of the edit"
+    )]
+    Placeholder,
+    #[error(
         "the queue has masks, so replacing a whole value needs the verb unmask; nothing is sent. Use a rule, or unmask the message with --unmask and --reason"
     )]
     NeedsUnmask,
@@ -173,6 +177,12 @@ impl Editor {
         if let Some(name) = headers.find(|name| masks.covers_header(name)) {
             return Err(InvalidEdit::Masked(format!("the header {name}")));
         }
+        // A user may have pasted a value as it is displayed.
+        let mut typed = spec.rules.iter().chain(spec.set_headers.iter().map(|header| &header.value));
+        if !masks.is_empty() && typed.any(|text| text.contains(HIDDEN)) {
+            return Err(InvalidEdit::Placeholder);
+        }
+
         let open = |sealed: &String| NewValue::open(sealed, &key.0).ok_or(InvalidEdit::KeyLost);
         let new_value = spec.sealed_value.as_ref().map(open).transpose()?;
         let salted = new_value.as_ref().map(|new| [&new.salt, &new.document]);

@@ -3,14 +3,13 @@
 use crate::api::{LeftOut, PartitionRanges};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::queue::scope::PreviewSkips;
-use crate::scan::edit_trial::EditResult;
 use crate::scan::result::ScanResult;
 
 /// These limits apply to each of the two lists and keep the status small.
 const MAX_PARTITIONS: usize = 256;
 const MAX_RANGE_BYTES: usize = 8 << 10;
 /// This is enough for about 8,000 messages of which no two are adjacent.
-const MAX_CHANGED_BYTES: usize = 60 << 10;
+const MAX_APPROVAL_BYTES: usize = 60 << 10;
 
 /// Returns `None` if the scan skipped nothing, or more than fits in a status.
 pub fn record(scan: &ScanResult) -> Option<LeftOut> {
@@ -36,9 +35,9 @@ pub fn first_ranges(offsets: &PartitionSets) -> (Vec<PartitionRanges>, bool) {
     ranges_within(offsets, MAX_RANGE_BYTES)
 }
 
-/// Returns the ranges for an approver, who must see every changed message. It is empty if they do not fit.
-pub fn all_changed(edit: &EditResult) -> Vec<PartitionRanges> {
-    let (list, is_complete) = ranges_within(&edit.changed, MAX_CHANGED_BYTES);
+/// Returns the ranges of all dead letters for an approval, or none if they do not fit.
+pub fn all_or_none(dead_letters: &PartitionSets) -> Vec<PartitionRanges> {
+    let (list, is_complete) = ranges_within(dead_letters, MAX_APPROVAL_BYTES);
     if is_complete { list } else { Vec::new() }
 }
 

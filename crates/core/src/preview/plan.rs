@@ -78,6 +78,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &PreviewObservation) -> Resu
         ledger_as_of: includes_ledger.then_some(Time(request.now)),
         bounds: observed.bounds.iter().map(bounds).collect(),
         left_out: None,
+        selected_offsets: Vec::new(),
         holds: holds.to_status(),
         summary: String::new(),
         scope: None,

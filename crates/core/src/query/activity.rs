@@ -1,13 +1,13 @@
 //! Answers `spec.activity` from the ledger: who replayed or dismissed what.
 
 use super::error::QueryError;
-use super::page::{Page, first_ranges, fit};
+use super::page::{Contents, Page, first_ranges, fit};
 use super::snapshot::Snapshot;
 use super::time;
-use crate::api::Action;
 use crate::api::dlq_query::{
     Activity, ActivityAnswer, ActivityEdit, ActivityEnd, ActivityQuestion, DEFAULT_LIMIT, Recipient,
 };
+use crate::api::{Action, Declined};
 use crate::error::ScanError;
 use crate::ledger::{Edit, End, StartedReplay};
 use std::collections::BTreeSet;
@@ -33,12 +33,12 @@ pub async fn answer(
         cursor: replays.get(rows).map(|replay| replay.start().uid.clone()),
         scanned: rows as i64,
         remaining: (total - rows) as i64,
-        messages: 0,
+        contents: Contents::default(),
     })
 }
 
-pub fn edit(Edit { by, digest, description, changed, paths }: Edit) -> ActivityEdit {
-    ActivityEdit { by, digest, description, changed, paths }
+pub fn edit(Edit { by, digest, description, changed, paths, rules }: Edit) -> ActivityEdit {
+    ActivityEdit { by, digest, description, changed, paths, rules }
 }
 
 fn row(replay: &StartedReplay) -> Activity {
@@ -52,11 +52,12 @@ fn row(replay: &StartedReplay) -> Activity {
         action: if start.dismisses { Action::Dismiss } else { Action::Replay },
         by: start.requested_by.clone(),
         approved_by: start.approved_by.clone(),
+        declined: start.declined.clone().map(|declined| Declined { by: declined.by, reason: declined.reason }),
         automatic: start.automatic,
         reason: start.reason.clone(),
         started_at: time(start.at),
         targets: targets.into_iter().cloned().collect(),
-        selected: start.selected.count(),
+        selected: start.declined.as_ref().map_or(start.selected.count(), |declined| declined.messages),
         sent: replay.sent().count(),
         dismissed: replay.dismissed().count(),
         reopened: start.reopens.then(|| replay.reopened().count()),

@@ -7,7 +7,7 @@ mod retry_topics;
 mod topics;
 
 use super::error::QueryError;
-use super::page::{Page, fit};
+use super::page::{Contents, Page, fit};
 use crate::api::QueueKind;
 use crate::api::dlq_query::{DiscoverAnswer, DiscoverQuestion, DiscoveredGroup, Recipient};
 use crate::kafka::admin::{Admin, AdminError, required_acl};
@@ -36,12 +36,13 @@ pub async fn answer(
     let supports_share_group_dlq = cluster.max_share_version >= MIN_SHARE_VERSION;
     if supports_share_group_dlq {
         add_share_configs(admin, &mut groups).await?;
+        add_share_sources(admin, &mut groups).await?;
     }
     let ids = listed.iter().map(|group| group.id.clone()).collect();
     Box::pin(topics::add(admin, settings, request.dead_letter_topic.as_deref(), &ids, &mut groups)).await?;
     history::add(admin, &mut groups, request.group_id.is_some()).await?;
     fit(recipient, groups.len(), |rows| Page {
-        messages: 0,
+        contents: Contents::default(),
         answer: DiscoverAnswer {
             cluster_id: cluster.id.clone(),
             supports_share_group_dlq,
@@ -99,6 +100,15 @@ async fn add_share_configs(admin: &Admin, groups: &mut [DiscoveredGroup]) -> Res
                 described => group.kind = described?.map(|_| QueueKind::ShareGroupDLQ),
             }
         }
+    }
+    Ok(())
+}
+
+async fn add_share_sources(admin: &Admin, groups: &mut [DiscoveredGroup]) -> Result<(), AdminError> {
+    let share_groups = groups.iter().filter(|group| group.kind == Some(QueueKind::ShareGroupDLQ));
+    let mut topics = admin.share_group_sources(&share_groups.map(|group| group.id.clone()).collect()).await?;
+    for group in groups {
+        group.source_topics.extend(topics.remove(&group.id).unwrap_or_default());
     }
     Ok(())
 }

@@ -8,7 +8,7 @@ use crate::payload::edit::{Applied, EditFailure, Editable, Editor};
 use crate::payload::schemas::PayloadError;
 use crate::scan::scanner::incremental::ResolvedMessage;
 use redrive_payload::edit::{self, DiffLimits};
-use redrive_payload::{DecodedMessage, HIDDEN, MaskedRecord, Masks, quote};
+use redrive_payload::{DecodedMessage, HIDDEN, MaskedRecord, Masks, Value, quote};
 use std::collections::BTreeSet;
 
 const NO_PAYLOAD: &str = "its original record cannot be read, and its dead letter has no embedded payload";
@@ -48,15 +48,16 @@ pub fn diff(editor: &Editor, resolved: &ResolvedMessage<Record>, decoding: &Deco
     let edited = Editable { record, topic: editable.topic.clone(), replay: None, ..editable };
     let [old, new] = [&editable, &edited].map(|editable| editable.decode(&decoding.decoder));
     decoding.masks.read(&old, |shown| {
-        let edit::Diff { changes, omitted } = match editor.rules() {
-            _ if !shown.is_masked() => value_diff(&old, &new, limits),
-            Some(rules) => rule_diff(rules, shown, limits),
+        let (edit::Diff { changes, omitted }, masked) = match editor.rules() {
+            _ if !shown.is_masked() => (value_diff(&old, &new, limits), false),
+            Some(rules) => (rule_diff(rules, shown, limits), false),
             None => replacement_diff(&decoding.masks, shown, [&old, &new], limits),
         };
         let changes = changes.into_iter().map(|edit::Change { path, before, after }| Change { path, before, after });
         EditDiff {
             changes: changes.chain(header_changes(editor, shown, limits)).collect(),
             omitted,
+            masked,
             ..EditDiff::default()
         }
     })
@@ -74,7 +75,7 @@ fn value_diff(old: &DecodedMessage<'_>, new: &DecodedMessage<'_>, limits: DiffLi
         return edit::Diff::default();
     }
     let fields = match (&old.value().value, &new.value().value) {
-        (Ok(before), Ok(after)) => Some(edit::diff(before, after, limits)),
+        (Ok(before), Ok(after)) => Some(edit::diff(&before.displayed(), &after.displayed(), limits)),
         _ => None,
     };
     fields.filter(|diff| !diff.changes.is_empty()).unwrap_or_else(|| {
@@ -91,27 +92,28 @@ fn rule_diff(rules: &edit::Edit, shown: &DecodedMessage<'_>, limits: DiffLimits)
     }
 }
 
-/// The author of a new value has seen the old one unmasked, and the reader may not. So both are masked, and the diff says if that hides a
-/// change.
+/// The author of a new value has seen the old one unmasked, and the reader may not. So both are masked, and this also returns whether that
+/// hides a change.
 fn replacement_diff(
     masks: &Masks,
     shown: &DecodedMessage<'_>,
     [old, new]: [&DecodedMessage<'_>; 2],
     limits: DiffLimits,
-) -> edit::Diff {
+) -> (edit::Diff, bool) {
     if old.raw_value() == new.raw_value() {
-        return edit::Diff::default();
+        return Default::default();
     }
     let masked = MaskedRecord::after_replacement(masks, new, old);
     let mut diff = value_diff(shown, &masked.message(), limits);
     let paths = |old, new| {
         BTreeSet::from_iter(value_diff(old, new, DiffLimits::WHOLE).changes.into_iter().map(|change| change.path))
     };
-    if !paths(old, new).is_subset(&paths(shown, &masked.message())) {
+    let hides_change = !paths(old, new).is_subset(&paths(shown, &masked.message()));
+    if hides_change {
         let [before, after] = [HIDDEN.to_owned(), format!("{HIDDEN} (changed)")].map(Some);
         diff.changes.push(edit::Change { path: "(masked values)".into(), before, after });
     }
-    diff
+    (diff, hides_change || shown.value().value.as_ref().map_or(true, Value::is_hidden))
 }
 
 fn visible(bytes: &[u8]) -> String {

@@ -1,7 +1,7 @@
 //! Answers `spec.message`: one complete message, in parts if it is large, and its history.
 
 use super::error::QueryError;
-use super::page::{Page, fit};
+use super::page::{Contents, Page, fit};
 use super::returned::{dead_letter_sent_to, moves};
 use super::snapshot::Snapshot;
 use super::view::{View, record_location};
@@ -53,7 +53,13 @@ pub async fn answer(
     let from = request.cursor.as_deref().map_or(Ok(0), |cursor| parse_cursor(cursor, size))?;
     fit(Some(recipient), MAX_PART_BYTES.min(size - from), |bytes| {
         let cursor = (from + bytes < size).then(|| format!("{}/{size}", from + bytes));
-        Page { answer: take_part(full_message.clone(), from, bytes), cursor, scanned: 1, remaining: 0, messages: 1 }
+        Page {
+            answer: take_part(full_message.clone(), from, bytes),
+            cursor,
+            scanned: 1,
+            remaining: 0,
+            contents: Contents::from_iter([(at.partition, at.offset)]),
+        }
     })
 }
 

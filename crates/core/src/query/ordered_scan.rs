@@ -5,7 +5,7 @@
 
 use super::cursor::Cursor;
 use super::error::QueryError;
-use super::page::Page;
+use super::page::{Contents, Page};
 use super::snapshot::Snapshot;
 use super::superseded;
 use crate::api::dlq_query::Order;
@@ -67,7 +67,13 @@ pub struct Position {
 
 impl Position {
     pub fn page<A>(&self, answer: A) -> Page<A> {
-        Page { answer, cursor: self.cursor.clone(), scanned: self.scanned, remaining: self.remaining, messages: 0 }
+        Page {
+            answer,
+            cursor: self.cursor.clone(),
+            scanned: self.scanned,
+            remaining: self.remaining,
+            contents: Contents::default(),
+        }
     }
 }
 

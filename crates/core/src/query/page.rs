@@ -16,8 +16,22 @@ pub struct Page<A = String> {
     pub cursor: Option<String>,
     pub scanned: i64,
     pub remaining: i64,
-    /// How many messages the page has contents of, for the record of reads.
+    pub contents: Contents,
+}
+
+/// The messages that a page has contents of, for the record of reads.
+#[derive(Clone, Default)]
+pub struct Contents {
+    /// It includes the neighbors that `why` compares, which have no dead letters.
     pub messages: usize,
+    pub dead_letters: PartitionSets,
+}
+
+impl FromIterator<(i32, i64)> for Contents {
+    fn from_iter<I: IntoIterator<Item = (i32, i64)>>(positions: I) -> Self {
+        let dead_letters = PartitionSets::from_pairs(positions);
+        Self { messages: dead_letters.count() as usize, dead_letters }
+    }
 }
 
 /// Builds a page of `rows` rows, halving that until the page fits. The page is encrypted if there is a recipient.
@@ -27,9 +41,9 @@ pub fn fit<A: Serialize>(
     build_page: impl Fn(usize) -> Page<A>,
 ) -> Result<Page, QueryError> {
     loop {
-        let Page { answer, cursor, scanned, remaining, messages } = build_page(rows);
+        let Page { answer, cursor, scanned, remaining, contents } = build_page(rows);
         if let Some(answer) = encode(recipient, &answer)? {
-            return Ok(Page { answer, cursor, scanned, remaining, messages });
+            return Ok(Page { answer, cursor, scanned, remaining, contents });
         }
         rows /= 2;
         if rows == 0 {

@@ -32,6 +32,8 @@ pub struct Rows<T> {
     /// Each row with the scan's position after it. A row is `None` if retention deleted its dead letter after the scan, or if
     /// it turned out not to have returned.
     rows: Vec<(Option<T>, Position)>,
+    /// The dead letter of each row.
+    offsets: Vec<Coordinates>,
     end: Position,
 }
 
@@ -66,7 +68,7 @@ impl<T: Serialize> Rows<T> {
             }
         }
         let end = if rows.len() < offsets.len() { positions[rows.len() - 1].clone() } else { scan.position() };
-        Ok(Self { rows: rows.into_iter().zip(positions).collect(), end })
+        Ok(Self { rows: rows.into_iter().zip(positions).collect(), offsets, end })
     }
 
     /// Builds a page from as many rows as fit. `answer` gets them with the scan's position after the last.
@@ -81,7 +83,11 @@ impl<T: Serialize> Rows<T> {
         fit(Some(recipient), self.rows.len(), |count| {
             let position = if count < self.rows.len() { &self.rows[count - 1].1 } else { &self.end };
             let rows: Vec<_> = self.rows[..count].iter().filter_map(|(row, _)| row.clone()).collect();
-            Page { messages: rows.len(), ..position.page(answer(rows, position)) }
+            let shown = self.rows[..count].iter().zip(&self.offsets).filter(|((row, _), _)| row.is_some());
+            Page {
+                contents: shown.map(|(_, at)| (at.partition, at.offset)).collect(),
+                ..position.page(answer(rows, position))
+            }
         })
     }
 }

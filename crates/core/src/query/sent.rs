@@ -2,7 +2,7 @@
 
 use super::cursor::parse_position;
 use super::error::QueryError;
-use super::page::{Page, fit};
+use super::page::{Contents, Page, fit};
 use super::snapshot::Snapshot;
 use crate::api::PartitionRanges;
 use crate::api::dlq_query::{Recipient, SentAnswer, SentMessages, SentQuestion};
@@ -38,7 +38,13 @@ pub async fn answer(
             .flat_map(|span| replay.sent_moves().flat_map(|(entry, ..)| sent_within(entry, span)))
             .collect();
         let answer = SentAnswer { sent, unsent: ranges(&unsent, &spans), uncertain: ranges(&uncertain, &spans) };
-        Page { answer, cursor, scanned: page_size as i64, remaining: count as i64 - page_size as i64, messages: 0 }
+        Page {
+            answer,
+            cursor,
+            scanned: page_size as i64,
+            remaining: count as i64 - page_size as i64,
+            contents: Contents::default(),
+        }
     })
 }
 

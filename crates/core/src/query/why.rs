@@ -21,7 +21,7 @@ use self::neighbors::SourceLogs;
 use self::progress::GroupProgress;
 use self::recent::RecentTraffic;
 use super::error::QueryError;
-use super::page::{Page, fit};
+use super::page::{Contents, Page, fit};
 use super::snapshot::Snapshot;
 use super::superseded;
 use crate::api::dlq_query::{Recipient, WhyAnswer, WhyQuestion};
@@ -46,6 +46,8 @@ pub async fn answer(snapshot: &Snapshot<'_>, request: &WhyQuestion, recipient: &
     let loaded = Loader::new(snapshot, &matcher, &logs).load(&mut scanner, &choice.messages).await?;
     let exceptions = exceptions::group(snapshot, &choice.messages).await?;
 
+    let failed: Contents =
+        choice.messages.iter().map(|message| (message.dead_letter.partition, message.dead_letter.offset)).collect();
     let scanned = choice.scanned.cast_signed();
     let records_per_fetch = loaded.records_per_fetch();
     let comparison = Comparison { choice, loaded, logs, exceptions };
@@ -63,6 +65,12 @@ pub async fn answer(snapshot: &Snapshot<'_>, request: &WhyQuestion, recipient: &
 
     let answer = comparison.answer(explanation, check.judge(started, grace_period));
     let answer = WhyAnswer { filters, states_unknown: snapshot.are_states_unknown(), ..answer };
-    let messages = (answer.failed + answer.others) as usize;
-    fit(Some(recipient), 1, |_| Page { answer: &answer, cursor: None, scanned, remaining: 0, messages })
+    let contents = Contents { messages: (answer.failed + answer.others) as usize, ..failed };
+    fit(Some(recipient), 1, |_| Page {
+        answer: &answer,
+        cursor: None,
+        scanned,
+        remaining: 0,
+        contents: contents.clone(),
+    })
 }

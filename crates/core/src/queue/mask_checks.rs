@@ -41,9 +41,10 @@ impl MaskChecks {
     pub async fn unused(&self, dlq: &dyn QueueResource, queue: &Queue) -> Vec<String> {
         let (uid, generation) = (dlq.object_meta().uid.clone().unwrap_or_default(), dlq.object_meta().generation);
         let now = Instant::now();
-        let new =
-            || Seen { generation, next_check: now, has_records: false, is_matched: vec![false; dlq.masks().len()] };
-        let mut seen = self.0.get(&uid).filter(|seen| seen.generation == generation).unwrap_or_else(new);
+        // A pattern cannot be mistyped, and is there for the messages that do not exist yet.
+        let is_matched = dlq.masks().iter().map(|mask| mask.pattern.is_some()).collect();
+        let new = Seen { generation, next_check: now, has_records: false, is_matched };
+        let mut seen = self.0.get(&uid).filter(|seen| seen.generation == generation).unwrap_or(new);
         if seen.is_matched.contains(&false) && seen.next_check <= now {
             match timeout(CHECK_TIMEOUT, sample(queue, &mut seen)).await {
                 Ok(Ok(())) => {}

@@ -116,7 +116,7 @@ impl<'a> Scanner<'a> {
                 .dismissed_by()
                 .map(|name| find_dismissal(&past.history, scope.group, name))
                 .transpose()?,
-            content: ContentScan::new(&matcher, scope.masks)?,
+            content: ContentScan::new(&matcher, scope)?,
             matcher,
             limit: None,
             excluded: MessageSet::default(),

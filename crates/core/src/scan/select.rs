@@ -46,6 +46,8 @@ pub enum Filter {
     WhereFailed,
     /// `where` or `contains` needs a value that cannot be decoded.
     Undecodable,
+    /// Some filter depends on what a mask hides, and no other rejects the message.
+    Hidden,
     Contains,
 }
 
@@ -204,6 +206,10 @@ impl Matcher {
         let text = self.in_error.as_ref()?;
         let is_match = text.is_match(dead_letter.message.as_bytes()) || details.any(|detail| text.is_match(detail));
         (!is_match).then_some(Filter::ErrorContains)
+    }
+
+    pub fn error_text(&self) -> Option<&str> {
+        self.selection.error_contains.as_deref()
     }
 
     /// Whether `sourceOffsets` or `excludeSourceOffsets` names the record.

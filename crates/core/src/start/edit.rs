@@ -26,14 +26,29 @@ pub fn explain_change(before: &Preview, after: &Preview) -> Option<String> {
 }
 
 pub fn ledger_entry(object: &DLQReplay, observed: &PreviewObservation) -> Option<ledger::Edit> {
-    let (edit, result) = object.spec.edit.as_ref().zip(observed.scan.edit.as_ref())?;
+    let result = observed.scan.edit.as_ref()?;
+    Some(ledger::Edit { paths: result.paths.clone(), ..entry(object, &result.digest, result.changed.count())? })
+}
+
+/// Describes the edit without its paths, which only a scan finds.
+pub fn entry(object: &DLQReplay, digest: &str, changed: u64) -> Option<ledger::Edit> {
+    let edit = object.spec.edit.as_ref()?;
+    let is_reviewed = object.status.as_ref().is_some_and(|status| status.approval.is_some());
     Some(ledger::Edit {
         by: annotation(object, api::EDITED_BY).or_else(|| annotation(object, api::REPLAY_REQUESTED_BY)),
-        digest: result.digest.clone(),
+        digest: digest.into(),
         description: edit.describe(),
-        changed: result.changed.count(),
-        paths: result.paths.clone(),
+        changed,
+        paths: Vec::new(),
+        rules: if is_reviewed { redacted(edit) } else { Vec::new() },
     })
+}
+
+fn redacted(edit: &api::Edit) -> Vec<String> {
+    let rules = edit.rules.iter().map(|rule| redrive_payload::edit::redact(rule));
+    let set = edit.set_headers.iter().map(|header| format!("set the header {}=…", header.name));
+    let removed = edit.remove_headers.iter().map(|name| format!("remove the header {name}"));
+    rules.chain(set).chain(removed).collect()
 }
 
 /// The ledger decides whether a replay edits. If the spec no longer yields that edit, no further message can be sent.

@@ -1,14 +1,18 @@
-//! Shows a second person all that a waiting replay would change, and records their approval.
+//! Shows a second person all that a waiting replay would change, and records their answer.
 
 use super::cluster::FIELD_MANAGER;
 use super::{Cluster, Permission, call, status};
 use crate::failure::{Failure, unless_forbidden};
+use crate::views::approval;
 use crate::views::text::number;
 use kube::ResourceExt;
 use kube::api::{Patch, PatchParams};
-use redrive_api::dlq_query::{Change, MessageState, MessagesQuestion, Order};
-use redrive_api::{APPROVAL_ID, APPROVED_BY, Action, DLQReplay, DLQReplaySpec, Operation, Selection};
-use serde_json::json;
+use redrive_api::dlq_query::{Change, EditDiff, MessageState, MessagesQuestion, Order};
+use redrive_api::{
+    APPROVAL_ID, APPROVED_BY, Action, DECLINE_REASON, DECLINED_BY, DLQReplay, DLQReplaySpec, MAX_DECLINE_REASON_CHARS,
+    Operation, Selection,
+};
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 const PAGE_SIZE: i32 = 1000;
@@ -18,6 +22,8 @@ const MAX_DIFF_BYTES: usize = 8 << 20;
 /// The messages in which an edit makes the same changes.
 pub struct SharedDiff {
     pub changes: Vec<Change>,
+    /// Whether masks hide some of the change.
+    pub is_masked: bool,
     /// The partition and offset of each dead letter.
     pub positions: Vec<(i32, i64)>,
 }
@@ -33,7 +39,9 @@ impl Cluster {
     pub async fn approval_denial(&self, replay: &DLQReplay) -> Result<Option<String>, Failure> {
         let user = self.known_user().await?;
         if user.is_some() && [status::requested_by(replay), status::edited_by(replay)].contains(&user) {
-            return Ok(Some("You started this or wrote its edit, so another user must approve it.".into()));
+            let warning =
+                approval::names_warning(replay, user).map(|warning| format!(" {warning}")).unwrap_or_default();
+            return Ok(Some(format!("You started this or wrote its edit, so another user must approve it.{warning}")));
         }
         self.missing_permission(Permission::Approve, &replay.spec.dlq_ref).await
     }
@@ -73,7 +81,7 @@ impl Cluster {
                 if diff.omitted > 0 {
                     return Err(unreviewable(&format!("{partition}@{offset} has too many changes to show")));
                 }
-                diffs.add((partition, offset), diff.changes)?;
+                diffs.add((partition, offset), diff)?;
             }
             question.cursor = pager.cursor;
             if question.cursor.is_none() {
@@ -84,18 +92,33 @@ impl Cluster {
 
     /// `id` comes from the status that the user has reviewed, so that a later change voids the approval.
     pub async fn approve(&self, replay: &DLQReplay, id: &str) -> Result<DLQReplay, Failure> {
+        self.answer(replay, id, "approve", json!({APPROVED_BY: self.known_user().await?, APPROVAL_ID: id})).await
+    }
+
+    pub async fn decline(&self, replay: &DLQReplay, id: &str, reason: &str) -> Result<DLQReplay, Failure> {
+        let reason = reason.trim();
+        if reason.is_empty() || reason.chars().count() > MAX_DECLINE_REASON_CHARS {
+            return Err(Failure::new(format!(
+                "Declining needs a reason of 1 to {MAX_DECLINE_REASON_CHARS} characters."
+            )));
+        }
+        self.answer(replay, id, "decline", json!({DECLINED_BY: self.known_user().await?, DECLINE_REASON: reason})).await
+    }
+
+    async fn answer(&self, replay: &DLQReplay, id: &str, verb: &str, annotations: Value) -> Result<DLQReplay, Failure> {
         let name = replay.name_any();
         let current = self.replay(&name).await?;
         if status::awaited_approval(&current) != Some(id) {
-            return Err(self.failure_with_status_hint(
-                replay,
-                &format!("{name} has changed since you reviewed it. Nothing was approved."),
-            ));
+            let cause = format!("{name} has changed since you reviewed it. Nothing was {verb}d.");
+            return Err(self.failure_with_status_hint(replay, &cause));
         }
-        let annotations = json!({APPROVED_BY: self.known_user().await?, APPROVAL_ID: id});
-        let patch = Patch::Merge(json!({"metadata": {"uid": replay.uid(), "annotations": annotations}}));
+
+        // The version makes the second of two simultaneous answers fail.
+        let metadata =
+            json!({"uid": replay.uid(), "resourceVersion": current.resource_version(), "annotations": annotations});
+        let patch = Patch::Merge(json!({"metadata": metadata}));
         let params = PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
-        let patched = call(&format!("approve {name}"), self.api().patch(&name, &params, &patch)).await;
+        let patched = call(&format!("{verb} {name}"), self.api().patch(&name, &params, &patch)).await;
         self.explain_denial(patched, Permission::Approve, &replay.spec.dlq_ref).await
     }
 }
@@ -108,13 +131,17 @@ struct Diffs {
 }
 
 impl Diffs {
-    fn add(&mut self, position: (i32, i64), changes: Vec<Change>) -> Result<(), Failure> {
+    fn add(&mut self, position: (i32, i64), EditDiff { changes, masked, .. }: EditDiff) -> Result<(), Failure> {
         let key = json!(changes).to_string();
         self.bytes += size_of_val(&position) + if self.shared.contains_key(&key) { 0 } else { key.len() };
         if self.bytes > MAX_DIFF_BYTES {
             return Err(unreviewable(&format!("the diff is larger than {} MiB", MAX_DIFF_BYTES >> 20)));
         }
-        self.shared.entry(key).or_insert(SharedDiff { changes, positions: Vec::new() }).positions.push(position);
+        self.shared
+            .entry(key)
+            .or_insert(SharedDiff { changes, is_masked: masked, positions: Vec::new() })
+            .positions
+            .push(position);
         Ok(())
     }
 
@@ -135,6 +162,6 @@ impl Diffs {
 
 fn unreviewable(cause: &str) -> Failure {
     Failure::new(format!(
-        "This replay cannot be reviewed, because {cause}. Its author must cancel it and start a new one."
+        "This replay cannot be reviewed, because {cause}. Decline it, or ask its author to cancel it and start a new one."
     ))
 }

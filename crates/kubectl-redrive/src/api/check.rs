@@ -3,6 +3,7 @@
 use super::{Cluster, Permission, QueueView, Scope, call};
 use crate::args::{QUEUE_KINDS, TypedName};
 use crate::failure::{Failure, FailureKind};
+use crate::views::approval;
 use crate::views::check::{self, CheckResult, QUERY_CHECK, VERSION, Verdict};
 use k8s_openapi::api::apps::v1::Deployment;
 use kube::Api;
@@ -42,6 +43,11 @@ impl Cluster {
         }
         let subjects = named.map_or_else(|| kinds_in_use(&queues), |queue| vec![queue]);
         results.push(Verdict::Ok.of("login", format!("{} in namespace {}", self.whoami().await?, self.namespace)));
+        if approving.is_some()
+            && let Some(warning) = self.known_user().await?.and_then(approval::name_warning)
+        {
+            results.push(Verdict::Unknown.of("identity", warning));
+        }
         let always = [
             Permission::View,
             Permission::ReadMessages,

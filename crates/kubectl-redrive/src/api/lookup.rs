@@ -115,10 +115,10 @@ impl Cluster {
     }
 
     /// See [`QueueView::delay_warning`]. A user who may not see the queue gets none.
-    pub async fn delay_warning(&self, queue: &DlqRef) -> Result<Option<String>, Failure> {
-        let (queue, replays) = tokio::join!(self.queue(queue), self.replays(Scope::Namespace));
+    pub async fn delay_warning(&self, spec: &DLQReplaySpec) -> Result<Option<String>, Failure> {
+        let (queue, replays) = tokio::join!(self.queue(&spec.dlq_ref), self.replays(Scope::Namespace));
         let replays = unless_forbidden(replays)?.unwrap_or_default();
-        Ok(unless_forbidden(queue)?.and_then(|queue| queue.delay_warning(&replays)))
+        Ok(unless_forbidden(queue)?.and_then(|queue| queue.delay_warning(&replays, spec.edit.is_some())))
     }
 
     async fn look_up(&self, typed: &TypedName) -> Result<QueueObject, Failure> {

@@ -3,6 +3,7 @@
 mod consumer_group;
 mod detected;
 mod names;
+mod protection;
 mod share_group;
 #[cfg(test)]
 mod tests;
@@ -109,6 +110,7 @@ impl Planner<'_> {
             plan.warnings
                 .push("--retention does not apply to a consumer group, whose topic Redrive only reads.".into());
         }
+        plan.warnings.extend(plan.queues.iter().find_map(|queue| self.unknown_topics_warning(queue)));
         plan.replay_topic_commands = self.replay_topic_commands();
         plan
     }
@@ -157,10 +159,11 @@ impl Planner<'_> {
     ) -> NewQueue {
         spec["kafka"] = json!(self.template.kafka);
         spec["groupId"] = json!(group.id);
-        if let Some(payload) = &self.template.payload {
+        let Template { payload, approval, .. } = self.protected_template(group, &topic);
+        if let Some(payload) = payload {
             spec["payload"] = json!(payload);
         }
-        if let Some(approval) = self.template.approval {
+        if let Some(approval) = approval {
             spec["approval"] = json!(approval);
         }
         // A message can move between a group's queues, so a further one sends where the others do.

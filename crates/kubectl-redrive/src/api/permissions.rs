@@ -142,7 +142,7 @@ impl Cluster {
     }
 
     /// Returns the user's name, or `None` if the API server does not tell. It is looked up once.
-    pub(super) async fn known_user(&self) -> Result<Option<&str>, Failure> {
+    pub async fn known_user(&self) -> Result<Option<&str>, Failure> {
         let look_up = async || match self.whoami().await {
             Err(failure) if failure.is_invisible() => Ok(None),
             name => name.map(Some),

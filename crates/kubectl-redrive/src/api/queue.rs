@@ -89,6 +89,13 @@ impl QueueView {
         !self.object.resource().masks().is_empty()
     }
 
+    pub fn reads(&self, topic: &str) -> bool {
+        self.object
+            .resource()
+            .queue_status()
+            .is_some_and(|status| status.sources.iter().any(|source| source.topic == topic))
+    }
+
     pub fn replay_topics(&self) -> &[ReplayTopicStatus] {
         self.object.resource().queue_status().map_or(&[], |status| &status.replay_topics)
     }
@@ -272,9 +279,14 @@ impl QueueView {
         started
     }
 
-    /// Returns the running replay, or else the most recent one.
+    /// Returns the running replay, or else the most recent one. One that awaits approval goes before an automatic run.
     pub fn latest_replay<'r>(&self, all: &'r [DLQReplay]) -> Option<&'r DLQReplay> {
-        self.replays(all).first().copied()
+        let replays = self.replays(all);
+        let first = replays.first()?;
+        let request = replays
+            .iter()
+            .find(|replay| first.auto_replay_run().is_some() && status::awaited_approval(replay).is_some());
+        Some(request.unwrap_or(first))
     }
 
     pub fn condition(&self, type_: &str) -> Option<&Condition> {

@@ -19,6 +19,11 @@ impl Cluster {
             let message = format!("{} is not a finished replay. {remedy}", earlier.name_any());
             return Err(self.failure_with_status_hint(earlier, &message));
         }
+        if earlier.declined().is_some() {
+            let message =
+                format!("{} was declined, so it cannot be continued. Start a new request.", earlier.name_any());
+            return Err(self.failure_with_status_hint(earlier, &message));
+        }
         if status::reason(earlier) == Some(Reason::LedgerLost) {
             return Err(self.failure_with_status_hint(
                 earlier,

@@ -5,7 +5,9 @@ use crate::views::text::shell_quote;
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::Reason;
-use redrive_api::{APPROVAL_ID, APPROVED_BY, EDITED_BY, REPLAY_REQUESTED_BY, SettlementStrength, conditions};
+use redrive_api::{
+    APPROVAL_ID, APPROVED_BY, DECLINED_BY, EDITED_BY, REPLAY_REQUESTED_BY, SettlementStrength, conditions,
+};
 use redrive_api::{
     Action, Condition, DLQReplay, DLQReplaySpec, DlqReason, Preview, Progress, Selection, Step, Strategy,
 };
@@ -103,12 +105,12 @@ pub fn approved_by(replay: &DLQReplay) -> Option<&str> {
     replay.status.as_ref()?.approval.as_ref()?.approved_by.as_deref()
 }
 
-/// Returns the ID to approve, if the replay waits for that and has no approval yet.
+/// Returns the ID to approve, if the replay waits for that and has no answer yet.
 pub fn awaited_approval(replay: &DLQReplay) -> Option<&str> {
     let id = replay.status.as_ref()?.approval.as_ref()?.id.as_str();
     let is_waiting = reason(replay) == Some(Reason::AwaitingApproval) && is_observed(replay) && !replay.spec.cancel;
     let is_approved = annotation(replay, APPROVAL_ID) == Some(id) && annotation(replay, APPROVED_BY).is_some();
-    (is_waiting && !is_approved).then_some(id)
+    (is_waiting && !is_approved && annotation(replay, DECLINED_BY).is_none()).then_some(id)
 }
 
 fn annotation<'a>(replay: &'a DLQReplay, name: &str) -> Option<&'a str> {

@@ -22,6 +22,7 @@ struct Review<'a> {
     sample: Option<String>,
     unmask: Option<UnmaskForm>,
     url: String,
+    decline_url: String,
     denial: Option<String>,
 }
 
@@ -39,15 +40,24 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         })?;
     let has_masked_diff = !diffs.is_empty() && queue.is_some_and(|queue| queue.has_masks());
     let first = preview.sample.iter().map(|entry| (entry.partition, entry.offset)).filter(|_| diffs.is_empty());
-    let warnings = problems::of_preview(preview).filter(|_| replay.spec.action == redrive_api::Action::Replay);
+    let problems = problems::of_preview(preview).filter(|_| replay.spec.action == redrive_api::Action::Replay);
+    let mut warnings = Vec::from_iter(problems.map(|problem| view::sentence(&problem.text)));
+    if diffs.iter().any(|diff| diff.is_masked) {
+        warnings.push(format!("{} To compare them, unmask them below.", approval::CANNOT_COMPARE));
+    }
+    if denial.is_none() {
+        warnings.extend(approval::names_warning(&replay, cluster.known_user().await?));
+    }
+
     render(&Review {
         id,
         properties: approval::request(&replay),
-        warnings: warnings.map(|problem| view::sentence(&problem.text)).collect(),
+        warnings,
         sample: messages::sample_url(&context.queue_path_of(&replay), first, replay.spec.selection.as_ref()),
         diffs,
         unmask: UnmaskForm::new(&context, id_of_queue, has_masked_diff, view::replay_path(&replay)).await?,
         url: actions::url_with(&replay, "approval", Params::default()),
+        decline_url: actions::url_with(&replay, "decline", Params::default()),
         denial,
     })
 }
@@ -55,5 +65,11 @@ pub async fn fragment(context: RequestContext) -> Fragment {
 pub async fn approve(context: RequestContext, form: String) -> Result<Response, Failure> {
     let replay = actions::displayed_replay(&context).await?;
     context.cluster.approve(&replay, Params::parse(&form).text("id")).await?;
+    Ok(actions::refresh())
+}
+
+pub async fn decline(context: RequestContext, form: String) -> Result<Response, Failure> {
+    let (replay, form) = (actions::displayed_replay(&context).await?, Params::parse(&form));
+    context.cluster.decline(&replay, form.text("id"), form.text("reason")).await?;
     Ok(actions::refresh())
 }

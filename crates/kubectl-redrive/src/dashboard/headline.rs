@@ -25,6 +25,7 @@ pub fn title(replay: &DLQReplay) -> String {
             Action::Dismiss => format!("Dismiss {}?", view::messages(selected)),
             _ => format!("Replay {}{to}?", view::messages(selected)),
         },
+        _ if replay.declined().is_some() => "This request was declined".into(),
         (Action::Preview, true) => "This preview has ended".into(),
         (Action::Dismiss, false) if replay.spec.reopen => format!("Reopening {}", view::messages(selected)),
         (Action::Dismiss, true) if replay.spec.reopen => format!("Reopened {}", view::messages(reopened.unwrap_or(0))),
@@ -68,6 +69,7 @@ impl Headline {
                 plain("Waiting for the operator.", "Cancellation was requested.")
             }
             _ if !status::is_observed(replay) => plain("Waiting for the operator.", ""),
+            _ if replay.declined().is_some() => plain("Declined.", "Nothing was changed."),
             (Some(Reason::Previewing), _) => plain("Nothing is sent yet.", ""),
             (Some(Reason::AwaitingApproval), _) if status::awaited_approval(replay).is_none() => {
                 plain("Waiting for the operator.", "")

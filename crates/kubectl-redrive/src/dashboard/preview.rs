@@ -90,7 +90,7 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
     let outdated = status::ensure_spec_applied(replay).err().map(|failure| failure.message);
     let can_read = read_denial.is_none();
     let target = spec.target.clone().unwrap_or_default();
-    let delay = if sends_nothing { None } else { cluster.delay_warning(name).await? };
+    let delay = if sends_nothing { None } else { cluster.delay_warning(spec).await? };
     let preview_again_url = actions::url(replay, "again", intent);
     let edit = if sends_nothing {
         None

@@ -65,6 +65,7 @@ fn pages() -> Router<Arc<Auth>> {
         .route("/replays/{namespace}/{name}/again", post(actions::preview_again))
         .route("/replays/{namespace}/{name}/start", post(actions::start))
         .route("/replays/{namespace}/{name}/approval", get(approval::fragment).post(approval::approve))
+        .route("/replays/{namespace}/{name}/decline", post(approval::decline))
         .route("/replays/{namespace}/{name}/steer", post(actions::control))
         .route("/replays/{namespace}/{name}/rest", post(actions::rest))
         .route("/replays/{namespace}/{name}/ending", get(ending::fragment))

@@ -85,7 +85,12 @@ impl EditSession<'_> {
             file.remove()?;
             return result;
         }
-        let note = self.kept_file_note(&file, &result);
+        let mut note = self.kept_file_note(&file, &result);
+        if self.session.cluster.unmask.is_some() {
+            let path = shell_quote(&file.path().to_string_lossy());
+            note +=
+                &format!("\nThe file holds unmasked values. Remove it once the edit is sent or given up:\n  rm {path}");
+        }
         match result {
             Ok(exit) => Stream::Err.show(Page::new().text(note)).map(|()| exit),
             Err(failure) => Err(failure.kind.with_message(format!("{failure}\n{note}"))),

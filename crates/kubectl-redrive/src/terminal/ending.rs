@@ -141,6 +141,7 @@ pub fn advice(cluster: &Cluster, aftermath: &Aftermath) -> Page {
         }
         // The last replay's steps would leave out what failed in the earlier ones.
         None if is_done && aftermath.chain.len() > 1 => {}
+        None if replay.declined().is_some() => {}
         None => hints::add_steps(&mut page, cluster, aftermath.advice(cluster).suggested()),
     }
     if let Some(later) = later.filter(|_| page.suggestions == 0) {

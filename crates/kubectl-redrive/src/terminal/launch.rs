@@ -250,7 +250,7 @@ pub fn prompt_stream(session: &Session, script: ScriptFlags) -> Stream {
 }
 
 pub async fn warn_about_delay(cluster: &Cluster, preview: &DLQReplay) -> Result<(), Failure> {
-    let Some(reason) = cluster.delay_warning(&preview.spec.dlq_ref).await? else { return Ok(()) };
+    let Some(reason) = cluster.delay_warning(&preview.spec).await? else { return Ok(()) };
     Stream::Err.show(Page::new().colored(Tone::Warning, format!("Warning: {}", cluster.with_connection_flags(&reason))))
 }
 

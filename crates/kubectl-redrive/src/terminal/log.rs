@@ -8,7 +8,7 @@ use crate::failure::Failure;
 use crate::terminal::{Column::*, Page, Stream, Table};
 use crate::views::activity::{self, ActivityRow};
 use crate::views::summary;
-use crate::views::text::{ago, short_user};
+use crate::views::text::{ago, sanitize, short_user};
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Activity, ActivityQuestion};
@@ -42,6 +42,9 @@ pub async fn log(session: &Session, queue: Option<&TypedName>, limit: u16) -> Re
     let mut page = Page::new();
     if !entries.is_empty() {
         page.table(table(session, &entries, queues.len() > 1));
+        if !session.printer.no_headers {
+            entries.iter().for_each(|entry| add_review(&mut page, &entry.row));
+        }
     } else if exit == Exit::Success {
         page.text(activity::NO_ACTIVITY);
     }
@@ -99,6 +102,20 @@ fn table(session: &Session, entries: &[LogEntry], has_several_queues: bool) -> T
         Wide("EDIT").only_if(entries.iter().any(|entry| entry.row.edit.is_some())),
     ];
     Table::new(columns, entries.iter().map(|entry| entry.cells(session.printer)), is_wide)
+}
+
+/// Adds an approver's answer with the request's reason and rules, which are too long for the table.
+fn add_review(page: &mut Page, row: &ActivityRow) {
+    let answer = match (&row.declined, &row.approved_by) {
+        (Some(declined), _) => declined.to_string(),
+        (None, Some(approver)) if !row.rules.is_empty() || row.reason.is_some() => format!("approved by {approver}"),
+        _ => return,
+    };
+    let reason = row.reason.as_ref().map(|reason| format!(" (\"{reason}\")")).unwrap_or_default();
+    page.blank_line().text(sanitize(&format!("{}{reason} was {answer}", row.name)));
+    for rule in &row.rules {
+        page.verbatim(format!("  {}", sanitize(rule)));
+    }
 }
 
 impl LogEntry {

@@ -61,7 +61,8 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         0 => page.text("No open messages match. Add --include-replayed to show replayed and dismissed messages."),
         _ => page.table(table(&list, args.filters.state.is_some(), now, session.printer)),
     };
-    if let Some(selection) = selection.as_ref().filter(|_| shown == 0 && is_complete && session.printer.is_text()) {
+    let is_judged = is_complete && answer.filters.as_ref().is_none_or(|report| report.hidden.is_none());
+    if let Some(selection) = selection.as_ref().filter(|_| shown == 0 && is_judged && session.printer.is_text()) {
         page.colored(Tone::Warning, header_hint(&session.cluster, queue, selection).await.unwrap_or_default());
     }
     page.colored(Tone::Warning, columns_problem.unwrap_or_default());

@@ -6,7 +6,7 @@ use crate::api::status;
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::dlq_query::Activity;
-use redrive_api::{DLQReplay, Operation};
+use redrive_api::{DLQReplay, Declined, Operation};
 use std::cmp::Reverse;
 use std::collections::HashSet;
 
@@ -22,14 +22,17 @@ pub struct ActivityRow {
     pub by: Option<String>,
     pub edited_by: Option<String>,
     pub approved_by: Option<String>,
+    pub declined: Option<Declined>,
     pub reason: Option<String>,
     /// What was done, such as `Replay of 3 messages to orders`.
     pub description: String,
     pub outcome: String,
     pub outcome_for_scripts: String,
     pub tone: Tone,
-    /// The edit as the ledger records it.
+    /// The edit as the ledger records it, unless it was declined.
     pub edit: Option<String>,
+    /// The redacted rules that the ledger keeps of a reviewed edit.
+    pub rules: Vec<String>,
     /// Whether the DLQReplay still exists.
     pub has_object: bool,
 }
@@ -46,6 +49,7 @@ impl ActivityRow {
             by: status::requested_by(replay).map(String::from),
             edited_by: status::edited_by(replay).map(String::from),
             approved_by: status::approved_by(replay).map(String::from),
+            declined: replay.declined().cloned(),
             reason: spec.reason.clone(),
             description: describe(
                 spec.operation(),
@@ -57,6 +61,7 @@ impl ActivityRow {
             outcome_for_scripts: summary::brief_in(replay, Words::Script),
             tone: Tone::for_reason(status::reason(replay)),
             edit: None,
+            rules: Vec::new(),
             has_object: true,
         }
     }
@@ -75,6 +80,7 @@ impl ActivityRow {
             by: status::recorded_requester(entry).map(String::from),
             edited_by: entry.edit.as_ref().and_then(|edit| edit.by.clone()),
             approved_by: entry.approved_by.clone(),
+            declined: entry.declined.clone(),
             reason: entry.reason.clone(),
             description: describe(
                 Operation::new(entry.action, entry.reopened.is_some()),
@@ -85,7 +91,8 @@ impl ActivityRow {
             outcome: outcome(entry, replay, Words::Screen),
             outcome_for_scripts: outcome(entry, replay, Words::Script),
             tone: Tone::for_reason(replay.map_or(recorded_reason, status::reason)),
-            edit: entry.edit.as_ref().map(edit::recorded),
+            edit: entry.edit.as_ref().filter(|_| entry.declined.is_none()).map(edit::recorded),
+            rules: entry.edit.as_ref().map(|edit| edit.rules.clone()).unwrap_or_default(),
             has_object: replay.is_some(),
         }
     }

@@ -171,7 +171,7 @@ pub fn subtitle(queue: &QueueView) -> String {
 
 impl QueueView {
     /// Warns that a replay started now would send later, possibly when the user is no longer watching.
-    pub fn delay_warning(&self, replays: &[DLQReplay]) -> Option<String> {
+    pub fn delay_warning(&self, replays: &[DLQReplay], has_edit: bool) -> Option<String> {
         if let Some(cause) = self.not_ready_message() {
             let cause = sentence(cause);
             return Some(format!(
@@ -179,7 +179,12 @@ impl QueueView {
                 self.name()
             ));
         }
-        let unfinished = self.replays(replays).into_iter().filter(|replay| !status::is_finished(replay));
+        // Automatic replay goes on beside a request for approval.
+        let is_request = self.approval().is_some_and(|approval| approval.covers(redrive_api::Action::Replay, has_edit));
+        let unfinished = self
+            .replays(replays)
+            .into_iter()
+            .filter(|replay| !status::is_finished(replay) && !(is_request && replay.auto_replay_run().is_some()));
         let running =
             unfinished.min_by_key(|replay| (status::awaited_approval(replay).is_some(), replay.auto_replay_run()))?;
         if running.auto_replay_run().is_some() {
@@ -218,10 +223,10 @@ mod tests {
     fn replay_waits_for_a_user_but_cancels_an_automatic_run() {
         let queue = fixtures::queue("orders", json!({"conditions": [fixtures::condition("Ready", "Ready", "")]}));
         let mut replay = fixtures::replay("other", json!({}), "Sending", json!({}));
-        assert!(queue.delay_warning(&[replay.clone()]).unwrap().contains("A replay waits for it"));
+        assert!(queue.delay_warning(&[replay.clone()], false).unwrap().contains("A replay waits for it"));
 
         replay.labels_mut().insert(redrive_api::AUTO_REPLAY_RUN.into(), "1".into());
-        assert!(queue.delay_warning(&[replay]).unwrap().contains("cancels the automatic run other"));
+        assert!(queue.delay_warning(&[replay], false).unwrap().contains("cancels the automatic run other"));
     }
 
     #[test]

@@ -7,6 +7,8 @@ use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::Reason;
 use redrive_api::{DLQReplay, Progress, conditions};
 
+const DECLINED: &str = "declined";
+
 /// Formats progress as `70 of 408 sent, 54 processed`, followed by any other nonzero counts.
 pub fn counts(replay: &DLQReplay) -> String {
     let progress = progress(replay);
@@ -47,6 +49,7 @@ pub fn brief(replay: &DLQReplay) -> String {
 
 pub fn brief_in(replay: &DLQReplay, words: Words) -> String {
     match conditions::find(conditions(replay), conditions::SUCCEEDED) {
+        Some(_) if replay.declined().is_some() => DECLINED.into(),
         Some(condition) if is_observed(replay) => {
             describe(&condition.reason, &progress(replay), settlement::state(replay, words), words)
         }
@@ -56,6 +59,9 @@ pub fn brief_in(replay: &DLQReplay, words: Words) -> String {
 
 /// Like [`brief`], for a ledger entry. That does not say whether every failure would have been seen.
 pub fn brief_from_ledger(activity: &Activity, words: Words) -> String {
+    if activity.declined.is_some() {
+        return DECLINED.into();
+    }
     let [selected, sent, dismissed] = [activity.selected, activity.sent, activity.dismissed].map(u64::cast_signed);
     let reopened = activity.reopened.map(u64::cast_signed);
     let Some(end) = &activity.end else {

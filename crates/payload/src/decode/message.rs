@@ -4,8 +4,8 @@ use std::sync::{LazyLock, OnceLock};
 
 use super::text::{self, JsonPolicy};
 use super::{DecodeError, Decoded, Decoder, Header, Part};
-use crate::filter::Path;
-use crate::{MaskedRecord, Schema, Value};
+use crate::value::Type;
+use crate::{Hidden, MaskedRecord, Masks, Schema, Value};
 
 /// What filters, columns, search and `why` read. A part that nobody reads is never decoded.
 #[derive(Clone)]
@@ -65,19 +65,34 @@ impl<'a> DecodedMessage<'a> {
         Self { masked: Some(masked), ..self }
     }
 
-    /// Whether this is what [`Masks`](crate::Masks) have left of a record.
+    /// Whether this is what [`Masks`] have left of a record.
     pub fn is_masked(&self) -> bool {
         self.masked.is_some()
     }
 
-    /// Whether a mask hides the value at this path.
-    pub(crate) fn hides(&self, path: &Path) -> bool {
-        self.masked.is_some_and(|masked| masked.masks.covers(path))
+    pub(crate) fn masks(&self) -> Option<&Masks> {
+        self.masked.map(|masked| &masked.masks)
     }
 
-    /// The type of one of the message's values, even if a mask hides it.
-    pub(crate) fn type_of(&self, value: &Value) -> &'static str {
-        if self.is_masked() { crate::mask::type_name(value) } else { value.type_name() }
+    /// Whether some or all of the key or the value is hidden.
+    pub fn hides(&self, part: Part) -> bool {
+        let Some(masked) = self.masked else { return false };
+        let decoded = if part == Part::Key { &masked.key } else { &masked.value };
+        decoded.value.as_ref().map_or(true, Value::has_hidden_part)
+    }
+
+    /// Whether a header with this name may have hidden content.
+    pub fn hides_header(&self, name: &str) -> bool {
+        self.masked.is_some_and(|masked| match &masked.headers {
+            Value::Object(headers) => headers.iter().any(|(other, value)| other == name && value.is_hidden()),
+            _ => true,
+        })
+    }
+
+    pub fn hides_anything(&self) -> bool {
+        self.hides(Part::Value)
+            || self.hides(Part::Key)
+            || self.masked.is_some_and(|masked| masked.headers.has_hidden_part())
     }
 
     /// A record without a key has [`Format::Null`](super::Format::Null) and [`Value::Null`].
@@ -100,14 +115,27 @@ impl<'a> DecodedMessage<'a> {
     pub fn headers(&self) -> &Value {
         self.headers.get_or_init(|| {
             let field = |(name, value): &Header<'_>| (String::from_utf8_lossy(name).into(), header_value(*value));
-            let all = crate::Object::from(self.raw_headers.iter().map(field).collect::<Vec<_>>());
+            let all = match self.masked.map(|masked| &masked.headers) {
+                Some(Value::Object(all)) => all.clone(),
+                Some(hidden) => return hidden.clone(),
+                None => crate::Object::from(self.raw_headers.iter().map(field).collect::<Vec<_>>()),
+            };
             Value::Object(all.distinct().into_iter().map(|(name, value)| (name, value.clone())).collect())
         })
     }
 
-    /// The length of the value in bytes.
+    /// The length of the value in bytes or, if that is hidden, the length of what is shown.
     pub fn size(&self) -> usize {
-        self.masked.map_or(self.raw_value.map_or(0, <[u8]>::len), |masked| masked.size)
+        self.masked.and_then(|masked| masked.size).unwrap_or(self.raw_value.map_or(0, <[u8]>::len))
+    }
+
+    /// The value of `$size`.
+    pub(crate) fn size_value(&self) -> Value {
+        if self.masked.is_some_and(|masked| masked.size.is_none()) {
+            Hidden::unknown(Type::Number)
+        } else {
+            self.size().into()
+        }
     }
 
     /// Whether the value cannot be decoded and [the record is at fault](DecodeError::is_malformed).

@@ -8,7 +8,6 @@ use crate::filter::Step;
 use crate::filter::budget::{Budget, MEMBER_BYTES};
 use crate::filter::eval::{Evaluator, Flow, is_true};
 use crate::filter::expr::{Access, Expr, Hop};
-use crate::mask::has_hidden_part;
 use crate::{DecodedMessage, Value};
 
 pub fn run<'a>(rules: &[Expr], original: &'a Value, message: &DecodedMessage<'_>) -> Result<Draft<'a>, Failure> {
@@ -23,7 +22,7 @@ pub fn run<'a>(rules: &[Expr], original: &'a Value, message: &DecodedMessage<'_>
 pub fn change(expr: &Expr, input: &Value, evaluator: &Evaluator<'_>) -> Flow<Value> {
     let mut draft = Draft::Original(input);
     evaluator.budget.store(input, 0)?;
-    apply(expr, &mut draft, 0, evaluator).map_err(|failure| failure.cause.into_eval_error())?;
+    apply(expr, &mut draft, 0, evaluator).map_err(|failure| failure.cause.into_stop())?;
     Ok(draft.to_value())
 }
 
@@ -42,7 +41,7 @@ fn apply(expr: &Expr, draft: &mut Draft<'_>, depth: usize, evaluator: &Evaluator
             apply(body, draft, depth, &evaluator.bind(&value))
         }
         Expr::If { condition, then, otherwise } => {
-            let holds = is_true(&evaluator.single(condition, &draft.value(), 0)?);
+            let holds = is_true(&evaluator.single(condition, &draft.value(), 0)?)?;
             apply(if holds { then } else { otherwise }, draft, depth, evaluator)
         }
         Expr::Update(targets, change) => targets.iter().try_for_each(|target| {
@@ -57,10 +56,6 @@ fn apply(expr: &Expr, draft: &mut Draft<'_>, depth: usize, evaluator: &Evaluator
             let is_constant = matches!(expr, Expr::Literal(_) | Expr::Local(_));
             let input = if is_constant { Default::default() } else { draft.value() };
             let value = evaluator.single(expr, &input, depth)?;
-            // Hidden values all look the same, so the draft could not tell which of them goes where.
-            if evaluator.is_masked() && has_hidden_part(&value) {
-                return Err(Cause::Masked.into());
-            }
             draft.assign(&value);
             Ok(())
         }
@@ -98,7 +93,7 @@ fn visit_members(
     evaluator: &Evaluator<'_>,
     change: Change<'_>,
 ) -> Result<bool, Failure> {
-    draft.expand();
+    expand(draft)?;
     let (members, index) = match (&access.step, &mut *draft) {
         (Step::Each, Draft::Array(items)) => {
             return items.iter_mut().enumerate().try_fold(false, |any, (index, item)| {
@@ -128,6 +123,11 @@ fn visit_members(
     };
     visit_member(members, index, &access.step, rest, evaluator, change)
         .map_err(|failure| failure.within(access.step.clone()))
+}
+
+fn expand(draft: &mut Draft<'_>) -> Result<(), Cause> {
+    draft.expand();
+    if draft.scalar().is_some_and(Value::hides_members) { Err(Cause::Masked) } else { Ok(()) }
 }
 
 /// Follows the step to the member at `index`, which is added if it is just past the end.
@@ -193,7 +193,7 @@ fn delete(draft: &mut Draft<'_>, paths: &[Remainder<'_>], evaluator: &Evaluator<
     if paths().next().is_none() {
         return Ok(());
     }
-    draft.expand();
+    expand(draft)?;
     let is_array = matches!(draft, Draft::Array(_));
     let is_object = matches!(draft, Draft::Object(_));
     let applies = |step: &Step| match step {

@@ -34,10 +34,12 @@ pub enum Cause {
     IndexOutOfRange,
     #[error("the schema expects {0}")]
     Expected(&'static str),
-    #[error(
-        "the rule changes, copies or moves a masked value; change the other fields in place, as in .items[].qty = 1"
-    )]
+    #[error("the rule computes from a masked value; use only the other fields")]
     Masked,
+    #[error("the rule overwrites a masked value; change only the other fields, or leave this message out")]
+    OverwritesMasked,
+    #[error("the rule moves a masked value to a field that its mask does not cover; leave it where it is")]
+    MovesMasked,
     #[error("the schema's ENCRYPT rule covers the field, and Redrive cannot encrypt a new value")]
     Encrypted,
     #[error("the new value breaks the keyword {0} of its JSON Schema")]
@@ -115,16 +117,16 @@ impl Cause {
         matches!(self, Self::Tombstone | Self::Compressed | Self::Undecodable(DecodeError::Unsupported(_)))
     }
 
-    pub(super) fn into_eval_error(self) -> EvalError {
-        match self {
+    pub(super) fn into_stop(self) -> Stop {
+        Stop::Error(match self {
             Self::WrongType { operation, found } => EvalError::WrongType { operation, found },
             Self::NotANumber => EvalError::NotANumber,
             Self::Expression(error) => error,
             Self::IndexOutOfRange => EvalError::Refused("the index is outside the array"),
             Self::TooManyMatches => EvalError::TooManyMatches,
-            Self::Masked => EvalError::Refused("the rule copies or moves a masked value"),
+            Self::Masked => return Stop::Hidden,
             _ => EvalError::TooLarge,
-        }
+        })
     }
 
     pub(super) fn in_field(self, name: &str) -> Failure {
@@ -140,7 +142,11 @@ impl From<Cause> for Failure {
 
 impl From<Stop> for Failure {
     fn from(stop: Stop) -> Self {
-        let Stop::Error(error) = stop else { unreachable!("a rule has a decoded value, and takes all results") };
+        let error = match stop {
+            Stop::Error(error) => error,
+            Stop::Hidden => return Cause::Masked.into(),
+            Stop::Done | Stop::Undecodable => unreachable!("a rule has a decoded value, and takes all results"),
+        };
         Self::from(match error {
             EvalError::WrongType { operation, found } => Cause::WrongType { operation, found },
             EvalError::NotANumber => Cause::NotANumber,

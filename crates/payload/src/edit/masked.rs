@@ -1,53 +1,81 @@
-//! Carries the changes to a masked value over to the real one.
+//! Applies rules to a message with masks.
 //!
-//! The outcome must depend only on what the masks show. Otherwise a rule could test a guess at a hidden value.
+//! The masked message decides whether the rules are accepted, and what is reported about them. Otherwise a rule could test a guess at
+//! a hidden value. The bytes come from applying them to the real message, so masks cannot change what is sent.
 
-use super::draft::{Draft, Member};
-use super::{Cause, Edited, Failure, Outcome, editable_bytes, max_bytes};
-use crate::mask::has_hidden_part;
-use crate::{DecodedMessage, HIDDEN, Value};
+use std::collections::{HashMap, HashSet};
 
-pub fn encode(draft: &Draft<'_>, shown: &DecodedMessage<'_>, real: &DecodedMessage<'_>) -> Result<Outcome, Failure> {
-    let [shown_value, real_value] = [shown, real].map(|message| message.value().value.as_ref().map_err(Clone::clone));
-    let shown_value = shown_value?;
-    let real_draft = carry_over(draft, Some((shown_value, real_value?)))?;
-    match super::encode(real, &real_draft, max_bytes(real))? {
-        // A rule has removed a hidden value, and written it again.
-        Outcome::Unchanged if has_hidden_part(shown_value) && !draft.is_identical_to(shown_value) => {
-            Ok(Outcome::Changed(Edited { bytes: editable_bytes(real)?.into(), ..Edited::default() }))
-        }
-        outcome => Ok(outcome),
+use super::changes::{self, Trail, to_path};
+use super::draft::Draft;
+use super::{Cause, Edit, Edited, Failure, Outcome, editable_bytes};
+use crate::{DecodedMessage, Hidden, Masks, Value};
+
+pub fn apply(edit: &Edit, shown: &DecodedMessage<'_>, real: &DecodedMessage<'_>) -> Result<Outcome, Failure> {
+    let Some(masks) = shown.masks().filter(|_| shown.hides_anything()) else { return edit.try_apply(real) };
+    let draft = edit.draft(shown)?;
+    let before = shown.value().value.as_ref().map_err(Clone::clone)?;
+    if draft.is_identical_to(before) {
+        return Ok(Outcome::Unchanged);
     }
-}
+    check(&draft, before, masks)?;
 
-/// `original` holds the shown and the real value that the draft continues, unless it is new.
-fn carry_over<'a>(draft: &Draft<'_>, original: Option<(&Value, &'a Value)>) -> Result<Draft<'a>, Failure> {
-    match (draft, original) {
-        (Draft::Original(_), Some((_, real))) => Ok(Draft::Original(real)),
-        (Draft::Array(items), Some((Value::Array(shown), Value::Array(real)))) => {
-            carry_members(items, &Vec::from_iter(shown.iter().zip(real)), true).map(Draft::Array)
-        }
-        // Names that are hidden look the same, so a rule would take them for duplicates.
-        (Draft::Object(fields), Some((Value::Object(shown), Value::Object(real))))
-            if !shown.iter().any(|(name, _)| name.contains(HIDDEN)) =>
-        {
-            let values = shown.iter().zip(real.iter()).map(|((_, shown), (_, real))| (shown, real));
-            carry_members(fields, &Vec::from_iter(values), false).map(Draft::Object)
-        }
-        (_, Some((shown, _))) if has_hidden_part(shown) => Err(Cause::Masked.into()),
-        _ => Ok(Draft::new(&draft.to_value())),
-    }
-}
-
-fn carry_members<'a>(
-    members: &[Member<'_>],
-    originals: &[(&Value, &'a Value)],
-    is_array: bool,
-) -> Result<Vec<Member<'a>>, Failure> {
-    let carry = |(index, member): (usize, &Member<'_>)| {
-        let locate = |failure: Failure| if is_array { failure.in_item(index) } else { failure.in_field(&member.name) };
-        let value = carry_over(&member.value, member.find_in(originals).copied()).map_err(locate)?;
-        Ok(Member { origin: member.origin, ..Member::new(&member.name, value) })
+    let edited = match edit.try_apply(real)? {
+        Outcome::Changed(edited) => edited,
+        // A rule may have removed a hidden value, and written a correct guess.
+        _ => Edited { bytes: editable_bytes(real)?.into(), ..Edited::default() },
     };
-    members.iter().enumerate().map(carry).collect()
+    Ok(Outcome::Changed(Edited { erases: draft.erases(before), paths: changes::paths(&draft, Some(before)), ..edited }))
+}
+
+/// A hidden value may stay, be deleted, or move to where it would still be hidden if the message failed again.
+fn check(draft: &Draft<'_>, before: &Value, masks: &Masks) -> Result<(), Failure> {
+    let after = draft.to_value();
+    let old_places: HashMap<_, _> = hidden_parts(before).into_iter().collect();
+    let mut kept = HashSet::new();
+    for (hidden, trail) in hidden_parts(&after) {
+        let old_place = old_places.get(hidden);
+        if old_place != Some(&trail) && !masks.would_hide(hidden, &to_path(&trail)) {
+            return Err(failure(if old_place.is_some() { Cause::MovesMasked } else { Cause::Masked }, &trail));
+        }
+        kept.insert(hidden);
+    }
+
+    let mut result = Ok(());
+    changes::visit(draft, Some(before), &mut Vec::new(), &mut |trail, old, new| {
+        if let (Some(old), Some(_)) = (old, new)
+            && hidden_parts(unwrapped(old)).iter().any(|(hidden, _)| !kept.contains(hidden))
+        {
+            result = Err(failure(Cause::OverwritesMasked, trail));
+        }
+    });
+    result
+}
+
+/// Replacing JSON in a string with that JSON loses nothing.
+fn unwrapped(value: &Value) -> &Value {
+    if let Value::Hidden(hidden) = value { hidden.json().unwrap_or(value) } else { value }
+}
+
+fn failure(cause: Cause, trail: &Trail<'_>) -> Failure {
+    Failure { cause, path: (!trail.is_empty()).then(|| to_path(trail)) }
+}
+
+fn hidden_parts(value: &Value) -> Vec<(&Hidden, Trail<'_>)> {
+    let mut found = Vec::new();
+    collect(value, &mut Vec::new(), &mut found);
+    found
+}
+
+fn collect<'a>(value: &'a Value, trail: &mut Trail<'a>, found: &mut Vec<(&'a Hidden, Trail<'a>)>) {
+    let members: Vec<_> = match value {
+        Value::Hidden(hidden) => return found.push((hidden, trail.clone())),
+        Value::Array(items) => items.iter().map(|item| (None, item)).collect(),
+        Value::Object(object) => object.iter().map(|(name, value)| (Some(name), value)).collect(),
+        _ => return,
+    };
+    for (name, member) in members {
+        trail.push(name);
+        collect(member, trail, found);
+        trail.pop();
+    }
 }

@@ -10,7 +10,6 @@ use super::relations::Relations;
 use super::rows::Rows;
 use super::thresholds::Scale;
 use super::{MIN_SUPPORT, Table, share};
-use crate::DecodedMessage;
 use crate::filter::{Path, Root, Step};
 use crate::{SchemaId, Value, quote};
 use std::collections::HashMap;
@@ -106,7 +105,7 @@ impl Conditions {
         let messages = || table.messages.iter();
         let schema_ids: Vec<_> =
             messages().map(|message| message.value().schema_id.map(SchemaId::to_value).unwrap_or_default()).collect();
-        let sizes: Vec<_> = messages().map(|message| Value::from(message.size() as u64)).collect();
+        let sizes: Vec<_> = messages().map(|message| message.size_value()).collect();
         let roots = vec![
             root(Root::Value, messages().map(|message| message.value().value.as_ref().ok())),
             root(Root::SchemaId, schema_ids.iter().map(Some)),
@@ -115,12 +114,14 @@ impl Conditions {
             root(Root::Size, sizes.iter().map(Some)),
         ];
         let mut conditions = Self::default();
-        let Some(&message) = table.messages.first() else { return conditions };
+        if table.messages.is_empty() {
+            return conditions;
+        }
         let (failed, others, min_support) = (&table.failed, &table.others(), table.min_support());
         fields::visit(roots, min_support, |field| {
             let (path, number) = (field.path.to_string(), conditions.paths.len());
             conditions.paths.push(field.path.clone());
-            Proposer { conditions: &mut conditions, field, path, number, failed, others, min_support, message }.run();
+            Proposer { conditions: &mut conditions, field, path, number, failed, others, min_support }.run();
         });
         let relations = Relations::new(&conditions.columns, table);
         conditions.fixed.extend(relations.conditions);
@@ -152,8 +153,6 @@ struct Proposer<'p, 'a> {
     failed: &'p Rows,
     others: &'p Rows,
     min_support: usize,
-    /// Any of the messages, which all have the same masks.
-    message: &'p DecodedMessage<'a>,
 }
 
 impl Proposer<'_, '_> {
@@ -167,9 +166,7 @@ impl Proposer<'_, '_> {
             }
             _ => {
                 self.add_types();
-                if !self.message.hides(&self.field.path) {
-                    self.add_contents();
-                }
+                self.add_contents();
             }
         }
     }
@@ -232,11 +229,10 @@ impl Proposer<'_, '_> {
 
     fn add_types(&mut self) {
         let path = self.path.clone();
-        let message = self.message;
         let mut types = Vec::new();
         for cell in &self.field.cells {
-            if !types.contains(&message.type_of(cell.value)) {
-                types.push(message.type_of(cell.value));
+            if !types.contains(&cell.value.type_name()) {
+                types.push(cell.value.type_name());
             }
         }
         if types.contains(&"null") {
@@ -249,7 +245,7 @@ impl Proposer<'_, '_> {
             return;
         }
         for name in types {
-            let is_type = |cell: &Cell<'_>| message.type_of(cell.value) == name;
+            let is_type = |cell: &Cell<'_>| cell.value.type_name() == name;
             self.add(Kind::Type, format!("({path} | type) == \"{name}\""), self.rows(is_type));
             self.add(Kind::Presence, format!("({path} | type) != \"{name}\""), self.rows(|cell| !is_type(cell)));
         }
@@ -299,7 +295,7 @@ impl Proposer<'_, '_> {
         if let Some((_, literal, value, rows)) = values.last()
             && rows.iter().filter(|row| self.others.contains(**row)).count() * 4 >= all_others
         {
-            self.add(Kind::Differs, format!("{path} != {literal}"), self.rows(|cell| cell.value != *value));
+            self.add(Kind::Differs, format!("{path} != {literal}"), self.rows(|cell| differs(cell.value, value)));
         }
         self.conditions.tests += values.len().saturating_sub(MAX_VALUES_PER_FIELD);
         let mut covered = self.rows(|cell| cell.value.as_str().is_none());
@@ -327,8 +323,13 @@ fn is_literal(value: &Value) -> bool {
         Value::Bool(_) => true,
         Value::Number(number) => number.as_str().len() <= MAX_LITERAL_BYTES,
         Value::String(text) => text.len() <= MAX_LITERAL_BYTES,
-        Value::Null | Value::Array(_) | Value::Object(_) => false,
+        Value::Null | Value::Array(_) | Value::Object(_) | Value::Hidden(_) => false,
     }
+}
+
+/// Whether a filter can tell that the value is not the literal.
+fn differs(value: &Value, literal: &Value) -> bool {
+    if value.is_hidden() { value.type_() != literal.type_() } else { value != literal }
 }
 
 fn number(value: &Value) -> Option<f64> {

@@ -2,9 +2,9 @@
 
 use super::budget::Budget;
 use super::error::EvalError;
-use super::eval::{Flow, wrong_type};
+use super::eval::{Flow, Stop, require_visible, wrong_type};
 use super::{function, order};
-use crate::value::Decimal;
+use crate::value::{Decimal, Type};
 use crate::{Number, Object, Value};
 use jaq_core::ops::Math;
 
@@ -13,6 +13,7 @@ const TOO_MANY_DIGITS: EvalError =
 const DIVISION_BY_ZERO: EvalError = EvalError::Invalid("a number is divided by zero");
 
 pub fn apply(left: &Value, operator: Math, right: &Value, budget: &Budget) -> Flow<Value> {
+    require_visible(&[left, right])?;
     let result = match (left, operator, right) {
         (Value::Number(left), _, Value::Number(right)) => calculate(left, operator, right, budget)?,
         (_, Math::Add, _) => sum(&[left, right], budget)?,
@@ -37,6 +38,7 @@ pub fn apply(left: &Value, operator: Math, right: &Value, budget: &Budget) -> Fl
 
 /// Adds all values in one pass. Null adds nothing.
 pub fn sum(values: &[&Value], budget: &Budget) -> Flow<Value> {
+    require_visible(values)?;
     let mut values = values.iter().copied().filter(|value| **value != Value::Null);
     let Some(first) = values.next() else { return Ok(Value::Null) };
     let mut total = first.clone();
@@ -96,6 +98,7 @@ fn merge(left: &Object, right: &Object, budget: &Budget) -> Flow<Value> {
         budget.spend(left.len())?;
         let merged = match (left.get(name), new) {
             (Some(Value::Object(old)), Value::Object(new)) => merge(old, new, budget)?,
+            (Some(old), _) if [old, new].map(Value::type_) == [Type::Object; 2] => return Err(Stop::Hidden),
             _ => new.clone(),
         };
         fields.push((name.into(), merged));
@@ -104,7 +107,7 @@ fn merge(left: &Object, right: &Object, budget: &Budget) -> Flow<Value> {
 }
 
 /// Blames the operand that is not a number.
-fn mismatch(operator: &'static str, left: &Value, right: &Value) -> super::eval::Stop {
+fn mismatch(operator: &'static str, left: &Value, right: &Value) -> Stop {
     match (operator, left) {
         (_, Value::Number(_)) => wrong_type("arithmetic with a number", right),
         ("+", Value::String(_)) => wrong_type("+ with text", right),

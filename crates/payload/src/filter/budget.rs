@@ -53,6 +53,7 @@ impl Budget {
         self.write(MEMBER_BYTES)?;
         match value {
             Value::Null | Value::Bool(_) => Ok(()),
+            Value::Hidden(hidden) => self.store(&hidden.shown(), depth),
             Value::Number(number) => self.write(number.as_str().len()),
             Value::String(text) => self.write(text.len()),
             _ if depth >= MAX_DEPTH => Err(EvalError::TooLarge.into()),
@@ -73,7 +74,7 @@ impl Budget {
         match &value {
             Value::Null | Value::Bool(_) | Value::Number(_) => {}
             Value::String(text) => self.write(text.len())?,
-            Value::Array(_) | Value::Object(_) => self.store(&value, 0)?,
+            Value::Array(_) | Value::Object(_) | Value::Hidden(_) => self.store(&value, 0)?,
         }
         Ok(value)
     }

@@ -2,7 +2,8 @@
 
 use super::eval::{self, Stop};
 use super::{Filter, FilterError, Path, Program, Reads, Root, compile, with_suggestion};
-use crate::{DecodedMessage, Value};
+use crate::value::Type;
+use crate::{DecodedMessage, Hidden, Value};
 use std::sync::Arc;
 
 const MAX_COLUMNS: usize = 64;
@@ -68,8 +69,10 @@ impl Column {
             copied_bytes += value.to_json().len();
             if values.len() < MAX_VALUES && copied_bytes < max_bytes { Ok(()) } else { Err(Stop::Done) }
         };
-        // A cell shows what there is, so it makes no difference why the results ended.
-        let (Ok(()) | Err(_)) = eval::run(&self.0.expr, message, &mut collect);
+        // A cell shows what there is before an error. An empty one must not pass a hidden value off as missing.
+        if eval::run(&self.0.expr, message, &mut collect) == Err(Stop::Hidden) {
+            values.push(Hidden::unknown(Type::String));
+        }
         values
     }
 

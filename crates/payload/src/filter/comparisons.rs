@@ -83,9 +83,6 @@ impl Comparison {
 
     fn observe(&mut self, message: &DecodedMessage<'_>) {
         let mut note = |value: &Value| {
-            if message.is_masked() && crate::mask::has_hidden_part(value) {
-                return Ok(());
-            }
             if value.type_name() != self.constant.type_name() {
                 self.problem = self.problem.or_else(|| mismatch(value));
                 return Ok(());

@@ -161,6 +161,7 @@ fn existing_steps(value: &Value, steps: &[Step]) -> usize {
         (Step::Index(index), Value::Array(items)) => eval::item(items, *index).map_or(0, through),
         (Step::Each, Value::Array(items)) => items.iter().map(through).max().unwrap_or(1),
         (Step::Each, Value::Object(object)) => object.iter().map(|(_, child)| through(child)).max().unwrap_or(1),
+        _ if value.hides_members() => steps.len(),
         _ => 0,
     }
 }

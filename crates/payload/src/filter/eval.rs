@@ -2,6 +2,14 @@
 //!
 //! jaq's evaluator is not used. It cannot be stopped after a number of steps or bytes, it computes with floats, and its
 //! assignments do not say which parts of a value are untouched.
+//!
+//! A hidden value can be passed on, and its type is known. A comparison with it gives a hidden boolean. Anything else that needs its
+//! content stops the evaluation, because the real one might have failed there.
+
+mod logic;
+
+pub(crate) use logic::is_true;
+pub(super) use logic::{holds, truth, truth_value};
 
 use super::budget::Budget;
 use super::error::EvalError;
@@ -9,7 +17,8 @@ use super::expr::{Access, Expr};
 use super::function::{self, Function};
 use super::path::{Root, Step};
 use super::{arithmetic, order};
-use crate::{DecodedMessage, SchemaId, Text, Value, to_hex};
+use crate::value::Type;
+use crate::{DecodedMessage, Hidden, SchemaId, Text, Value, to_hex};
 use std::borrow::Cow;
 
 /// Why an evaluation ended before its last result.
@@ -19,6 +28,8 @@ pub(crate) enum Stop {
     Done,
     Error(EvalError),
     Undecodable,
+    /// What follows depends on hidden content.
+    Hidden,
 }
 
 impl From<EvalError> for Stop {
@@ -36,21 +47,17 @@ pub(super) fn run(expr: &Expr, message: &DecodedMessage<'_>, emit: Emit<'_>) -> 
     Evaluator { repeats: false, ..Evaluator::new(message, &Budget::new(message.size())) }.run(expr, None, emit)
 }
 
-pub(crate) fn is_true(value: &Value) -> bool {
-    !matches!(value, Value::Null | Value::Bool(false))
-}
-
 pub(crate) fn root<'a>(root: Root, message: &'a DecodedMessage<'_>) -> Flow<Cow<'a, Value>> {
     Ok(match root {
         Root::Value => Cow::Borrowed(decoded_value(message)?),
         Root::Key => match &message.key().value {
             Ok(key) => Cow::Borrowed(key),
-            Err(_) if message.is_masked() => Cow::Owned(crate::HIDDEN.into()),
+            Err(_) if message.is_masked() => Cow::Owned(Hidden::unknown(Type::String)),
             Err(_) => Cow::Owned(to_hex(message.raw_key().unwrap_or_default()).into()),
         },
         Root::Headers => Cow::Borrowed(message.headers()),
         Root::SchemaId => Cow::Owned(message.value().schema_id.map_or(Value::Null, SchemaId::to_value)),
-        Root::Size => Cow::Owned(message.size().into()),
+        Root::Size => Cow::Owned(message.size_value()),
         Root::Malformed => Cow::Owned(message.is_malformed().into()),
     })
 }
@@ -107,7 +114,7 @@ impl<'a> Evaluator<'a> {
     pub fn selects(&self, condition: &Expr, input: &Value) -> Flow<bool> {
         let mut is_selected = false;
         self.run(condition, Some(input), &mut |value| {
-            is_selected |= is_true(value);
+            is_selected |= is_true(value)?;
             Ok(())
         })?;
         Ok(is_selected)
@@ -137,8 +144,10 @@ impl<'a> Evaluator<'a> {
             Expr::Bind(source, body) => self.run(source, input, &mut |value| self.bind(value).run(body, input, emit)),
             Expr::List(items) => items.iter().try_for_each(|item| self.run(item, input, emit)),
             Expr::Compare(left, comparison, right) => self.pairs(left, right, input, &mut |left, right| {
-                let ordering = order::compare(left, right, self.budget)?;
-                emit(&comparison.run(&(ordering as i8), &0).into())
+                emit(&match order::compare(left, right, self.budget) {
+                    Err(Stop::Hidden) => truth_value(None),
+                    ordering => comparison.run(&(ordering? as i8), &0).into(),
+                })
             }),
             Expr::Math(left, operator, right) => self.pairs(left, right, input, &mut |left, right| {
                 emit(&arithmetic::apply(left, *operator, right, self.budget)?)
@@ -147,10 +156,10 @@ impl<'a> Evaluator<'a> {
             Expr::Or(left, right) => self.connect(left, right, true, input, emit),
             Expr::Alternative(left, right) => self.alternative(left, right, input, emit),
             Expr::If { condition, then, otherwise } => self.run(condition, input, &mut |value| {
-                self.run(if is_true(value) { then } else { otherwise }, input, emit)
+                self.run(if is_true(value)? { then } else { otherwise }, input, emit)
             }),
             Expr::Select(condition) => self.run(condition, input, &mut |value| {
-                if is_true(value) { self.input(input).and_then(&mut *emit) } else { Ok(()) }
+                if is_true(value)? { self.input(input).and_then(&mut *emit) } else { Ok(()) }
             }),
             Expr::Try(body, fallback) => self.attempt(body, fallback.as_ref(), input, emit),
             Expr::Object(fields) => self.object(fields, &mut Vec::new(), input, emit),
@@ -175,12 +184,7 @@ impl<'a> Evaluator<'a> {
                     .run(source, input, &mut |item| self.budget.copy(item, 1).map(|item| items.push(item)))?;
                 Ok(Value::Array(items))
             }
-            Expr::Any(source) => {
-                match self.run(source, input, &mut |value| if is_true(value) { Err(Stop::Done) } else { Ok(()) }) {
-                    Err(Stop::Done) => Ok(true.into()),
-                    end => end.map(|()| false.into()),
-                }
-            }
+            Expr::Any(source) => self.any(source, input).map(truth_value),
             change => self.budget.built(crate::edit::change(change, self.input(input)?, self)?),
         }
     }
@@ -195,43 +199,11 @@ impl<'a> Evaluator<'a> {
         self.run(right, input, &mut |right| self.run(left, input, &mut |left| emit(left, right)))
     }
 
-    /// Evaluates `and` or `or`. An operand that is `decisive` determines the result alone.
-    ///
-    /// jq evaluates the right operand again for each result of the left one. That only repeats results, so doing it once keeps
-    /// conditions on several arrays linear.
-    fn connect(&self, left: &Expr, right: &Expr, decisive: bool, input: Input<'_>, emit: Emit<'_>) -> Flow {
-        let mut continue_with = |truth: bool| match truth == decisive {
-            true => emit(&decisive.into()),
-            false => self.run(right, input, &mut |value| emit(&is_true(value).into())),
-        };
-        if self.repeats {
-            return self.run(left, input, &mut |value| continue_with(is_true(value)));
-        }
-        let (truths, end) = self.truths(left, input);
-        // The order of the operands must not matter in `.iban == null or $malformed`.
-        if end == Err(Stop::Undecodable) && self.truths(right, input).0 == [Some(decisive), None] {
-            return continue_with(decisive);
-        }
-        truths.into_iter().flatten().try_for_each(continue_with)?;
-        end
-    }
-
-    /// Returns the distinct truth values among the results, in order, and how the evaluation ended.
-    fn truths(&self, expr: &Expr, input: Input<'_>) -> ([Option<bool>; 2], Flow) {
-        let mut values = [None; 2];
-        let end = self.run(expr, input, &mut |value| {
-            let truth = Some(is_true(value));
-            values[usize::from(values[0].is_some() && values[0] != truth)] = truth;
-            Ok(())
-        });
-        (values, end)
-    }
-
     fn alternative(&self, left: &Expr, right: &Expr, input: Input<'_>, emit: Emit<'_>) -> Flow {
         let mut has_result = false;
         self.run(left, input, &mut |value| {
-            has_result |= is_true(value);
-            if is_true(value) { emit(value) } else { Ok(()) }
+            has_result |= is_true(value)?;
+            if is_true(value)? { emit(value) } else { Ok(()) }
         })?;
         if has_result { Ok(()) } else { self.run(right, input, emit) }
     }
@@ -288,6 +260,7 @@ impl<'a> Evaluator<'a> {
         match value {
             Value::Array(items) => items.iter().try_for_each(|item| self.recurse(item, emit)),
             Value::Object(object) => object.distinct().into_iter().try_for_each(|(_, item)| self.recurse(item, emit)),
+            _ if value.hides_members() => Err(Stop::Hidden),
             _ => Ok(()),
         }
     }
@@ -311,6 +284,7 @@ impl<'a> Evaluator<'a> {
                 }
                 Value::Object(fields.into())
             }
+            _ if value.hides_members() => return Err(Stop::Hidden),
             scalar => scalar.clone(),
         };
         self.run(change, Some(&rebuilt), emit)
@@ -330,7 +304,7 @@ impl<'a> Evaluator<'a> {
                 (Step::Each, Value::Object(object)) => {
                     return object.distinct().into_iter().try_for_each(|(_, item)| self.follow_item(item, rest, emit));
                 }
-                _ if access.is_optional => return Ok(()),
+                _ if access.is_optional && !value.hides_members() => return Ok(()),
                 (Step::Field(_), _) => return Err(wrong_type("a field name", value)),
                 (Step::Index(_), _) => return Err(wrong_type("an index", value)),
                 (Step::Each, _) => return Err(wrong_type("[]", value)),
@@ -343,14 +317,7 @@ impl<'a> Evaluator<'a> {
         if steps.is_empty() { self.budget.spend(0).and_then(|()| emit(item)) } else { self.follow(item, steps, emit) }
     }
 
-    pub fn is_masked(&self) -> bool {
-        self.message.is_masked()
-    }
-
     fn call(&self, function: &Function, argument: Option<&Expr>, input: Input<'_>, emit: Emit<'_>) -> Flow {
-        if self.message.is_masked() && function.name() == "type" {
-            return emit(&self.message.type_of(self.input(input)?).into());
-        }
         let mut call = |argument: &Value| {
             function.call(self.input(input)?, argument, self.budget)?.map_or(Ok(()), |result| emit(&result))
         };
@@ -361,6 +328,15 @@ impl<'a> Evaluator<'a> {
     }
 }
 
+/// An operation finds no content in a hidden value, although the real one may have the right type.
 pub(super) fn wrong_type(operation: &'static str, value: &Value) -> Stop {
+    if value.is_hidden() {
+        return Stop::Hidden;
+    }
     Stop::Error(EvalError::WrongType { operation, found: value.type_with_article() })
+}
+
+/// Stops if any of the values is hidden. Their members may be.
+pub(super) fn require_visible(values: &[&Value]) -> Flow {
+    if values.iter().any(|value| value.is_hidden()) { Err(Stop::Hidden) } else { Ok(()) }
 }

@@ -9,9 +9,9 @@ pub use text::split;
 
 use super::arithmetic;
 use super::budget::{Budget, UNITS_PER_STEP};
-use super::eval::{Flow, Stop, is_true, wrong_type};
+use super::eval::{Flow, Stop, truth, truth_value, wrong_type};
 use super::order;
-use crate::value::Decimal;
+use crate::value::{Decimal, Type};
 use crate::{Number, Value};
 use Gives::*;
 use pattern::Substitution;
@@ -44,7 +44,7 @@ const fn builtin(name: &'static str, gives: Gives, run: fn(&Call<'_>) -> Flow<Va
 }
 
 static WITHOUT_ARGUMENT: &[Builtin] = &[
-    builtin("not", Boolean, |call| Ok((!is_true(call.input)).into())),
+    builtin("not", Boolean, |call| Ok(truth_value(truth(call.input).map(|is_true| !is_true)))),
     builtin("type", Truthy, |call| Ok(call.input.type_name().into())),
     builtin("length", Truthy, length),
     builtin("-", Truthy, |call| arithmetic::value(Some(call.decimal()?.negated()))),
@@ -54,8 +54,8 @@ static WITHOUT_ARGUMENT: &[Builtin] = &[
     builtin("ceil", Truthy, |call| arithmetic::value(Decimal::new(call.decimal()?.ceil(), 0))),
     builtin("round", Truthy, |call| arithmetic::value(Decimal::new(call.decimal()?.round(), 0))),
     builtin("tonumber", Truthy, text::to_number),
-    builtin("tostring", Truthy, |call| Ok(text::to_string(call.input))),
-    builtin("tojson", Truthy, |call| Ok(call.input.to_json().into())),
+    builtin("tostring", Truthy, text::to_string),
+    builtin("tojson", Truthy, text::to_json),
     builtin("fromjson", Anything, text::from_json),
     builtin("utf8bytelength", Truthy, |call| Ok(call.text()?.len().into())),
     builtin("ascii_upcase", Truthy, |call| Ok(call.text()?.to_ascii_uppercase().into())),
@@ -69,8 +69,8 @@ static WITHOUT_ARGUMENT: &[Builtin] = &[
     builtin("todate", Truthy, text::to_date),
     builtin("@base64", Truthy, text::to_base64),
     builtin("@base64d", Truthy, text::from_base64),
-    builtin("@json", Truthy, |call| Ok(call.input.to_json().into())),
-    builtin("@text", Truthy, |call| Ok(text::to_string(call.input))),
+    builtin("@json", Truthy, text::to_json),
+    builtin("@text", Truthy, text::to_string),
     builtin("keys", Truthy, |call| collections::keys(call, true)),
     builtin("keys_unsorted", Truthy, |call| collections::keys(call, false)),
     builtin("to_entries", Truthy, collections::to_entries),
@@ -137,6 +137,19 @@ impl Function {
             _ => 0,
         };
         budget.spend(units(input) + units(argument))?;
+        if input.is_hidden() || argument.is_hidden() {
+            let [has_text, has_text_argument] = [input, argument].map(|value| value.type_() == Type::String);
+            match self.name() {
+                "type" | "not" | "fromjson" => {}
+                // These cannot fail on text, so the rest of a condition may still decide.
+                "test" if has_text => return Ok(Some(truth_value(None))),
+                "contains" | "startswith" | "endswith" if has_text && has_text_argument => {
+                    return Ok(Some(truth_value(None)));
+                }
+                _ => return Err(Stop::Hidden),
+            }
+        }
+
         let call = Call { name: self.name(), input, argument, budget };
         let result = match self {
             Self::Builtin(builtin) => Some((builtin.run)(&call)?),
@@ -198,7 +211,7 @@ impl<'a> Call<'a> {
 fn length(call: &Call<'_>) -> Flow<Value> {
     Ok(match call.input {
         Value::Null => 0.into(),
-        Value::Bool(_) => return Err(call.wrong_type()),
+        Value::Bool(_) | Value::Hidden(_) => return Err(call.wrong_type()),
         Value::Number(number) => absolute(number),
         Value::String(text) => text.chars().count().into(),
         Value::Array(items) => items.len().into(),

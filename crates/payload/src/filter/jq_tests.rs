@@ -131,7 +131,7 @@ fn filters_agree_with_jq() {
                     Outcome::Match => Some(true),
                     Outcome::NoMatch => Some(false),
                     Outcome::Error(_) => None,
-                    Outcome::Undecodable => panic!("{value} is JSON"),
+                    Outcome::Undecodable | Outcome::Hidden => panic!("{value} is JSON"),
                 };
                 assert_eq!(actual, expected, "{filter} on {value}");
                 outcomes[actual.map_or(2, usize::from)] += 1;

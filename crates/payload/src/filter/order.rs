@@ -1,21 +1,14 @@
 //! jq's ordering and containment of values.
 
 use super::budget::Budget;
-use super::eval::Flow;
+use super::eval::{Flow, Stop};
+use crate::value::Type;
 use crate::{Object, Value};
 use std::cmp::Ordering;
 
 /// Values of different kinds are ordered by this rank. As in jq, false and true are two kinds.
-pub(super) fn rank(value: &Value) -> u8 {
-    match value {
-        Value::Null => 0,
-        Value::Bool(false) => 1,
-        Value::Bool(true) => 2,
-        Value::Number(_) => 3,
-        Value::String(_) => 4,
-        Value::Array(_) => 5,
-        Value::Object(_) => 6,
-    }
+pub(super) fn rank(value: &Value) -> (Type, bool) {
+    (value.type_(), matches!(value, Value::Bool(true)))
 }
 
 pub(super) fn compare(left: &Value, right: &Value, budget: &Budget) -> Flow<Ordering> {
@@ -40,6 +33,7 @@ pub(super) fn compare(left: &Value, right: &Value, budget: &Budget) -> Flow<Orde
                 different => different,
             }
         }
+        (Value::Hidden(_), _) | (_, Value::Hidden(_)) if left.type_() == right.type_() => return Err(Stop::Hidden),
         _ => rank(left).cmp(&rank(right)),
     })
 }

@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use super::HIDDEN;
+use super::scrub::Span;
 
 /// A shorter value occurs inside other text by chance, and the gap that it left there would give it away. So it is found only where it
 /// is the whole text.
@@ -48,10 +48,10 @@ impl Secrets {
         Some(&self.values[index].1)
     }
 
-    /// Returns the text without the masked values that are part of it, or `None` if there are none.
-    pub fn remove_from(&self, text: &str, buffer: &mut Vec<u8>) -> Option<String> {
-        if text.len() < MIN_PART_BYTES {
-            return None;
+    /// Returns the masked values that are part of the text. `placeholder` is shown for those that overlap.
+    pub fn find(&self, text: &str, placeholder: &str, buffer: &mut Vec<u8>) -> Vec<Span> {
+        if text.len() < MIN_PART_BYTES || self.is_empty() {
+            return Vec::new();
         }
         buffer.clear();
         buffer.extend(significant(text).map(|(_, byte)| byte));
@@ -61,34 +61,34 @@ impl Secrets {
             if self.starts[bit / 64] & (1 << (bit % 64)) == 0 {
                 continue;
             }
-            let Some((length, shown)) = self.longest_at(&buffer[start..]) else { continue };
+            let Some((length, shown)) = self.longest_at(&buffer[start..], placeholder) else { continue };
             match found.last_mut() {
                 Some((_, end, _)) if start + length <= *end => {}
-                Some((_, end, last)) if start < *end => (*end, *last) = (start + length, HIDDEN),
+                Some((_, end, last)) if start < *end => (*end, *last) = (start + length, placeholder),
                 _ => found.push((start, start + length, shown)),
             }
         }
         if found.is_empty() {
-            return None;
+            return Vec::new();
         }
         let positions: Vec<_> = significant(text).map(|(position, _)| position).collect();
-        let (mut out, mut done) = (String::new(), 0);
-        for (start, end, shown) in found {
-            out.extend([&text[done..positions[start]], shown]);
-            done = positions[end - 1] + 1;
-        }
-        Some(out + &text[done..])
+        let spans = found.into_iter().map(|(start, end, shown)| Span {
+            range: positions[start]..positions[end - 1] + 1,
+            shown: shown.into(),
+            mask: None,
+        });
+        spans.collect()
     }
 
     /// Returns the length of the longest masked value that the text starts with, and what to show for it.
-    fn longest_at(&self, text: &[u8]) -> Option<(usize, &str)> {
+    fn longest_at<'s>(&'s self, text: &[u8], placeholder: &'s str) -> Option<(usize, &'s str)> {
         let start = &text[..MIN_PART_BYTES];
         let first = self.values.partition_point(|(value, _)| value.as_slice() < start);
         let mut longest = None;
         for (value, shown) in self.values[first..].iter().take_while(|(value, _)| value.starts_with(start)) {
             self.steps.set(self.steps.get() + 1 + value.len().min(text.len()) / BYTES_PER_STEP);
             if self.steps.get() > MAX_STEPS {
-                return Some((text.len(), HIDDEN));
+                return Some((text.len(), placeholder));
             }
             if text.starts_with(value) {
                 longest = Some((value.len(), shown.as_str()));

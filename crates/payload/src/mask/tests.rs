@@ -1,8 +1,12 @@
+mod patterns;
+mod properties;
+
 use proptest::prelude::*;
 
 use super::*;
 use crate::decode::tests::seeded;
 use crate::edit::{Cause, DiffLimits, Edit, Outcome, diff};
+use crate::filter::Outcome::{Hidden, Match, NoMatch};
 use crate::{Column, Filter, Header, Search};
 
 const PAN: &str = "4111111111111111";
@@ -109,18 +113,60 @@ fn rules_change_the_true_bytes_outside_the_masks() {
     let Outcome::Changed(result) = edited(".a.n += 4 | del(.list[0])", value) else { panic!() };
     let expected = value.replace("1}", "5}").replace(r#"{"email": "c@example.org"}, "#, "");
     assert_eq!(String::from_utf8(result.bytes).unwrap(), expected);
+
     for rule in [
-        ".a = .b",
-        ".c = .a",
+        ". + {version: 2}",
         ".list |= reverse",
-        ".a = null",
-        r#".note = "to a@example.org""#,
-        ".c = .note",
-        ". + {x: 1}",
+        ".list |= map(.n = 1)",
+        ".c = .a",
+        "{a, note}",
+        "with_entries(.) | .x = 1",
+    ] {
+        let unmasked = Edit::parse(&[rule]).unwrap().apply(&DecodedMessage::new(None, Some(value.as_bytes()), []));
+        assert!(matches!(unmasked, Outcome::Changed(_)), "{rule}");
+        assert_eq!(edited(rule, value), unmasked, "{rule}");
+    }
+    for (rule, cause) in [
+        (".short = .note[0:4]", Cause::Masked),
+        (".n = (.note | length)", Cause::Masked),
+        (r#".same = (.note == "x")"#, Cause::Masked),
+        (r#".c = (try (.note | ascii_upcase) catch "x")"#, Cause::Masked),
+        (".c = (.a | tojson)", Cause::Masked),
+        (".c = $size", Cause::Masked),
+        (".a = .b", Cause::OverwritesMasked),
+        (".a = null", Cause::OverwritesMasked),
+        (r#".note = "to a@example.org""#, Cause::OverwritesMasked),
+        (".c = .note", Cause::MovesMasked),
     ] {
         let Outcome::Failed(failure) = edited(rule, value) else { panic!("{rule}") };
-        assert_eq!(failure.cause, Cause::Masked, "{rule}");
+        assert_eq!(failure.cause, cause, "{rule}");
     }
+}
+
+#[test]
+fn condition_on_a_hidden_value_selects_nothing() {
+    let value = br#"{"id":1,"email":"a@example.com","stars":"****","body":"{\"email\":\"b@example.com\",\"n\":2}"}"#;
+    let real = DecodedMessage::new(Some(b"a@example.com"), Some(value), []);
+    for (filter, expected) in [
+        (r#"$key != "a@example.com""#, Hidden),
+        (r#"$key == "****""#, Hidden),
+        (r#"($key | test("^a")) | not"#, Hidden),
+        (r#"(try ($key | tonumber) catch 0) == 0"#, Hidden),
+        ("$size < 1000", Hidden),
+        (r#"$key == "b" or .id == 1"#, Match),
+        (r#"($key | startswith("b")) and .id == 2"#, NoMatch),
+        (r#"any(.[]; . == "****")"#, Match),
+        ("(.body | fromjson | .n) == 2", Match),
+        ("$key != null", Match),
+    ] {
+        assert_eq!(masks().read(&real, |shown| Filter::parse(filter).unwrap().evaluate(shown)), expected, "{filter}");
+    }
+}
+
+#[test]
+fn asterisks_in_a_message_are_ordinary_text() {
+    let Outcome::Changed(result) = edited(".b = .a[1:]", r#"{"email":"a@example.com","a":"*****"}"#) else { panic!() };
+    assert_eq!(result.bytes, br#"{"email":"a@example.com","a":"*****","b":"****"}"#);
 }
 
 #[test]

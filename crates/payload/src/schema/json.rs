@@ -140,6 +140,7 @@ fn to_json(value: &Value) -> Json {
         Value::Bool(value) => (*value).into(),
         Value::Number(number) => number.as_str().parse().unwrap_or_else(|_| f64::MAX.copysign(number.to_f64()).into()),
         Value::String(text) => text.as_str().into(),
+        Value::Hidden(_) => unreachable!("only a real message is encoded"),
         Value::Array(items) => items.iter().map(to_json).collect(),
         Value::Object(object) => object.iter().map(|(name, value)| (name, to_json(value))).collect(),
     }

@@ -50,7 +50,7 @@ impl Exact {
         match &decoded.value {
             Ok(Value::String(text)) => self.texts.contains(text.as_bytes()),
             Ok(value @ (Value::Object(_) | Value::Array(_))) => self.json.contains(&value.to_json()),
-            Ok(Value::Null) | Err(_) => false,
+            Ok(Value::Null | Value::Hidden(_)) | Err(_) => false,
             Ok(scalar) => self.texts.contains(scalar.to_json().as_bytes()),
         }
     }

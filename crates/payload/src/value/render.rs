@@ -36,6 +36,7 @@ pub(super) fn write_value(value: &Value, depth: Option<usize>, out: &mut String)
         Value::Bool(value) => out.push_str(if *value { "true" } else { "false" }),
         Value::Number(number) => out.push_str(number.as_str()),
         Value::String(text) => write_string(text, out),
+        Value::Hidden(hidden) => write_value(&hidden.shown(), depth, out),
         Value::Array(items) => write_members(['[', ']'], items.iter().map(|item| (None, item)), depth, out),
         Value::Object(object) => {
             write_members(['{', '}'], object.iter().map(|(name, value)| (Some(name), value)), depth, out);

@@ -82,13 +82,14 @@ async fn read_replays(
     object: &dyn QueueResource,
 ) -> kube::Result<Vec<ReplaySummary>> {
     let queue = object.dlq_ref();
-    let mut replays = context.replays.of_queue(object.queue_namespace(), &queue, ReplaySummary::new);
+    let summarize = |replay: &DLQReplay| ReplaySummary::new(replay, object.approval());
+    let mut replays = context.replays.of_queue(object.queue_namespace(), &queue, summarize);
     if let Some(run) = previous_status(object).and_then(runs::unfinished)
         && replays.iter().all(|replay| replay.name != run.name)
         && let Some(replay) = api.get_opt(&run.name).await?
         && replay.spec.dlq_ref == queue
     {
-        replays.extend(ReplaySummary::new(&replay));
+        replays.extend(summarize(&replay));
     }
     replays.sort_by(|a, b| (a.run, &a.name).cmp(&(b.run, &b.name)));
     Ok(replays)

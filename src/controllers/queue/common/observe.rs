@@ -23,6 +23,7 @@ use self::open_counts::{OpenCounts, QueueName};
 use self::owners::AllQueues;
 use self::snapshot::{OpenCount, OpenSummary, QueueState};
 use super::auto_replay::ledger_loss::LedgerLosses;
+use super::plan::masks;
 use crate::api::{QueueResource, Time};
 use crate::controllers::context::Context;
 use crate::kafka::settings::Settings;
@@ -179,13 +180,21 @@ fn other_queues(context: &Context, object: &dyn QueueResource) -> Vec<(i64, Opti
 }
 
 pub async fn schema_health(context: &Context, object: &dyn QueueResource) -> SchemaHealth {
-    let Some(spec) = object.payload() else { return SchemaHealth::default() };
+    let stricter_queue = stricter_queue(context, object);
+    let Some(spec) = object.payload() else { return SchemaHealth { stricter_queue, ..SchemaHealth::default() } };
     let check = async {
         let (health, unused_masks) =
             tokio::join!(context.schemas.health(object.queue_namespace(), spec), unused_masks(context, object));
-        SchemaHealth { unused_masks: unused_masks.unwrap_or_default(), ..health }
+        SchemaHealth { unused_masks: unused_masks.unwrap_or_default(), stricter_queue, ..health }
     };
     Box::pin(check).await
+}
+
+fn stricter_queue(context: &Context, object: &dyn QueueResource) -> Option<String> {
+    object.queue_status()?.sources.first()?;
+    let is_other = |other: &dyn QueueResource| other.object_meta().uid != object.object_meta().uid;
+    let stricter = context.queues.filter(|other| is_other(other) && masks::is_stricter(other, object));
+    stricter.first().map(|other| format!("{} {}/{}", other.queue_kind(), other.queue_namespace(), other.queue_name()))
 }
 
 async fn unused_masks(context: &Context, object: &dyn QueueResource) -> Option<Vec<String>> {

@@ -4,6 +4,7 @@ pub mod backlog;
 pub mod checks;
 pub mod expiry;
 pub mod identity;
+pub mod masks;
 pub mod replayable;
 pub mod schemas;
 pub mod source_ids;

@@ -4,7 +4,7 @@ use super::runs::Slot;
 use super::{Controller, RUNNING_REQUEUE, ReconcileError, referring_to};
 use crate::api::outcome::Reason;
 use crate::api::text::counted;
-use crate::api::{DLQReplay, DLQReplayStatus, Preview, QueueResource};
+use crate::api::{ApprovalStatus, DLQReplay, DLQReplayStatus, Declined, Preview, QueueResource};
 use crate::controllers::policies;
 use crate::controllers::replay::CONTROLLER;
 use crate::controllers::replay::approval::{self, Verdict};
@@ -41,7 +41,7 @@ impl Controller {
         }
         let approved;
         let object = if !started && approval::is_required(object, dlq) {
-            approved = match self.check_approval(object, dlq, &referenced.preview).await? {
+            approved = match self.check_approval(object, dlq, queue, &referenced.preview).await? {
                 ControlFlow::Continue(approved) => approved,
                 ControlFlow::Break(action) => return Ok(action),
             };
@@ -80,6 +80,7 @@ impl Controller {
         &self,
         object: &DLQReplay,
         dlq: &dyn QueueResource,
+        queue: &Queue,
         preview: &Preview,
     ) -> Result<ControlFlow<Action, DLQReplay>, ReconcileError> {
         if let Err(cause) = policies::check(&self.context, dlq).await {
@@ -97,8 +98,31 @@ impl Controller {
                 self.write(object, status, Reason::AwaitingApproval, message).await?;
                 Ok(ControlFlow::Break(Action::await_change()))
             }
+            Verdict::Decline(id, declined) => {
+                self.decline(object, queue, preview, id, declined).boxed().await.map(ControlFlow::Break)
+            }
             Verdict::Block(message) => self.finish(object, Reason::Blocked, message).await.map(ControlFlow::Break),
         }
+    }
+
+    async fn decline(
+        &self,
+        object: &DLQReplay,
+        queue: &Queue,
+        preview: &Preview,
+        id: String,
+        declined: Declined,
+    ) -> Result<Action, ReconcileError> {
+        let message = match start::record_decline(queue, object, preview, &declined).await {
+            Ok(true) => declined.to_string(),
+            Ok(false) => format!("{declined}. Only this object records that, because the ledger cannot be written"),
+            Err(error) => return self.report_start_error(object, &error).await,
+        };
+        tracing::info!(replay = %object.name_any(), by = declined.by, "the replay was declined");
+
+        let approval = Some(ApprovalStatus { id, approved_by: None, declined: Some(declined) });
+        let status = DLQReplayStatus { approval, ..object.status.clone().unwrap_or_default() };
+        self.clean_up(&self.write(object, status, Reason::Cancelled, &message).await?).await
     }
 
     pub(super) async fn report_start_error(
@@ -156,7 +180,7 @@ impl Controller {
     }
 
     fn report_edit(&self, object: &DLQReplay, edit: &ledger::Edit) {
-        let ledger::Edit { by, digest, description, changed, paths } = edit;
+        let ledger::Edit { by, digest, description, changed, paths, .. } = edit;
         let by = by.as_ref().map(|user| format!(" by {user}")).unwrap_or_default();
         let paths = if paths.is_empty() { String::new() } else { format!(" at {}", paths.join(", ")) };
         let note =

@@ -62,7 +62,9 @@ pub fn concerns_auto_replay(object: &DLQReplay) -> bool {
     if object.auto_replay_run().is_some() {
         return object.spec.suspend || reason_of(object).is_some_and(Reason::is_final);
     }
-    object.spec.action != Action::Preview && has_unobserved_spec(object)
+    // An approval and a decline leave the spec as it is.
+    let is_in_review = object.status.as_ref().is_some_and(|status| status.approval.is_some()) && !has_started(object);
+    is_in_review || (object.spec.action != Action::Preview && has_unobserved_spec(object))
 }
 
 /// Whether the preview is for the current generation of the spec.

@@ -10,7 +10,7 @@ use crate::scan::select::Matcher;
 use crate::time::Millis;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// One dead letter that automatic replay selects. The fields are in the order of sorting.
+/// One open dead letter. The fields are in the order of sorting.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Failure {
     /// A hash of the source partition and the key. A message without a key has its own.
@@ -34,6 +34,8 @@ pub struct Failure {
 pub struct Candidate {
     /// Whether it matches the selection of automatic replay.
     is_selected: bool,
+    /// Whether its key is needed even if it is not retried.
+    pub(super) is_tracked: bool,
     key: Option<KeyDigest>,
     failed_at: Millis,
     expires_at: Option<Millis>,
@@ -43,12 +45,7 @@ impl Failure {
     /// A failure that is further in the future has a wrong time, which must not postpone it.
     pub const MAX_CLOCK_SKEW: Millis = 60_000;
 
-    /// Returns `None` if no policy with this selection would retry the message.
-    pub(super) fn new(message: &Message, candidate: Candidate) -> Option<Self> {
-        let retry = Retry::of(message);
-        if !candidate.is_selected || retry == Retry::Never {
-            return None;
-        }
+    pub(super) fn new(message: &Message, candidate: Candidate) -> Self {
         let origin = message.origin();
         let mut hasher = DefaultHasher::new();
         (origin.topic, origin.partition, candidate.key.ok_or(origin.offset)).hash(&mut hasher);
@@ -58,17 +55,17 @@ impl Failure {
             Some(action) => (message.returns().max(action.attempt), action.at),
             None => (message.returns(), candidate.failed_at),
         };
-        Some(Self {
+        Self {
             key: hasher.finish(),
             sequence: origin.sequence(),
-            is_unconfirmed: retry == Retry::MayDuplicate,
+            is_unconfirmed: Retry::of(message) == Retry::MayDuplicate,
             attempts,
             failed_at: failed_at.max(0),
             first_failed_at: message.first_failed_at(),
             expires_at: candidate.expires_at,
             partition: message.dead_letter.partition,
             offset: message.dead_letter.offset,
-        })
+        }
     }
 
     pub(super) fn is_retried_by(&self, policy: &AutoReplay) -> bool {
@@ -77,11 +74,20 @@ impl Failure {
 }
 
 impl Candidate {
+    /// Whether some policy with this selection would retry the message.
+    pub(super) fn may_be_retried(self, message: &Message) -> bool {
+        self.is_selected && Retry::of(message) != Retry::Never
+    }
+
     /// A dead letter without a payload has no key, so its original is needed.
-    pub fn fetch(selection: Option<&Matcher>, dead_letters: &[DeadLetter]) -> Fetch {
+    pub fn fetch(selection: Option<&Matcher>, tracks_all_keys: bool, dead_letters: &[DeadLetter]) -> Fetch {
         let Some(selection) = selection else { return Fetch::Needed };
         let mut keyless = dead_letters.iter().filter(|dead_letter| !dead_letter.has_payload);
-        if keyless.any(|dead_letter| selection.miss(dead_letter, false).is_none()) { Fetch::All } else { Fetch::Needed }
+        if keyless.any(|dead_letter| tracks_all_keys || selection.miss(dead_letter, false).is_none()) {
+            Fetch::All
+        } else {
+            Fetch::Needed
+        }
     }
 
     /// `record` is the message's dead letter.
@@ -104,7 +110,13 @@ impl Candidate {
         let produced_at = original.map_or(dead_letter.timestamp, |original| original.timestamp);
         let sent_at = message.returned_from().map(|replay| replay.started_at);
         let failed_at = failure_time(dead_letter.timestamp, sent_at, classifier.sources().now);
-        Self { is_selected, key, failed_at, expires_at: expiry(classifier, dead_letter, produced_at) }
+        Self {
+            is_selected,
+            is_tracked: classifier.scope.tracks_all_keys,
+            key,
+            failed_at,
+            expires_at: expiry(classifier, dead_letter, produced_at),
+        }
     }
 }
 

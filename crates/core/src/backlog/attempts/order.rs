@@ -7,6 +7,7 @@ use crate::backlog::chunk::keep_oldest;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets, parse_ranges};
 use crate::scan::newer_records::MAX_MESSAGES;
 use crate::time::Millis;
+use std::collections::BTreeMap;
 
 /// A message that will get another attempt.
 #[derive(Clone, Copy, Debug)]
@@ -91,6 +92,24 @@ impl Attempts {
             .filter(|failure| !held.contains(failure.partition, failure.offset))
             .map(|failure| WaitingMessage { failure, place: 0, released_at: 0, duplicates: &[] });
         ordered.chain(unordered).take(MAX_MESSAGES)
+    }
+
+    /// Adds to these dead letters the later ones with the same keys.
+    pub fn with_successors(&self, dead_letters: &PartitionSets) -> PartitionSets {
+        let mut firsts = BTreeMap::new();
+        let known = self.failures.iter().chain(self.others.iter());
+        for failure in known.filter(|failure| dead_letters.contains(failure.partition, failure.offset)) {
+            let first = firsts.entry(failure.key).or_insert(failure.sequence);
+            *first = failure.sequence.min(*first);
+        }
+
+        let mut all = dead_letters.clone();
+        for failure in self.failures.iter() {
+            if firsts.get(&failure.key).is_some_and(|first| *first <= failure.sequence) {
+                all.insert(failure.partition, failure.offset);
+            }
+        }
+        all
     }
 
     /// Returns the dead letters in `sending` whose key has an earlier message that a later run will send.

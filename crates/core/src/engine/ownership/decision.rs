@@ -124,6 +124,13 @@ fn decide_new(history: &History, run: &RunState<'_>) -> Decision {
 
 /// The outcome of a DLQReplay that was recreated after it ran. It is `AlreadyReplayed` only if the first run left nothing to send.
 pub fn recreated_replay_outcome(first_run: &ReplayHistory, start: &Start) -> (Reason, String) {
+    if let Some(declined) = &start.declined {
+        let message = format!(
+            "{} has declined a DLQReplay with this name and spec, so nothing is sent. To ask again, use a different name",
+            declined.by
+        );
+        return (Reason::SelectionChanged, message);
+    }
     let mut remaining = start.selected.clone();
     for handled in [first_run.sent(), first_run.uncertain_offsets(), first_run.dismissed(), first_run.reopened()] {
         remaining.subtract(&handled);

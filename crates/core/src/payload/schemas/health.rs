@@ -4,7 +4,7 @@ use super::{PayloadError, SchemaStore};
 use crate::api::PayloadSpec;
 use futures::future::join_all;
 
-/// What a reconcile found out about the queue's schemas.
+/// What a reconcile found out about the queue's schemas and masks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SchemaHealth {
     pub errors: Vec<PayloadError>,
@@ -12,6 +12,8 @@ pub struct SchemaHealth {
     pub is_pending: bool,
     /// The paths and fields of the masks that match nothing.
     pub unused_masks: Vec<String>,
+    /// The kind and name of a queue that protects the same messages better.
+    pub stricter_queue: Option<String>,
 }
 
 impl SchemaStore {
@@ -28,6 +30,6 @@ impl SchemaStore {
         let (registry, local) = tokio::join!(registry, local);
         let is_pending = registry.is_none();
         let errors = registry.and_then(Result::err).into_iter().chain(local.into_iter().filter_map(Result::err));
-        SchemaHealth { errors: errors.collect(), is_pending, unused_masks: Vec::new() }
+        SchemaHealth { errors: errors.collect(), is_pending, ..SchemaHealth::default() }
     }
 }

@@ -61,6 +61,7 @@ pub async fn add(
             Some(name) => vec![inspect(&inspector, name, &admin.topic(name).await?).await],
             None => with_usual_names(&inspector, &names).await?,
         };
+        group.source_topics = sources.into_iter().collect();
     }
     Ok(())
 }

@@ -66,7 +66,7 @@ fn tree_memory(value: &Value) -> usize {
         Value::String(text) => text.len(),
         Value::Array(items) => items.iter().map(tree_memory).sum(),
         Value::Object(object) => object.iter().map(|(name, value)| name.len() + tree_memory(value)).sum(),
-        Value::Null | Value::Bool(_) | Value::Number(_) => 0,
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::Hidden(_) => 0,
     };
     // Fields have a name as well, and `Payload::message` copies the tree.
     contents + 3 * size_of::<Value>()

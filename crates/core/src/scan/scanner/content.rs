@@ -13,6 +13,7 @@ use crate::message::resolve::PayloadSource;
 use crate::past::Loaded;
 use crate::payload::schemas::NeededSchemas;
 use crate::payload::schemas::{PayloadError, Payloads};
+use crate::queue::scope::Scope;
 use crate::scan::classifier::{Fetch, Originals};
 use crate::scan::record_summary::{RecordSummary, SummaryOptions};
 use crate::scan::select::misses::Misses;
@@ -32,8 +33,6 @@ const NEGATED_ITEMS: &str = "not applies to each item of [] on its own, so a mes
 const MALFORMED_BINARY: &str = "$malformed includes binary values that may be valid with the right schema. If the topic holds Avro or \
     Protobuf, set or check spec.payload in the queue first";
 
-const MASKED: &str = "the queue masks some values, and a search finds neither them nor their copies";
-
 /// Who may read a [`FilterReport`].
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Audience {
@@ -46,6 +45,7 @@ pub enum Audience {
 pub struct ContentScan {
     matcher: ContentMatcher,
     masks: Masks,
+    searches_hidden_errors: bool,
     has_payload_filters: bool,
     negates_items: bool,
     reads_malformed: bool,
@@ -71,7 +71,7 @@ struct FilterFindings {
 }
 
 impl ContentScan {
-    pub fn new(matcher: &Matcher, masks: &Masks) -> Result<Self, ScanError> {
+    pub fn new(matcher: &Matcher, Scope { masks, format, .. }: &Scope<'_>) -> Result<Self, ScanError> {
         let content = matcher.content();
         if let Some(masked) = content.masked_value(masks) {
             return Err(ScanError::MaskedFilter(masked));
@@ -81,7 +81,8 @@ impl ContentScan {
         let mut paths = matcher.filters().iter().flat_map(redrive_payload::Filter::paths);
         Ok(Self {
             matcher: content.clone(),
-            masks: masks.clone(),
+            masks: masks.for_matching(),
+            searches_hidden_errors: matcher.error_text().is_some_and(|text| format.may_hide_error(text)),
             has_payload_filters: is_masked || !matcher.filters().is_empty() || !matcher.searches().is_empty(),
             negates_items: matcher.filters().iter().any(redrive_payload::Filter::negates_items),
             reads_malformed: paths.any(|path| path.root == Root::Malformed),
@@ -194,7 +195,7 @@ impl ContentScan {
 
     /// Returns `None` if the selection has neither `where` nor `contains`, nor any filter that masks affect.
     pub fn report(&self, misses: &Misses, audience: Audience) -> Option<FilterReport> {
-        if !self.has_payload_filters {
+        if !self.has_payload_filters && !self.searches_hidden_errors {
             return None;
         }
         let findings = self.findings.lock();
@@ -210,13 +211,8 @@ impl ContentScan {
             };
             MissingPath { path: short(path), nearest: nearest.map(short), unchecked: !missing.was_checked() }
         };
-        let searches = [Filter::Keys, Filter::HeaderValues, Filter::PayloadContains, Filter::Contains];
-        let may_miss_masked = !self.masks.is_empty() && searches.into_iter().any(|filter| misses.count(filter) > 0);
-        let cautions = [
-            (self.negates_items, NEGATED_ITEMS),
-            (findings.has_malformed_binary, MALFORMED_BINARY),
-            (may_miss_masked, MASKED),
-        ];
+        let hidden_errors = if self.searches_hidden_errors { misses.count(Filter::ErrorContains) } else { 0 };
+        let cautions = [(self.negates_items, NEGATED_ITEMS), (findings.has_malformed_binary, MALFORMED_BINARY)];
         let cautions = cautions.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.into());
         Some(FilterReport {
             cautions: cautions
@@ -225,6 +221,7 @@ impl ContentScan {
                 .collect(),
             failed: unmatched(Filter::WhereFailed),
             undecodable: unmatched(Filter::Undecodable),
+            hidden: Some(signed(misses.count(Filter::Hidden) + hidden_errors)).filter(|count| *count > 0),
             missing_paths: findings.coverage.missing().iter().map(describe).collect(),
         })
     }

@@ -9,7 +9,7 @@ use crate::scan::select::{Filter, search};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
 use redrive_payload::filter::Root;
-use redrive_payload::{DecodeError, DecodedMessage, Exact, Masks, Outcome, Part, RawSearch, Search};
+use redrive_payload::{DecodeError, DecodedMessage, Exact, Format, Masks, Outcome, Part, RawSearch, Search};
 use std::collections::BTreeSet;
 
 #[derive(Clone, Debug, Default)]
@@ -97,32 +97,25 @@ impl ContentMatcher {
             }
     }
 
-    /// The first filter that rejects the message, among all but `where` and `contains`.
+    /// The first filter that rejects the message whatever its hidden parts hold, among all but `where` and `contains`.
     pub fn exact_miss(&self, message: &DecodedMessage<'_>, lacks_headers: bool) -> Option<Filter> {
-        let values = |name: &'_ str| {
-            let named = message.raw_headers().iter().filter(|(key, _)| *key == name.as_bytes());
-            named.map(|(_, value)| *value).collect::<Vec<_>>()
-        };
-        let has_value = |(name, expected): &(String, Exact)| {
-            values(name).into_iter().flatten().any(|value| expected.matches_header(value))
-        };
-        if !self.matches_key(message) {
-            Some(Filter::Keys)
-        } else if !lacks_headers && self.headers.iter().any(|(name, _)| values(name).is_empty()) {
-            Some(Filter::HeaderNames)
-        } else if !lacks_headers && !self.headers.iter().all(has_value) {
-            Some(Filter::HeaderValues)
-        } else if !self.matches_raw_text(message) {
-            Some(Filter::PayloadContains)
-        } else {
-            None
-        }
+        self.exact_misses(message, lacks_headers).find(|filter| *filter != Filter::Hidden)
+    }
+
+    fn exact_misses(&self, message: &DecodedMessage<'_>, lacks_headers: bool) -> impl Iterator<Item = Filter> {
+        let headers = self.headers.iter().filter(move |_| !lacks_headers);
+        let header_misses = headers.filter_map(|(name, expected)| header_miss(message, name, expected));
+        let text_miss = std::iter::once_with(|| {
+            (!self.matches_raw_text(message)).then(|| unless_hidden(message.hides_anything(), Filter::PayloadContains))
+        });
+        self.key_miss(message).into_iter().chain(header_misses).chain(text_miss.flatten())
     }
 
     /// Applies `where` and `contains` to a message without an [exact miss](Self::exact_miss). A filter that rejects it outweighs one
     /// that has no answer, so that only messages that might have matched are reported.
     pub fn verdict(&self, message: &DecodedMessage<'_>, lacks_headers: bool) -> Verdict {
         let mut is_unknown = lacks_headers && !self.headers.is_empty();
+        let mut is_hidden = message.is_masked() && self.exact_misses(message, lacks_headers).next().is_some();
         let mut failure = None;
         let decode_error = || message.value().value.as_ref().err();
         let undecodable = || decode_error().map(|error| Verdict::Failed(Filter::Undecodable, error.to_string()));
@@ -135,16 +128,21 @@ impl ContentMatcher {
                 Outcome::Match => {}
                 Outcome::NoMatch => return Verdict::Miss(Filter::Where),
                 Outcome::Error(error) => failure = Some(Verdict::Failed(Filter::WhereFailed, error.to_string())),
+                Outcome::Hidden => is_hidden = true,
                 Outcome::Undecodable => failure = undecodable(),
             }
         }
         if !self.searches.iter().all(|search| search.is_match(message)) {
             // A malformed value is searched as it is displayed, but one without its schema may hide the text.
-            if message.is_value_verbatim() || decode_error().is_none_or(DecodeError::is_malformed) {
+            if !message.is_value_verbatim() && decode_error().is_some_and(|error| !error.is_malformed()) {
+                failure = undecodable();
+            } else if message.hides_anything() {
+                is_hidden = true;
+            } else {
                 return Verdict::Miss(Filter::Contains);
             }
-            failure = undecodable();
         }
+        let failure = failure.or(is_hidden.then_some(Verdict::Miss(Filter::Hidden)));
         failure.unwrap_or(if is_unknown { Verdict::Unknown } else { Verdict::Match })
     }
 
@@ -161,13 +159,21 @@ impl ContentMatcher {
         record.headers.iter().filter_map(|header| str::from_utf8(header.key).ok()).find(is_similar).map(str::to_owned)
     }
 
-    fn matches_key(&self, message: &DecodedMessage<'_>) -> bool {
-        match (&self.keys, message.raw_key()) {
+    fn key_miss(&self, message: &DecodedMessage<'_>) -> Option<Filter> {
+        let is_match = match (&self.keys, message.raw_key()) {
             (Keys::Any, _) => true,
             (_, None) => false,
+            _ if message.hides(Part::Key) => return Some(Filter::Hidden),
+            // A masked record has only the text of such a key.
+            (Keys::Bytes(_), _)
+                if message.is_masked() && matches!(message.key().format, Format::Avro | Format::Protobuf) =>
+            {
+                return Some(Filter::Hidden);
+            }
             (Keys::Bytes(keys), Some(key)) => keys.contains(key),
             (Keys::Displayed(keys), Some(key)) => keys.matches_bytes(key) || keys.matches_decoded(message.key()),
-        }
+        };
+        (!is_match).then_some(Filter::Keys)
     }
 
     /// Searches the value, the key and the header values, except for the headers that brokers and replays add.
@@ -179,6 +185,17 @@ impl ContentMatcher {
         let parts = [message.raw_value(), message.raw_key()].into_iter().chain(from_producer.map(|(_, value)| *value));
         parts.flatten().any(|bytes| text.is_match(bytes))
     }
+}
+
+fn header_miss(message: &DecodedMessage<'_>, name: &str, expected: &Exact) -> Option<Filter> {
+    let mut named = message.raw_headers().iter().filter(|(key, _)| *key == name.as_bytes()).peekable();
+    let filter = if named.peek().is_some() { Filter::HeaderValues } else { Filter::HeaderNames };
+    let is_match = named.filter_map(|(_, value)| *value).any(|value| expected.matches_header(value));
+    (!is_match).then(|| unless_hidden(message.hides_header(name), filter))
+}
+
+fn unless_hidden(is_hidden: bool, filter: Filter) -> Filter {
+    if is_hidden { Filter::Hidden } else { filter }
 }
 
 /// Binary data in an unknown format may be valid with a schema ID that was in a header, so it must not count as `$malformed`.
@@ -264,6 +281,30 @@ mod tests {
         ];
         for (selection, value, expected) in table {
             assert_eq!(verdict(&selection, Some(value), false).miss(), Some(expected), "{selection}");
+        }
+    }
+
+    #[test]
+    fn hidden_content_neither_matches_nor_misses() {
+        let masks = Masks::new(vec![redrive_payload::Mask::field("pan", 4)]).for_matching();
+        let headers: [redrive_payload::Header<'_>; 2] = [(b"card", Some(b"41112222")), (b"tenant", Some(b"acme"))];
+        let real = DecodedMessage::new(Some(b"k-41112222"), Some(br#"{"id":1,"pan":41112222}"#), headers);
+        for (selection, expected) in [
+            (json!({"keys": ["k-****2222"]}), Some(Filter::Hidden)),
+            (json!({"keys": ["k-41112222"]}), Some(Filter::Hidden)),
+            (json!({"keys": ["k-41112222"], "where": [".id == 2"]}), Some(Filter::Where)),
+            (json!({"headers": [{"name": "card", "value": "****2222"}]}), Some(Filter::Hidden)),
+            (json!({"headers": [{"name": "tenant", "value": "other"}]}), Some(Filter::HeaderValues)),
+            (json!({"contains": ["****"]}), Some(Filter::Hidden)),
+            (json!({"contains": ["k-2222"]}), Some(Filter::Hidden)),
+            (json!({"payloadContains": "number"}), Some(Filter::Hidden)),
+            (json!({"contains": ["2222"], "payloadContains": "acme"}), None),
+        ] {
+            let matcher = ContentMatcher::new(&serde_json::from_value(selection.clone()).expect("a selection"));
+            let matcher = matcher.expect("a valid selection");
+            let miss =
+                masks.read(&real, |shown| matcher.exact_miss(shown, false).or(matcher.verdict(shown, false).miss()));
+            assert_eq!(miss, expected, "{selection}");
         }
     }
 

@@ -96,7 +96,7 @@ impl Misses {
             Filter::Where => ("the expression", String::new()),
             Filter::Contains => ("the payload search", ": they do not contain the text".into()),
             // The filter report has these, even if other messages match.
-            Filter::WhereFailed | Filter::Undecodable => return None,
+            Filter::WhereFailed | Filter::Undecodable | Filter::Hidden => return None,
         })
     }
 }

@@ -58,6 +58,16 @@ impl Admin {
         Ok(described.into_iter().filter_map(topics).collect())
     }
 
+    /// Like [`Self::share_group_topics`], but adds the topics in which each group has offsets.
+    pub async fn share_group_sources(&self, groups: &BTreeSet<String>) -> Result<TopicsByGroup, AdminError> {
+        let (mut sources, with_offsets) =
+            futures::try_join!(self.share_group_topics(groups), self.share_offset_topics(groups))?;
+        for (group, topics) in drop_unauthorized(with_offsets.into_iter())? {
+            sources.entry(group).or_default().extend(topics);
+        }
+        Ok(sources)
+    }
+
     /// Returns the topics in which a share group has offsets, even unreadable ones. A group that does not exist has
     /// none.
     pub async fn share_group_offset_topics(&self, group: &str) -> Result<BTreeSet<String>, AdminError> {

@@ -18,6 +18,7 @@ impl<'a> Comparison<'a> {
     /// Numbers must be spelled the same.
     pub fn value(&mut self, expected: &Value) -> bool {
         match expected {
+            Value::Hidden(_) => false,
             Value::Null => self.token("null"),
             Value::Bool(true) => self.token("true"),
             Value::Bool(false) => self.token("false"),

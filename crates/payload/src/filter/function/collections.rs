@@ -3,7 +3,7 @@
 use super::Call;
 use crate::filter::budget::Budget;
 use crate::filter::error::EvalError;
-use crate::filter::eval::{self, Flow, is_true, wrong_type};
+use crate::filter::eval::{self, Flow, Stop, require_visible, truth, wrong_type};
 use crate::filter::{arithmetic, order};
 use crate::{Object, Text, Value};
 use std::borrow::Cow;
@@ -17,6 +17,7 @@ pub fn object(fields: impl IntoIterator<Item = (Text, Value)>) -> Value {
 
 /// Evaluates `.[key]`, and slices.
 pub fn index<'v>(base: &'v Value, key: &Value, budget: &Budget) -> Flow<Cow<'v, Value>> {
+    require_visible(&[base, key])?;
     let found = match (base, key) {
         (Value::Object(object), Value::String(name)) => {
             budget.spend(object.len() + name.len()).map(|()| object.get(name))?
@@ -44,7 +45,8 @@ fn range(slice: &Value, length: usize) -> Flow<std::ops::Range<usize>> {
         Some(Value::Null) => Ok(default as f64),
         Some(Value::Number(number)) if number.to_f64() < 0.0 => Ok((number.to_f64() + length as f64).max(0.0)),
         Some(Value::Number(number)) => Ok(number.to_f64().min(length as f64)),
-        _ => Err(EvalError::Invalid("the bounds of a slice must be numbers")),
+        Some(Value::Hidden(_)) => Err(Stop::Hidden),
+        _ => Err(EvalError::Invalid("the bounds of a slice must be numbers").into()),
     };
     let start = bound("start", 0)?.floor() as usize;
     Ok(start..start.max(bound("end", length)?.ceil() as usize))
@@ -83,7 +85,10 @@ pub(super) fn to_entries(call: &Call<'_>) -> Flow<Value> {
 pub(super) fn from_entries(call: &Call<'_>) -> Flow<Value> {
     let field = |entry: &Value| {
         call.budget.store(entry, 0)?;
-        let name = ["key", "Key", "name", "Name"].iter().find_map(|name| entry.get(name).filter(|key| is_true(key)));
+        let name = ["key", "Key", "name", "Name"]
+            .iter()
+            .find_map(|name| entry.get(name).filter(|key| truth(key) != Some(false)));
+        require_visible(&[entry, name.unwrap_or(entry)])?;
         let Some(Value::String(name)) = name else {
             return Err(EvalError::Invalid("from_entries needs objects whose key is text").into());
         };
@@ -95,6 +100,9 @@ pub(super) fn from_entries(call: &Call<'_>) -> Flow<Value> {
 pub(super) fn flatten(call: &Call<'_>) -> Flow<Value> {
     fn add(value: &Value, flat: &mut Vec<Value>, budget: &Budget) -> Flow {
         budget.spend(0)?;
+        if value.hides_members() {
+            return Err(Stop::Hidden);
+        }
         let Value::Array(items) = value else {
             flat.push(value.clone());
             return Ok(());

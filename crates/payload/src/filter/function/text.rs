@@ -4,15 +4,19 @@ use super::Call;
 use crate::filter::arithmetic;
 use crate::filter::budget::{Budget, MEMBER_BYTES};
 use crate::filter::error::EvalError;
-use crate::filter::eval::{Flow, wrong_type};
+use crate::filter::eval::{Flow, Stop, wrong_type};
 use crate::value::Decimal;
 use crate::{DecodeError, Number, Value};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_PAD_INDIFFERENT};
 use jiff::Timestamp;
 
-pub(super) fn to_string(value: &Value) -> Value {
-    if let Value::String(_) = value { value.clone() } else { value.to_json().into() }
+pub(super) fn to_string(call: &Call<'_>) -> Flow<Value> {
+    if let Value::String(_) = call.input { Ok(call.input.clone()) } else { to_json(call) }
+}
+
+pub(super) fn to_json(call: &Call<'_>) -> Flow<Value> {
+    if call.input.has_hidden_part() { Err(Stop::Hidden) } else { Ok(call.input.to_json().into()) }
 }
 
 pub(super) fn to_number(call: &Call<'_>) -> Flow<Value> {
@@ -37,6 +41,9 @@ fn parse_number(text: &str) -> Option<Number> {
 }
 
 pub(super) fn from_json(call: &Call<'_>) -> Flow<Value> {
+    if let Value::Hidden(hidden) = call.input {
+        return hidden.json().cloned().ok_or(Stop::Hidden);
+    }
     Ok(Value::parse_json(call.text()?).map_err(|error| match error {
         DecodeError::Malformed { .. } => EvalError::Invalid("fromjson cannot be applied to text that is not JSON"),
         _ => EvalError::TooLarge,
@@ -67,14 +74,16 @@ pub(super) fn join(call: &Call<'_>) -> Flow<Value> {
             Value::Null => {}
             Value::String(text) => joined.push_str(text),
             Value::Bool(_) | Value::Number(_) => member.write_json(&mut joined),
-            Value::Array(_) | Value::Object(_) => return Err(wrong_type("join with this item", member)),
+            Value::Array(_) | Value::Object(_) | Value::Hidden(_) => {
+                return Err(wrong_type("join with this item", member));
+            }
         }
     }
     Ok(joined.into())
 }
 
 pub(super) fn to_base64(call: &Call<'_>) -> Flow<Value> {
-    Ok(STANDARD.encode(to_string(call.input).as_str().unwrap_or_default()).into())
+    Ok(STANDARD.encode(to_string(call)?.as_str().unwrap_or_default()).into())
 }
 
 pub(super) fn from_base64(call: &Call<'_>) -> Flow<Value> {

@@ -88,7 +88,8 @@ fn plan_run(
 
     let pace = Pace::new(policy, status, inputs.replays, summary.traffic, now);
     let held = holds.dead_letters();
-    let schedule = Schedule { policy, attempts: &summary.attempts, held, health: pace.health, now };
+    let reserved = &summary.attempts.with_successors(&runs::awaiting_approval(inputs.replays));
+    let schedule = Schedule { policy, attempts: &summary.attempts, held, reserved, health: pace.health, now };
     let next = schedule.next_run(pace.not_before);
     status.overdue_time = overdue_time(inputs, policy, status, summary, schedule.due_since());
     (status.state, status.replay) = state(inputs, status, pace.health, next);
@@ -142,11 +143,11 @@ fn reset_backoff(status: &mut AutoReplayStatus) {
 /// An automatic replay yields to a user's, which would otherwise wait for it and then find its messages already sent.
 fn to_cancel(object: &dyn QueueResource, replays: &[ReplaySummary]) -> Vec<String> {
     let has_user_replay = replays.iter().any(|replay| replay.run.is_none() && replay.is_active());
-    if object.auto_replay().is_some() && !object.is_suspended() && !has_user_replay {
-        return Vec::new();
-    }
+    let stops_all = object.auto_replay().is_none() || object.is_suspended() || has_user_replay;
+    let requested = runs::awaiting_approval(replays);
     let running = replays.iter().filter(|replay| replay.run.is_some() && replay.is_active() && !replay.is_canceled);
-    running.map(|replay| replay.name.clone()).collect()
+    let in_the_way = running.filter(|replay| stops_all || replay.dead_letters.intersection(&requested).count() > 0);
+    in_the_way.map(|replay| replay.name.clone()).collect()
 }
 
 /// A wait for the consumer counts from when it was first seen, because a user's replay may have begun it.
@@ -202,6 +203,9 @@ fn state(
     };
     if status.waiting == 0 {
         return (State::Idle, None);
+    }
+    if let Some(request) = inputs.replays.iter().find(|replay| replay.awaits_approval && next.is_none()) {
+        return (State::WaitingForReplay, Some(request.name.clone()));
     }
     let state = match (inputs.has_consumer, health) {
         (None, _) => State::QueueNotReady,

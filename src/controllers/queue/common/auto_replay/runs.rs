@@ -1,9 +1,12 @@
 //! Follows a queue's automatic replays: how the last one ended, and which old ones can go. Pure.
 
 use crate::api::outcome::{self, Reason, Stage};
-use crate::api::{Action, AutoReplayRun, AutoReplayStatus, DLQReplay, DLQReplayStatus, Hold, StepVerdict, Time};
+use crate::api::{
+    Action, Approval, AutoReplayRun, AutoReplayStatus, DLQReplay, DLQReplayStatus, Hold, Preview, StepVerdict, Time,
+};
+use crate::kafka::offset_set::PartitionSets;
 use kube::ResourceExt;
-use redrive_core::backlog::Holds;
+use redrive_core::backlog::{Holds, parse_offsets};
 
 /// How many finished automatic replays are kept. The ledger has them all.
 const KEPT_RUNS: usize = 3;
@@ -20,6 +23,9 @@ pub struct ReplaySummary {
     pub has_started: bool,
     pub is_paused: bool,
     pub is_canceled: bool,
+    pub awaits_approval: bool,
+    /// The dead letters of an unfinished automatic replay, or of one that awaits approval.
+    pub dead_letters: PartitionSets,
     pub end: Option<End>,
     /// Whether the operator still needs the object to find out what happened to its messages.
     pub is_watched: bool,
@@ -40,7 +46,7 @@ pub struct End {
 
 impl ReplaySummary {
     /// Returns `None` for a preview, and for a replay that is being deleted.
-    pub fn new(replay: &DLQReplay) -> Option<Self> {
+    pub fn new(replay: &DLQReplay, approval: Option<Approval>) -> Option<Self> {
         if replay.spec.action == Action::Preview || replay.metadata.deletion_timestamp.is_some() {
             return None;
         }
@@ -48,21 +54,63 @@ impl ReplaySummary {
         let is_watched = |status: &DLQReplayStatus| {
             !status.in_doubt.is_empty() || status.watch.as_ref().is_some_and(|watch| watch.active)
         };
+        let end = status.and_then(End::new);
+        let awaiting = unapproved_preview(replay, approval).filter(|_| end.is_none());
+        let dead_letters = match (awaiting, &replay.spec.selection) {
+            (Some(preview), _) => requested(preview),
+            (None, Some(selection)) if replay.auto_replay_run().is_some() && end.is_none() => {
+                parse_offsets(&selection.offsets)
+            }
+            _ => PartitionSets::new(),
+        };
+
         Some(Self {
             name: replay.name_any(),
             run: replay.auto_replay_run(),
             has_started: status.is_some_and(|status| status.owner.is_some()),
             is_paused: replay.spec.suspend,
             is_canceled: replay.spec.cancel,
-            end: status.and_then(End::new),
+            awaits_approval: awaiting.is_some(),
+            dead_letters,
+            end,
             is_watched: status.is_some_and(is_watched),
         })
     }
 
     /// Whether the replay is running or about to. One that was paused before it started holds nothing up.
     pub fn is_active(&self) -> bool {
-        self.end.is_none() && (self.has_started || !self.is_paused || self.run.is_some())
+        self.end.is_none() && !self.awaits_approval && (self.has_started || !self.is_paused || self.run.is_some())
     }
+}
+
+/// This does not wait for the reason `AwaitingApproval`, because a new request would cancel a run in the meantime.
+fn unapproved_preview(replay: &DLQReplay, approval: Option<Approval>) -> Option<&Preview> {
+    let status = replay.status.as_ref()?;
+    let is_required =
+        approval?.covers(replay.spec.action, replay.spec.edit.is_some()) && replay.auto_replay_run().is_none();
+    let may_run =
+        status.owner.is_some() || status.approval.as_ref().is_some_and(|approval| approval.approved_by.is_some());
+    status.preview.as_ref().filter(|_| is_required && !may_run)
+}
+
+/// A preview that does not list its dead letters may have selected any within its bounds.
+fn requested(preview: &Preview) -> PartitionSets {
+    let mut dead_letters = parse_offsets(&preview.selected_offsets);
+    if dead_letters.is_empty() {
+        for bounds in preview.bounds.iter().filter(|bounds| bounds.from < bounds.until) {
+            dead_letters.partition_mut(bounds.partition).insert_range(bounds.from..=bounds.until - 1);
+        }
+    }
+    dead_letters
+}
+
+/// Returns the dead letters of all replays that await approval. Sending one of them would void its request.
+pub fn awaiting_approval(replays: &[ReplaySummary]) -> PartitionSets {
+    let mut dead_letters = PartitionSets::new();
+    for replay in replays.iter().filter(|replay| replay.awaits_approval) {
+        dead_letters.add(&replay.dead_letters);
+    }
+    dead_letters
 }
 
 impl End {

@@ -29,6 +29,8 @@ pub struct Schedule<'a> {
     pub policy: &'a AutoReplay,
     pub attempts: &'a Attempts,
     pub held: &'a PartitionSets,
+    /// They wait for an approval, or behind a message that does. They still become overdue, so a forgotten request raises an alert.
+    pub reserved: &'a PartitionSets,
     pub health: Health,
     pub now: Millis,
 }
@@ -91,7 +93,8 @@ impl Schedule<'_> {
 
     /// An outage parks nothing, however long it lasts.
     fn may_send(&self, failure: &Failure) -> bool {
-        self.health != Health::Failing || !self.is_last_attempt(failure)
+        (self.health != Health::Failing || !self.is_last_attempt(failure))
+            && !self.reserved.contains(failure.partition, failure.offset)
     }
 
     fn is_last_attempt(&self, failure: &Failure) -> bool {

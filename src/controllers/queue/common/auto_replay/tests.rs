@@ -2,7 +2,8 @@ use super::decision::{Decision, Inputs, after_creation, decide, has_work};
 use super::runs::{End, ReplaySummary};
 use crate::api::outcome::Reason;
 use crate::api::{
-    AutoReplayState as State, AutoReplayStatus, DLQReplaySpec, Hold, OnUnsendable, PartitionRanges, ShareGroupDLQ,
+    Approval, ApprovalScope, AutoReplayState as State, AutoReplayStatus, DLQReplaySpec, Hold, OnUnsendable,
+    PartitionRanges, ShareGroupDLQ,
 };
 use crate::controllers::queue::common::observe::snapshot::{OpenCount, OpenSummary};
 use crate::controllers::queue::common::plan::to_time;
@@ -64,7 +65,7 @@ impl Case {
         let mut status = decision.status.clone();
         if let Some(replay) = &decision.create {
             status = status.map(|status| after_creation(status, replay, now));
-            self.replays.extend(ReplaySummary::new(replay));
+            self.replays.extend(ReplaySummary::new(replay, None));
         }
         let stored = self.object.status.get_or_insert_default();
         stored.auto_replay = status.clone().map(Box::new);
@@ -290,4 +291,43 @@ fn blocked_messages_do_not_starve_those_with_more_attempts() {
     let mut case = Case::new(&[(0, 1), (1, 10)]);
     case.run(Reason::Blocked, 0);
     assert_eq!(case.next_spec(MINUTE).selection.expect("a selection").offsets, ranges("0-10"));
+}
+
+/// The operator has not yet seen that this preview was started.
+fn request_for(offset: i64) -> ReplaySummary {
+    let time = "2026-01-01T00:00:00Z";
+    let preview = json!({
+        "token": "pv1-0", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 1, "entries": 1,
+        "selectedOffsets": ranges(&offset.to_string()),
+    });
+    let spec = json!({"dlqRef": {"name": "orders"}, "action": "Replay"});
+    let replay = json!({"metadata": {"name": "request"}, "spec": spec, "status": {"preview": preview}});
+    let approval = Some(Approval { required: ApprovalScope::Always });
+    ReplaySummary::new(&serde_json::from_value(replay).expect("a DLQReplay"), approval).expect("a summary")
+}
+
+#[test]
+fn request_for_approval_keeps_only_its_messages_and_their_successors() {
+    // A parked message otherwise lets its successors go.
+    for attempts in [0, 5] {
+        let mut case = Case::new(&[(0, 4)]);
+        let of_key = |offset| Failure { key: 9, sequence: offset, ..failure(offset) };
+        case.summary.attempts =
+            Attempts::new(vec![of_key(0), Failure { attempts, ..of_key(1) }, of_key(2), failure(3)]);
+        case.replays.push(request_for(1));
+        assert_eq!(case.next_spec(0).selection.expect("a selection").offsets, ranges("0,3"));
+        assert!(case.reconcile().1.cancel.is_empty());
+
+        case.replays.push(request_for(3));
+        assert_eq!(case.reconcile().1.cancel, ["orders-auto-1"]);
+    }
+}
+
+#[test]
+fn forgotten_request_is_named_and_becomes_overdue() {
+    let mut case = Case::new(&[(0, 1)]);
+    case.replays.push(request_for(0));
+    let status = case.reconcile().0;
+    assert_eq!((status.state, status.replay.as_deref()), (State::WaitingForReplay, Some("request")));
+    assert!(status.overdue_time.is_some());
 }

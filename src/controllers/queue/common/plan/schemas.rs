@@ -40,16 +40,6 @@ pub fn unavailable(object: &dyn QueueResource, health: &SchemaHealth) -> Option<
     Some(Warning { reason: check.reason, message: check.message })
 }
 
-pub fn unused_masks(health: &SchemaHealth) -> Option<Warning> {
-    (!health.unused_masks.is_empty()).then(|| Warning {
-        reason: Reason::MaskUnused,
-        message: format!(
-            "none of the newest messages has {}, so nothing is hidden there. Unless it is rare, correct spec.payload.mask",
-            health.unused_masks.join(" or ")
-        ),
-    })
-}
-
 pub fn cleartext_credentials(object: &dyn QueueResource) -> Option<Warning> {
     let registry = object.payload()?.schema_registry.as_ref()?;
     let mut urls = registry.oauth.iter().map(|oauth| &oauth.token_endpoint).chain([&registry.url]);

@@ -4,7 +4,7 @@ use crate::api::{Backlog, ConsumerGroupDLQ, DeadLetterFormat, DlqReason as Reaso
 use crate::controllers::queue::common::observe::snapshot::OpenCount;
 use crate::controllers::queue::common::plan::checks::Warning;
 use crate::controllers::queue::common::plan::identity::{ledger_hidden, ledger_lost, ledger_unreadable};
-use crate::controllers::queue::common::plan::{expiry, replayable, schemas, uncounted};
+use crate::controllers::queue::common::plan::{expiry, masks, replayable, schemas, uncounted};
 use crate::controllers::queue::consumer::observe::{ConsumerQueueObservation, KafkaState};
 use crate::kafka::config;
 use redrive_core::queue::samples::Sample;
@@ -35,7 +35,9 @@ pub fn collect(
         backlog.and_then(|backlog| expiry::expires_soon(object, &state, backlog, observed.now)),
         cleartext.map(|message| Warning { reason: Reason::CredentialsInClearText, message }),
         schemas::cleartext_credentials(object),
-        schemas::unused_masks(&observed.schemas),
+        masks::error_text_masked(object),
+        masks::less_protected(&observed.schemas),
+        masks::unused(&observed.schemas),
         size_below_source(kafka),
         backlog.and_then(|backlog| expiry::messages_lost(object, backlog)),
         backlog.and_then(|backlog| uncounted::expired(&state, backlog)),

@@ -3,7 +3,7 @@
 use super::{Reason, Warning, cycle, limits, losses, replicas, unlisted_group};
 use crate::api::{Backlog, ShareGroupDLQ};
 use crate::controllers::queue::common::plan::identity::{ledger_hidden, ledger_lost, ledger_unreadable};
-use crate::controllers::queue::common::plan::{expiry, replayable, schemas, uncounted};
+use crate::controllers::queue::common::plan::{expiry, masks, replayable, schemas, uncounted};
 use crate::controllers::queue::common::strimzi::client::KafkaTopicLookup;
 use crate::controllers::queue::share::observe::related_objects::Relation;
 use crate::controllers::queue::share::observe::snapshot::{KafkaState, ShareQueueObservation};
@@ -42,7 +42,8 @@ pub fn collect(
         backlog.and_then(|backlog| expiry::expires_soon(object, &kafka.state(), backlog, observed.now)),
         cleartext_credentials(kafka),
         schemas::cleartext_credentials(object),
-        schemas::unused_masks(&observed.schemas),
+        masks::less_protected(&observed.schemas),
+        masks::unused(&observed.schemas),
         limits::size_below_source(object, kafka),
         backlog.and_then(|backlog| expiry::messages_lost(object, backlog)),
         uncounted::failing(&kafka.state()),

@@ -13,7 +13,14 @@ fn failure(key: u64, attempts: u32, minute: i64) -> Failure {
 fn schedule<T>(failures: &[Failure], health: Health, now: Millis, ask: impl Fn(Schedule<'_>) -> T) -> T {
     let failures = (0..).zip(failures).map(|(offset, failure)| Failure { offset, sequence: offset, ..*failure });
     let policy = &serde_json::from_str("{}").expect("a policy");
-    ask(Schedule { policy, attempts: &Attempts::new(failures.collect()), held: &PartitionSets::new(), health, now })
+    ask(Schedule {
+        policy,
+        attempts: &Attempts::new(failures.collect()),
+        held: &PartitionSets::new(),
+        reserved: &PartitionSets::new(),
+        health,
+        now,
+    })
 }
 
 fn minutes_until_run(failure: Failure, health: Health) -> Option<i64> {
@@ -69,7 +76,15 @@ fn run_that_cannot_list_everything_takes_the_first_of_each_key() {
     };
     let attempts = &Attempts::new((0..keys).flat_map(pair).collect());
     let policy = &serde_json::from_str("{}").expect("a policy");
-    let run = Schedule { policy, attempts, held: &PartitionSets::new(), health: Normal, now: 2 * MINUTE }.select(2);
+    let run = Schedule {
+        policy,
+        attempts,
+        held: &PartitionSets::new(),
+        reserved: &PartitionSets::new(),
+        health: Normal,
+        now: 2 * MINUTE,
+    }
+    .select(2);
     assert_eq!((run.count(), run[&0].first()), (4000, Some(2 * far)));
 }
 
