@@ -4,6 +4,7 @@ use super::filtering::json_order;
 use super::{env_number, fill_with, print_comparison, start_scenario};
 use crate::query::{new_pager, round_trip, run_query};
 use crate::support::{Scenario, until};
+use bytes::Bytes;
 use redrive::api::dlq_query::{ExportQuestion, MessagesQuestion};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
@@ -14,13 +15,24 @@ async fn export_with_masks() {
     // Many more would measure the limit on bytes per minute instead.
     let count = env_number("BENCH_LETTERS", 20_000);
     let scenario = start_scenario("bench-masking", 2, 1).await;
-    fill_with(&scenario, count, json_order, 2, 1).await;
+    fill_with(&scenario, count, order_with_card, 2, 1).await;
     let masks = json!({"mask": [{"path": ".payment.iban", "keepLast": 4}, {"field": "email"}, {"path": "$headers.authorization"}]});
+    let patterns = json!({"mask": [{"pattern": "CardNumber", "keepLast": 4}, {"pattern": "Email"}]});
     // The first export warms up the broker and the operator.
     export(&scenario, count, json!({"columns": [".orderId"]})).await;
-    let masked = export(&scenario, count, masks).await;
-    let plain = export(&scenario, count, json!({"columns": [".orderId"]})).await;
-    print_comparison(&format!("exporting {count} JSON messages with three masks vs. without"), masked, plain);
+    for (label, payload) in [("three masks", masks), ("both patterns", patterns)] {
+        let masked = export(&scenario, count, payload).await;
+        let plain = export(&scenario, count, json!({"columns": [".orderId"]})).await;
+        print_comparison(&format!("exporting {count} JSON messages with {label} vs. without"), masked, plain);
+    }
+}
+
+/// Each pattern has a match in every message.
+fn order_with_card(index: usize) -> Bytes {
+    let mut order: Value = serde_json::from_slice(&json_order(index)).expect("JSON");
+    order["payment"]["card"] = json!("4012888888881881");
+    order["email"] = json!(format!("customer{index}@example.com"));
+    order.to_string().into()
 }
 
 async fn export(scenario: &Scenario, count: usize, payload: Value) -> Duration {

@@ -1,4 +1,4 @@
-// One user edits masked messages, and another unmasks one and approves the edit.
+// One user edits masked messages, and another declines one edit and approves the next.
 
 const assert = require("node:assert/strict");
 const { BrowserUser, flow } = require("./browser");
@@ -7,11 +7,23 @@ const { grant, kubectl, produce, request, startDashboard, until } = require("./h
 const NAME = "dashboard-approval";
 const QUEUE = `/queues/${NAME}/${NAME}`;
 const CARD = "4111222233334444";
-let replay;
+let declined, replay;
 
 async function signIn(role) {
   await grant(NAME, role, `--user ${role}`);
   return BrowserUser.visit(await (await startDashboard(["dashboard", "-n", NAME, "--as", role])).loginUrl(0));
+}
+
+async function requestEdit(user, rule) {
+  await user.open(QUEUE);
+  await user.sees("Replay 3…");
+  await user.press("Edit…");
+  await user.type("Edit rule", rule);
+  await user.press("Preview the edit");
+  await user.sees("Changed 3", "This queue requires an approval");
+  await user.press(`Replay 3 messages to ${NAME}, 3 edited`);
+  await user.sees("Waiting for approval.", "another user must approve it");
+  return new URL(user.page.url()).pathname;
 }
 
 async function editorCannotSendAlone() {
@@ -36,15 +48,8 @@ async function editorCannotSendAlone() {
   const download = await user.page.request.get(new URL(`${QUEUE}/value?open=0@0`, user.page.url()).href);
   assert.equal(download.status(), 403);
 
-  await user.open(QUEUE);
-  await user.sees("Replay 3…");
-  await user.press("Edit…");
-  await user.type("Edit rule", ".currency |= ascii_upcase");
-  await user.press("Preview the edit");
-  await user.sees("Changed 3", "This queue requires an approval");
-  await user.press(`Replay 3 messages to ${NAME}, 3 edited`);
-  await user.sees("Waiting for approval.", "another user must approve it");
-  replay = new URL(user.page.url()).pathname;
+  declined = await requestEdit(user, '.currency = "USD"');
+  replay = await requestEdit(user, ".currency |= ascii_upcase");
   await user.close();
 }
 
@@ -58,13 +63,18 @@ async function approverSeesTheWholeDiff() {
   await user.sees(CARD, "Unmasked. This is recorded");
   await user.audit("unmasked");
 
+  await user.open(declined);
+  await user.type("Reason to decline", "<b>Not dollars</b>");
+  await user.press("Decline");
+  await user.sees("This request was declined", "Declined by approver: <b>Not dollars</b>");
+
   await user.open(replay);
   await user.sees("Started by editor", "2 messages: 0@0-1", '.currency: "CHF"', "1 message: 0@2", '.currency: "EUR"');
   await user.audit("approval");
   await user.press("Approve");
   await user.sees("Processed 3", "Approved by approver");
   await user.open("/activity");
-  await user.sees("Approved by approver");
+  await user.sees("Approved by approver", "Declined by approver: <b>Not dollars</b>", '.currency = "…"');
   await user.close();
 }
 

@@ -20,8 +20,9 @@ fn payment(index: usize, currency: &str) -> String {
     format!(r#"{{"id":{index},"currency":"{currency}","card":{{"pan":"{}"}}}}"#, card(index))
 }
 
-async fn install(cluster: &Cluster, user: &User) {
-    let install = ["install", "redrive", &chart(), "-n", NAME, "--create-namespace", "--set=image.repository=redrive"];
+pub async fn install(cluster: &Cluster, user: &User, namespace: &str) {
+    let install =
+        ["install", "redrive", &chart(), "-n", namespace, "--create-namespace", "--set=image.repository=redrive"];
     cluster.helm(&install).await.expect("helm install");
     user.shell("kubectl wait --for=condition=Established crd --all --timeout=30s", 0).await;
     let bind = "kubectl create rolebinding $role --clusterrole redrive-$role --user $role";
@@ -72,7 +73,7 @@ async fn replayed(clients: &Clients) -> Vec<String> {
 async fn three_roles_resolve_an_incident_without_seeing_a_card_number() {
     let cluster = Cluster::without_crds().await;
     let user = User::of_cluster(&cluster, NAME).await;
-    install(&cluster, &user).await;
+    install(&cluster, &user, NAME).await;
     let operator = Operator::start_as(&cluster, NAME, "redrive", &[]).await;
     let clients = start_incident(Kafka::shared().await, &user).await;
     user.expect_output("check --as previewer", 0, &["policies ok", "unmask values no", "approve replays no"]).await;
@@ -108,7 +109,7 @@ async fn previewer_sees_no_card(user: &User) {
     user.expect_output(
         &format!("messages cards --contains {CARD_PREFIX} --as previewer"),
         0,
-        &["No open messages match"],
+        &["No open messages match", "8 messages could not be judged"],
     )
     .await;
 }
@@ -163,6 +164,7 @@ async fn edit_waits_for_a_second_person(user: &User, clients: &Clients) {
     user.expect_output(&format!("{approve} --yes --as unmasker"), 1, &["Ask for the role redrive-approver"]).await;
     for (annotation, denial) in [
         ("approved-by=approver", "must name the requesting user"),
+        ("declined-by=approver", "must name the requesting user"),
         ("approved-by=editor", "another user must approve it"),
     ] {
         let annotate = format!("kubectl annotate dlqreplay {name} --overwrite --as editor redrive.dev/{annotation}");
