@@ -106,7 +106,7 @@ async fn filters_and_rules_treat_a_hidden_value_as_unknown() {
     let replay = "replay kr-unknown --message 0@0 --yes --edit";
     user.expect_output(&format!("{replay} '.short = .note[0:14]'"), 4, &["the rule computes from a masked value"])
         .await;
-    user.expect_output(&format!("{replay} '.n = 1' --set-header 'to=****'"), 5, &["the edit contains ****"]).await;
+    user.expect_output(&format!("{replay} '.n = 1' --set-header 'to=****'"), 5, &["The edit contains ****"]).await;
     user.run(&format!("{replay} '. + {{version: 2}}'"), 0).await;
     let edited = value("a@example.com").replace('}', r#","version":2}"#);
     assert_eq!(scenario.clients.accepted("kr-unknown").await, [value("b@example.com"), edited]);

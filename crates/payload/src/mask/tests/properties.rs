@@ -31,7 +31,7 @@ const RECORDS: [(&str, &str); 2] = [
         "c":{"secret":7},"d":{"secret":[1]},"list":[{"secret":"key"},{"secret":"key"}],"body":"{\"secret\":0,\"n\":1}","byName":{"al@example.org":1}}"#,
     ),
     (
-        "someone@mail.example.com",
+        "customer@mail.example.com",
         r#"{"id":7,"tags":["x","y"],"card":"378282246310005","note":"for b@example.com","a":{"secret":false},"b":{"secret":{}},
         "c":{"secret":-1.5},"d":{"secret":[[],2]},"list":[{"secret":"12"},{"secret":""}],"body":"{\"secret\":99,\"n\":1}","byName":{"c@example.org":1}}"#,
     ),
