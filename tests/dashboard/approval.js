@@ -74,7 +74,11 @@ async function approverSeesTheWholeDiff() {
   await user.press("Approve");
   await user.sees("Processed 3", "Approved by approver");
   await user.open("/activity");
-  await user.sees("Approved by approver", "Declined by approver: <b>Not dollars</b>", '.currency = "…"');
+  const answers = ["Approved by approver", "Declined by approver: <b>Not dollars</b>"];
+  await user.sees(...answers);
+  await kubectl(`delete dlqreplays --all -n ${NAME}`);
+  await user.open("/activity");
+  await user.sees(...answers, '.currency = "…"');
   await user.close();
 }
 

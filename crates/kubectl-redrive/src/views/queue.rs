@@ -184,7 +184,8 @@ impl QueueView {
         let unfinished = self
             .replays(replays)
             .into_iter()
-            .filter(|replay| !status::is_finished(replay) && !(is_request && replay.auto_replay_run().is_some()));
+            .filter(|replay| !status::is_finished(replay))
+            .filter(|replay| !is_request || replay.auto_replay_run().is_none());
         let running =
             unfinished.min_by_key(|replay| (status::awaited_approval(replay).is_some(), replay.auto_replay_run()))?;
         if running.auto_replay_run().is_some() {
