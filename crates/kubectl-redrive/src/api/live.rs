@@ -9,7 +9,6 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
-const READERS_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Liveness {
@@ -72,13 +71,13 @@ impl Cluster {
     }
 
     /// Returns the other groups that would block a replay. Every preview repeats the check, so a slow or failed query finds none.
-    pub async fn other_readers(&self, queue: &QueueView) -> Vec<String> {
+    pub async fn other_readers(&self, queue: &QueueView, within: Duration) -> Vec<String> {
         if queue.replay_topic().is_some() {
             return Vec::new();
         }
         let question =
             GroupsQuestion { selection: Some(without_scan()), other_readers: true, ..GroupsQuestion::default() };
-        let answer = timeout(READERS_TIMEOUT, self.query(queue.id(), question)).await;
+        let answer = timeout(within, self.query(queue.id(), question)).await;
         answer.into_iter().flatten().flat_map(|answer| answer.other_readers).collect()
     }
 }

@@ -17,11 +17,14 @@ use futures::{StreamExt, stream};
 use redrive_api::dlq_query::{DiscoverAnswer, DiscoverQuestion, DiscoveredGroup, DiscoveredTopic, TopicContent};
 use redrive_api::{DlqRef, QueueKind, SaslMechanism};
 use serde_json::json;
+use std::time::Duration;
 
 const DEFAULT_PREFIX: &str = "dlq.";
 /// Each check describes every group of the cluster. `show` checks any queue.
 const MAX_CHECKED_FOR_READERS: usize = 50;
 const MAX_CONCURRENT_QUERIES: usize = 6;
+/// Kafka can stall for seconds on each share group, above all while the new queues request their first offsets.
+const READERS_TIMEOUT: Duration = Duration::from_secs(60);
 const NOTHING_CREATED: &str = "Nothing was created.";
 
 pub async fn create(session: &Session, args: &CreateArgs) -> Result<Exit, Failure> {
@@ -207,7 +210,9 @@ async fn apply(session: &Session, args: &CreateArgs, plan: &Plan, interrupt: &In
 
 async fn warn_about_readers(session: &Session, queues: &[QueueView]) -> Result<(), Failure> {
     let ready = queues.iter().filter(|queue| queue.not_ready_message().is_none()).take(MAX_CHECKED_FOR_READERS);
-    let check = async |queue: &QueueView| queue::other_readers(queue, &session.cluster.other_readers(queue).await);
+    let check = async |queue: &QueueView| {
+        queue::other_readers(queue, &session.cluster.other_readers(queue, READERS_TIMEOUT).await)
+    };
     let mut warnings = stream::iter(ready.map(&check)).buffered(MAX_CONCURRENT_QUERIES);
     while let Some(warning) = warnings.next().await {
         session.printer.stream().show(Page::new().colored(Tone::Warning, warning.unwrap_or_default()))?;

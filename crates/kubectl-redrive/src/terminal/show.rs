@@ -23,6 +23,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 const MAX_REPLAYS: usize = 10;
+const READERS_TIMEOUT: Duration = Duration::from_secs(10);
 const WHY_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure> {
@@ -40,7 +41,8 @@ pub async fn show(session: &Session, typed: &TypedName) -> Result<Exit, Failure>
     if Stream::Err.can_redraw() {
         live.show(Page::new().text("Counting the open messages."))?;
     }
-    let (result, readers) = tokio::join!(session.query(name, GroupsQuestion::default()), cluster.other_readers(&queue));
+    let (result, readers) =
+        tokio::join!(session.query(name, GroupsQuestion::default()), cluster.other_readers(&queue, READERS_TIMEOUT));
     let has_messages = result.as_ref().is_ok_and(|(answer, _)| answer.messages > 0);
     let explanation = if has_messages { explain(cluster, name).await } else { Ok(None) };
     live.clear()?;
