@@ -88,7 +88,7 @@ async fn listed_shapes_are_replayed_or_refused_with_the_cause() {
     // One run should name every shape that fails.
     let attempt =
         async |shape: String| AssertUnwindSafe(resolve(shape.clone())).catch_unwind().await.err().map(|_| shape);
-    let failed: Vec<_> = stream::iter(shapes).map(attempt).buffer_unordered(8).collect().await;
+    let failed: Vec<_> = stream::iter(shapes).map(attempt).buffer_unordered(4).collect().await;
     assert_eq!(Vec::from_iter(failed.into_iter().flatten()), [""; 0]);
 }
 

@@ -89,6 +89,8 @@ final class Producers implements AutoCloseable {
     private KafkaProducer<byte[], byte[]> producer(Map<String, String> settings) {
         Map<String, String> merged = new HashMap<>(settings);
         merged.putIfAbsent("linger.ms", "5");
+        // A new partition may refuse the first batch and accept the second. The first is then out of sequence until it expires.
+        merged.putIfAbsent("max.in.flight.requests.per.connection", "1");
         return new KafkaProducer<>(Arguments.properties(connection, merged), new ByteArraySerializer(), new ByteArraySerializer());
     }
 
