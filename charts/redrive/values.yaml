@@ -23,7 +23,7 @@ replicas: 2
 
 # Namespaces to watch. If empty, the operator watches all namespaces and gets a ClusterRole. Otherwise it gets a Role in each listed
 # namespace, which must exist. Delete Redrive's objects in such a namespace before you delete the namespace, or the deletion hangs
-# (docs/how-to/replay.md, "Cleaning up"). To watch all namespaces again: --set-json 'watchNamespaces=[]'.
+# (docs/how-to/troubleshooting.md). To watch all namespaces again: --set-json 'watchNamespaces=[]'.
 watchNamespaces: []
 
 # Install the CRDs with the chart, and keep them when it is uninstalled.

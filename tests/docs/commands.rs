@@ -1,7 +1,7 @@
 //! Checks that every documented command is either run by a test or exempted with a reason.
 
 use super::extract::{DOCUMENTED_COMMANDS, entries_matching};
-use super::{install, kafka, on_call, pem};
+use super::{files_under, guides, install, kafka, on_call, pem, read};
 use crate::plugin::manual::PAGES;
 
 /// Patterns for the commands that no test runs, each with the reason.
@@ -29,7 +29,6 @@ const RUN_ELSEWHERE: &[(&str, &str)] = &[
     ("docs/how-to/read-and-export.md: ", "plugin::exporting"),
     ("docs/reference/filters.md: ", "plugin::filtering"),
     ("docs/how-to/backup.md: ", "queue::backup"),
-    ("docs/how-to/adopt.md: ", "plugin::manual"),
     ("kubectl redrive dismiss .kind.", "frameworks::history"),
     ("text: kubectl -n shop patch sgdlq .queue. ", "plugin::replay_topic"),
     ("kubectl -n shop patch consumergroupdlq .*(findOriginals|'.patch.'$)", "frameworks::originals"),
@@ -56,4 +55,12 @@ fn every_documented_command_is_tested_or_exempt() {
         untested.retain(|entry| !entries.contains(&entry));
     }
     assert!(untested.is_empty(), "add these commands to a test in tests/docs/: {untested:#?}");
+}
+
+#[test]
+fn every_guide_with_a_transcript_is_followed() {
+    for page in files_under("docs/how-to").iter().filter(|page| read(page).contains("```console")) {
+        let is_followed = guides::GUIDES.iter().any(|guide| page.ends_with(format!("{guide}.md")));
+        assert!(is_followed, "add {} to tests/docs/guides.rs", page.display());
+    }
 }

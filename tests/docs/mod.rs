@@ -2,6 +2,7 @@
 
 mod commands;
 mod extract;
+mod guides;
 mod install;
 mod kafka;
 mod links;

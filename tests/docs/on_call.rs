@@ -17,7 +17,8 @@ pub const DURING_REPLAY: &[&str] = &[
 pub const AFTER_REPLAY: &[&str] = &[
     "text: kubectl redrive (-n|messages|show|why|log|version)",
     "text: kubectl redrive replay ",
-    "docs/how-to/(selection|why|poison-messages|unconfirmed-messages).md: kubectl redrive ",
+    "text: kubectl redrive dismiss orders --message ",
+    "docs/how-to/(why|poison-messages|unconfirmed-messages).md: kubectl redrive ",
     "text: kubectl (-n shop )?(get|describe|explain|edit) ",
     "text: kubectl -n shop annotate .*/orphan=",
 ];
@@ -53,7 +54,7 @@ async fn documented_on_call_commands_succeed() {
         // A status message appends the tolerance to its command at run time.
         let tolerance = if command.ends_with(" --tolerate") { " 5%" } else { "" };
         let prompts = ["rest", "replay", "dismiss"].iter().any(|verb| command.contains(&format!("redrive {verb} ")));
-        let yes = if prompts { " --yes" } else { "" };
+        let yes = if prompts && !command.contains("--yes") { " --yes" } else { "" };
         user.shell(&format!("EDITOR=true {command}{tolerance}{yes}"), 0).await;
     }
     scenario.clients.stop_share_consumer(NAME).await;

@@ -6,10 +6,10 @@ use crate::support::{Scenario, accept};
 /// The pages whose kubectl commands run here, in this order. See tests/docs/commands.rs for all other commands.
 pub const PAGES: [&str; 6] = [
     "docs/reference/queries.md",
-    "docs/how-to/replay.md",
+    "docs/reference/replays.md",
     "docs/how-to/queues.md",
     "docs/how-to/permissions.md",
-    "docs/how-to/gitops.md",
+    "docs/reference/gitops.md",
     "docs/how-to/troubleshooting.md",
 ];
 
@@ -78,17 +78,4 @@ async fn documented_kubectl_commands_succeed() {
         user.shell(command, 0).await;
     }
     assert_eq!(scenario.replayed("pages", "pages-first", "read_committed").await.len(), 12);
-}
-
-#[tokio::test]
-async fn adoption_guide_leaves_out_what_a_script_resent() {
-    let (scenario, user) = set_up_incident("adopted").await;
-    // These have the keys and values of the first five.
-    scenario.clients.produce("adopted", 5, 1).await;
-    let guide = read_renamed("docs/how-to/adopt.md", "adopted");
-    for command in code_blocks(&guide, "sh").flat_map(str::lines) {
-        let confirmation = if command.contains(" messages ") { "" } else { "--yes" };
-        user.shell(&format!("{command} {confirmation}"), 0).await;
-    }
-    assert_eq!(scenario.clients.read("adopted", "read_committed").await.len(), 12 + 5 + 7);
 }

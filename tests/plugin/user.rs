@@ -137,6 +137,13 @@ impl Terminal {
         parser.screen().rows(0, 80).collect::<Vec<_>>().join("\n").trim_end().into()
     }
 
+    /// Returns the screen, with the lines that have scrolled off it.
+    pub fn transcript(&self) -> String {
+        let mut parser = vt100::Parser::new(500, 80, 0);
+        parser.process(self.raw_output().as_bytes());
+        parser.screen().contents().trim_end().into()
+    }
+
     /// Waits until the screen contains `text`, and returns the screen.
     pub async fn wait_for(&self, text: &str) -> String {
         until(text, || async { self.screen() }, |screen| contains_phrase(screen, text)).await
@@ -144,12 +151,17 @@ impl Terminal {
 
     /// Waits for the program to exit, checks its exit code, and returns the screen.
     pub async fn wait_for_exit(&mut self, code: i32) -> String {
+        let actual = self.exit_code().await;
+        println!("{}\n", self.screen());
+        assert_eq!(actual, Some(code));
+        self.screen()
+    }
+
+    pub async fn exit_code(&mut self) -> Option<i32> {
         // The screen is included so that a timeout prints it.
         let poll = || async { (self.reader.is_finished(), self.screen()) };
         until("the program to exit", poll, |(has_exited, _)| *has_exited).await;
-        println!("{}\n", self.screen());
-        assert_eq!(self.child.wait().await.expect("the exit status is available").code(), Some(code));
-        self.screen()
+        self.child.wait().await.expect("the exit status is available").code()
     }
 }
 

@@ -8,7 +8,7 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Import;
 import org.springframework.kafka.listener.adapter.RecordFilterStrategy;
 
-/** A {@link Recoverer} that skips the records that were replayed for other groups, as docs/how-to/replay-topic.md shows. */
+/** A {@link Recoverer} that skips the records that were replayed for other groups, as docs/reference/targets.md shows. */
 @Import(Recoverer.class)
 class Skipping {
     static Class<?> configure(Map<String, String> properties) {

@@ -1,0 +1,106 @@
+//! Follows a guide from top to bottom on a terminal.
+
+use super::transcript::{Example, TOKEN};
+use crate::docs::{captures, read};
+use crate::plugin::user::User;
+use crate::support::until;
+
+/// Pairs a name in the guide with the one that its test uses on the shared servers.
+#[derive(Clone)]
+pub struct Names(Vec<(String, String)>);
+
+impl Names {
+    /// The tag replaces the end of each name, so that lines wrap as they do in the guide.
+    pub fn tagged(tag: &str) -> Self {
+        let pair = |name: &str| (name.to_owned(), format!("{}{tag}", &name[..name.len() - tag.len()]));
+        Self(["shop", "orders", "billing", "mailer", "resender"].map(pair).into())
+    }
+
+    pub fn insert(&mut self, documented: &str, actual: &str) {
+        self.0.push((documented.into(), actual.into()));
+    }
+
+    pub fn actual(&self, text: &str) -> String {
+        self.0.iter().fold(text.into(), |text, (documented, actual)| text.replace(documented, actual))
+    }
+
+    fn documented(&self, text: &str) -> String {
+        self.0.iter().rfold(text.into(), |text, (documented, actual)| text.replace(actual, documented))
+    }
+}
+
+pub struct Reader {
+    pub user: User,
+    pub names: Names,
+    path: String,
+    unread: String,
+    failed_exit_codes: Vec<i32>,
+    /// They are reported at the end, so that one run shows everything that a change has outdated.
+    outdated: Vec<String>,
+}
+
+impl Reader {
+    pub async fn open(guide: &str, names: &Names) -> Self {
+        let path = format!("docs/how-to/{guide}.md");
+        Self {
+            user: User::in_namespace(&names.actual("shop")).await,
+            names: names.clone(),
+            unread: read(&path),
+            path,
+            failed_exit_codes: Vec::new(),
+            outdated: Vec::new(),
+        }
+    }
+
+    /// Follows the guide up to this text, where something happens outside the terminal.
+    pub async fn follow_until(&mut self, text: &str) {
+        let end = self.unread.find(text).unwrap_or_else(|| panic!("the rest of {} lacks {text:?}", self.path));
+        self.follow(end).await;
+    }
+
+    /// Follows the rest. The guide's commands must have succeeded, apart from these exit codes.
+    pub async fn finish(mut self, failed_exit_codes: &[i32]) {
+        self.follow(self.unread.len()).await;
+        assert!(self.outdated.is_empty(), "{} shows other output for {:#?}", self.path, self.outdated);
+        assert_eq!(self.failed_exit_codes, failed_exit_codes);
+    }
+
+    async fn follow(&mut self, length: usize) {
+        let passage: String = self.unread.drain(..length).collect();
+        for block in passage.split("```").skip(1).step_by(2) {
+            if let Some(block) = block.strip_prefix("console\n") {
+                for example in Example::parse_all(block) {
+                    self.run(&example).await;
+                }
+            } else if let Some((file, text)) = block.strip_prefix("yaml\n# ").and_then(|rest| rest.split_once('\n')) {
+                self.user.write(file, &self.names.actual(text));
+            }
+        }
+    }
+
+    async fn run(&mut self, example: &Example<'_>) {
+        let mut terminal = self.user.on_terminal(&self.names.actual(example.command));
+        for (answered, answer) in example.answers().enumerate() {
+            let transcript = async || terminal.transcript();
+            until("a prompt", transcript, |text| text.matches("[y/N").count() > answered).await;
+            terminal.press(&format!("{answer}\n"));
+        }
+        let code = terminal.exit_code().await.expect("no signal ends the command");
+        self.failed_exit_codes.extend(Some(code).filter(|code| *code != 0));
+
+        self.note_token(&terminal.transcript());
+        let output = self.names.documented(&terminal.transcript());
+        println!("--- {}\n$ {}\n{output}\n---", self.path, example.command);
+        if !example.matches(&output) {
+            self.outdated.push(example.command.into());
+        }
+    }
+
+    /// A reader copies the token from their own preview.
+    fn note_token(&mut self, output: &str) {
+        let first = |text: &str| captures(&format!("({TOKEN})"), text).into_iter().next();
+        if let (Some(actual), Some(documented)) = (first(output), first(&read(&self.path))) {
+            self.names.insert(&documented, &actual);
+        }
+    }
+}
