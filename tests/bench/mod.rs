@@ -135,6 +135,13 @@ async fn run_kafka_tool(class: &str, arguments: &[&str]) -> String {
     stdout
 }
 
+/// Runs a tool twice in one JVM, because a cold one would flatter Redrive. The output ends with the second run.
+async fn run_baseline(class: &str, arguments: &[&str]) -> String {
+    let stdout = run_kafka_tool("dev.redrive.test.Warm", &[&[class], arguments].concat()).await;
+    println!("{class}, cold and then warm:\n{stdout}");
+    stdout
+}
+
 /// Returns the records per second of kafka-producer-perf-test.sh, which by default is idempotent and uses `acks=all`.
 async fn producer_rate(kafka: &Kafka, topic: &str, count: usize, size: usize, extra_arguments: &[&str]) -> f64 {
     let servers = format!("bootstrap.servers={}", kafka.direct());
@@ -142,7 +149,7 @@ async fn producer_rate(kafka: &Kafka, topic: &str, count: usize, size: usize, ex
     let size = size.to_string();
     let arguments =
         ["--topic", topic, "--num-records", &count, "--record-size", &size, "--throughput", "-1", "--producer-props"];
-    let stdout = run_kafka_tool(
+    let stdout = run_baseline(
         "org.apache.kafka.tools.ProducerPerformance",
         &[&arguments[..], &[&servers, "acks=all"], extra_arguments].concat(),
     )
@@ -157,7 +164,7 @@ async fn consumer_time(kafka: &Kafka, topic: &str, records: usize) -> Duration {
     let servers = kafka.direct();
     let count = records.to_string();
     let arguments = ["--bootstrap-server", &servers, "--topic", topic, "--num-records", &count, "--timeout", "60000"];
-    let stdout = run_kafka_tool("org.apache.kafka.tools.ConsumerPerformance", &arguments).await;
+    let stdout = run_baseline("org.apache.kafka.tools.ConsumerPerformance", &arguments).await;
     let fields: Vec<&str> = stdout.lines().last().unwrap_or_default().split(", ").collect();
     let consumed: usize = fields.get(4).and_then(|field| field.parse().ok()).unwrap_or(0);
     assert!(consumed >= records, "{stdout}");
