@@ -79,3 +79,14 @@ async fn documented_kubectl_commands_succeed() {
     }
     assert_eq!(scenario.replayed("pages", "pages-first", "read_committed").await.len(), 12);
 }
+
+/// The adoption guide shows this only for a consumer group.
+#[tokio::test]
+async fn share_group_replay_leaves_out_what_a_script_resent() {
+    let (scenario, user) = set_up_incident("adopted").await;
+    // These have the keys and values of the first five.
+    scenario.clients.produce("adopted", 5, 1).await;
+    user.run("messages adopted --skip-republished", 0).await;
+    user.run("replay adopted --skip-republished --yes", 0).await;
+    assert_eq!(scenario.clients.read("adopted", "read_committed").await.len(), 12 + 5 + 7);
+}
