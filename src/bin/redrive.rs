@@ -41,11 +41,11 @@ mod allocator {
     #[global_allocator]
     static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
-    /// A background thread returns free pages after a second, even if the operator is idle. The other options keep memory from
-    /// depending on the node's core count and huge page setting.
+    /// A background thread returns free pages after a second, even if the operator is idle. Tasks move between threads, so
+    /// each further arena would keep its own copy of a peak. Huge pages would make memory depend on the node's setting.
     // SAFETY: jemalloc reads this symbol as a pointer to a NUL-terminated string.
     #[unsafe(export_name = "malloc_conf")]
-    static OPTIONS: &u8 = &b"background_thread:true,dirty_decay_ms:1000,narenas:4,thp:never\0"[0];
+    static OPTIONS: &u8 = &b"background_thread:true,dirty_decay_ms:1000,narenas:1,thp:never\0"[0];
 }
 
 /// In an unoptimized build, a replay needs more than the default 2 MiB.

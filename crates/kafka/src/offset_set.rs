@@ -67,7 +67,7 @@ impl OffsetSet {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.0.first().is_none()
+        self.0.is_empty()
     }
 
     pub fn first(&self) -> Option<i64> {

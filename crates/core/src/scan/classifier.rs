@@ -130,9 +130,11 @@ impl<'a> Classifier<'a> {
             Some(source) => Some(links.main_topic(source)),
             None => dead_letter.source.topic().map(Into::into),
         });
-        let main_topics: BTreeSet<_> = main_topics.collect();
+        // Collecting would sort all the names before it drops the repeated ones.
+        let mut distinct = BTreeSet::new();
+        distinct.extend(main_topics);
         let routing = self.scope.routing();
-        let names = main_topics.iter().flat_map(|topic| [topic.to_string(), routing.target_of(topic).into_owned()]);
+        let names = distinct.iter().flat_map(|topic| [topic.to_string(), routing.target_of(topic).into_owned()]);
         names.filter(|name| !self.topics.contains_key(name)).collect()
     }
 

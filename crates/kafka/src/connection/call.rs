@@ -52,6 +52,7 @@ macro_rules! calls {
             };
 
             fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), String> {
+                out.reserve(self.compute_size(version).map_err(|error| error.to_string())?);
                 self.encode(out, version).map_err(|error| error.to_string())
             }
 

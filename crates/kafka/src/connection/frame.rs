@@ -11,8 +11,9 @@ pub const MAX_FETCH_RESPONSE_BYTES: u64 = 128 << 20;
 /// The limit during connection setup, when the peer may not be a broker at all.
 pub const MAX_HANDSHAKE_RESPONSE_BYTES: u64 = 1 << 20;
 
-/// The most that is allocated for a response before its bytes arrive.
-const MAX_INITIAL_CAPACITY: u64 = 1 << 20;
+/// The most that is allocated for a response before its bytes arrive. A full fetch is slightly over 1 MiB, and
+/// must fit, because growing the buffer would copy it.
+const MAX_INITIAL_CAPACITY: u64 = 2 << 20;
 
 /// Reads one response and returns its correlation ID and remaining bytes. `max_size` gives the limit for a correlation
 /// ID. Memory grows with the bytes received, not with the claimed size.

@@ -82,6 +82,13 @@ impl Members {
         }
     }
 
+    pub fn is_empty(&self) -> bool {
+        match self {
+            Self::Bitmap(bitmap) => bitmap.is_empty(),
+            Self::Ranges(ranges) => ranges.is_empty(),
+        }
+    }
+
     pub fn first(&self) -> Option<u64> {
         match self {
             Self::Bitmap(bitmap) => bitmap.min(),

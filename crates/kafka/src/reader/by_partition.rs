@@ -42,8 +42,8 @@ impl ByPartition {
         while !batch.is_full()
             && let Some(chunk) = &mut self.chunk
         {
-            match chunk.next_records() {
-                Some(records) => records?.into_iter().for_each(|record| batch.add(record)),
+            match chunk.read_next(|record| batch.add(record)) {
+                Some(read) => read?,
                 None => self.chunk = None,
             }
         }

@@ -23,7 +23,7 @@ impl OffsetRanges {
 
     /// The first range that ends after `offset`.
     fn after(&self, offset: i64) -> Option<(i64, i64)> {
-        self.0.get(self.0.partition_point(|range| range.1 <= offset)).copied()
+        first_ending_after(&self.0, offset)
     }
 
     pub(super) fn count(&self) -> i64 {
@@ -35,14 +35,21 @@ impl OffsetRanges {
         self.0.last().map_or(0, |range| range.1)
     }
 
-    pub(super) fn contains(&self, offset: i64) -> bool {
-        self.after(offset).is_some_and(|range| range.0 <= offset)
+    /// Returns a test of whether an offset in `first..=last` is wanted, which searches only the ranges in between.
+    pub(super) fn filter(&self, first: i64, last: i64) -> impl Fn(i64) -> bool {
+        let ranges = &self.0[self.0.partition_point(|range| range.1 <= first)..];
+        let ranges = &ranges[..ranges.partition_point(|range| range.0 <= last)];
+        move |offset| offset >= first && first_ending_after(ranges, offset).is_some_and(|range| range.0 <= offset)
     }
 
     /// Whether any offset in `first..=last` is wanted.
     pub(super) fn has_any(&self, first: i64, last: i64) -> bool {
         self.after(first).is_some_and(|range| range.0 <= last)
     }
+}
+
+fn first_ending_after(ranges: &[(i64, i64)], offset: i64) -> Option<(i64, i64)> {
+    ranges.get(ranges.partition_point(|range| range.1 <= offset)).copied()
 }
 
 #[derive(Debug)]
@@ -160,7 +167,8 @@ mod tests {
                 while !cursor.is_done() && let Some(&next) = log.range(cursor.position()..).next() {
                     let (from, base) = (cursor.position(), next - next % batch);
                     let fetched = log.range(base..base + batch).copied();
-                    read.extend(fetched.filter(|offset| *offset >= from && cursor.wanted().contains(*offset)));
+                    let is_wanted = |offset: &i64| cursor.wanted().filter(from.max(base), base + batch - 1)(*offset);
+                    read.extend(fetched.filter(is_wanted));
                     cursor.advance_to(base + batch);
                 }
             }

@@ -43,7 +43,10 @@ pub enum Order {
 /// How long a partition may make no progress before the read fails.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Soft limits on the records returned at a time. A single record batch may exceed them.
-const MAX_OUTPUT_RECORDS: usize = 4096;
+///
+/// A fetch of about 5,000 dead letters must fit. Otherwise a scan that parses one batch ahead would parse only the small
+/// remainder on its second core.
+const MAX_OUTPUT_RECORDS: usize = 8192;
 const MAX_OUTPUT_BYTES: usize = 1 << 20;
 
 /// A stream of records. It uses tens of MiB, regardless of the span lengths and the number of partitions.

@@ -257,7 +257,7 @@ impl Chunk {
     /// Like [`Self::next_records`], but passes each record to `emit`.
     pub(super) fn read_next(&mut self, emit: impl FnMut(Record)) -> Option<Result<(), ReadError>> {
         let batch = self.batches.pop_front()?;
-        let is_wanted = |offset| offset >= self.from && self.wanted.contains(offset);
+        let is_wanted = self.wanted.filter(batch.base_offset.max(self.from), batch.last_offset);
         let at = || Coordinates::new(&self.topic, self.partition, batch.base_offset);
         Some(batch.read(self.partition, is_wanted, emit).map_err(|source| ReadError::InvalidBatch { at: at(), source }))
     }
