@@ -29,6 +29,8 @@ const EMPTY_SEARCH_TIMEOUT: Duration = Duration::from_secs(5);
 /// Window sizes count the offsets of all partitions together.
 const INITIAL_WINDOW: usize = 128;
 const MAX_WINDOW: usize = 16_384;
+/// About one fetch of dead letters. More would take memory without saving requests.
+const MAX_PARTITION_WINDOW: usize = 4096;
 /// Limits the embedded payloads held in the windows.
 const MAX_BUFFERED_BYTES: usize = 4 << 20;
 
@@ -181,7 +183,7 @@ impl<'a> OrderedScan<'a> {
         let candidates = self.scanner.classify(merged.into_iter().map(|(_, slot)| slot).collect()).await?;
         // The next round must fit the page even if its time grows with its size.
         let growth = if has_room && started.elapsed() * 5 < self.timeout { 4 } else { 1 };
-        self.window = (self.window * growth).min(MAX_WINDOW);
+        self.window = (self.window * growth).min(MAX_WINDOW).min(MAX_PARTITION_WINDOW * self.buffers.len());
         Ok(Round { steps, candidates })
     }
 

@@ -11,6 +11,8 @@ const MIN_BASE64_TEXT_BYTES: usize = 6;
 #[derive(Clone, Debug)]
 pub struct RawSearch {
     in_text: Regex,
+    /// Matches wherever `in_text` does without an escape. It starts with literals, which makes it several times faster.
+    prefilter: Regex,
     /// Matches Latin-1 and UTF-16. Their bytes mean other characters in UTF-8, so valid UTF-8 text is not searched with it.
     in_binary: Regex,
 }
@@ -18,17 +20,24 @@ pub struct RawSearch {
 impl RawSearch {
     pub fn new(text: &str) -> Result<Self, regex::Error> {
         let any_of = |patterns: &[String]| RegexBuilder::new(&patterns.join("|")).unicode(false).build();
-        let in_text = any_of(&[vec![pattern(text, escaped)], in_base64(text)].concat())?;
+        let mut exact = vec![pattern(text, escaped)];
+        let mut approximate = vec![pattern(text, unescaped)];
+        for digits in in_base64(text) {
+            exact.push(digits.concat());
+            approximate.push(digits[1..digits.len() - 1].concat());
+        }
+
         let utf16 = |order: fn(u16) -> [u8; 2]| {
             pattern(text, |character| vec![literal(utf16_units(character).flat_map(order))])
         };
         let in_binary = any_of(&[pattern(text, latin1), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)])?;
-        Ok(Self { in_text, in_binary })
+        Ok(Self { in_text: any_of(&exact)?, prefilter: any_of(&approximate)?, in_binary })
     }
 
     pub fn is_match(&self, bytes: &[u8]) -> bool {
-        let is_binary = || bytes.contains(&0) || str::from_utf8(bytes).is_err();
-        self.in_text.is_match(bytes) || (is_binary() && self.in_binary.is_match(bytes))
+        let may_be_in_text = memchr::memchr3(b'\\', b'%', b'&', bytes).is_some() || self.prefilter.is_match(bytes);
+        let is_binary = || memchr::memchr(0, bytes).is_some() || str::from_utf8(bytes).is_err();
+        (may_be_in_text && self.in_text.is_match(bytes)) || (is_binary() && self.in_binary.is_match(bytes))
     }
 }
 
@@ -43,11 +52,17 @@ fn cases(character: char) -> BTreeSet<char> {
     others.iter().filter_map(|other| other.parse().ok()).chain([character]).collect()
 }
 
+/// The spellings of a character that start with none of `\`, `%` and `&`. A URL has `+` for a space.
+fn unescaped(character: char) -> Vec<String> {
+    vec![if character == ' ' { "[ +]".into() } else { literal(character.to_string().bytes()) }]
+}
+
 /// The spellings of a character in UTF-8, JSON (including JSON nested in a JSON string), URLs and XML.
 fn escaped(character: char) -> Vec<String> {
     let plain = character.to_string();
     let json = utf16_units(character).map(|unit| format!(r"\\+u(?i:{unit:04x})")).collect::<Vec<_>>().concat();
-    let mut spellings = vec![literal(plain.bytes()), json];
+    let mut spellings = unescaped(character);
+    spellings.push(json);
     if !character.is_ascii_alphanumeric() {
         spellings.push(plain.bytes().map(|byte| format!("%(?i:{byte:02x})")).collect::<Vec<_>>().concat());
         spellings.push(format!("&#0*{0};|(?i:&#x0*{0:x};)", u32::from(character)));
@@ -68,7 +83,6 @@ fn short_escapes(character: char) -> Option<&'static str> {
         '<' => "&lt;",
         '>' => "&gt;",
         '\'' => "&apos;",
-        ' ' => r"\+",
         _ => return None,
     })
 }
@@ -78,14 +92,14 @@ fn latin1(character: char) -> Vec<String> {
 }
 
 /// Patterns for the text as typed, in lowercase and in uppercase, at each of the three base64 alignments.
-fn in_base64(text: &str) -> Vec<String> {
+fn in_base64(text: &str) -> Vec<Vec<String>> {
     let texts = [text.to_owned(), text.to_lowercase(), text.to_uppercase()];
     let long = texts.iter().filter(|text| text.len() >= MIN_BASE64_TEXT_BYTES);
     long.flat_map(|text| (0..3).map(|prefix_len| base64_after(prefix_len, text.as_bytes()))).collect()
 }
 
-/// The pattern for `text` after `prefix_len` bytes. Its first and last digit share bits with the unknown neighboring bytes.
-fn base64_after(prefix_len: usize, text: &[u8]) -> String {
+/// A pattern for each digit of `text` after `prefix_len` bytes. The first and the last share bits with unknown bytes.
+fn base64_after(prefix_len: usize, text: &[u8]) -> Vec<String> {
     let text_digits = prefix_len * 8 / 6..((prefix_len + text.len()) * 8).div_ceil(6);
     let mut digits = vec![BTreeSet::new(); text_digits.len()];
     for neighbor in (0..16).map(|half| half * 0x11_u8) {
