@@ -124,6 +124,25 @@ async fn replay_of_another_queue_recounts_only_its_chunk() {
 }
 
 #[tokio::test]
+async fn running_copy_causes_no_recount() {
+    let name = "cost-copy";
+    let (scenario, mut backfill) = empty_queue(name).await;
+    backfill.add_failures(name, 5000).await;
+    warm_up(&scenario, 5000).await;
+    scenario.clients.stop_share_consumer(name).await;
+    scenario.clients.create_topic("cost-copy-to", 1, json!({})).await;
+    let spec = json!({"action": "Replay", "strategy": "AllAtOnce", "target": {"topic": "cost-copy-to"}, "messagesPerSecond": 20});
+    scenario.create_replay("copy", spec).await;
+    scenario.until_sent("copy", 1).await;
+
+    let dead_letters = Reads::start(&scenario, &scenario.dead_letter_topic()).await;
+    scenario.until_sent("copy", 100).await;
+    backfill.add_failures(name, 1).await;
+    scenario.until_open(name, 5001).await;
+    dead_letters.assert_at_most(0.1, "dead-letter topic");
+}
+
+#[tokio::test]
 async fn queues_share_one_read_of_the_ledger() {
     let name = "cost-quiet";
     let (scenario, mut backfill) = empty_queue(name).await;

@@ -44,10 +44,16 @@ impl Revisions {
     pub fn new(history: &History, group: &str) -> Self {
         let checkpoint = history.checkpoint();
         let replays = history.candidates_since(&checkpoint).into_iter().flatten();
-        let replays = replays.filter(|replay| replay.is_for_group(group));
+        let replays = replays.filter(|replay| replay.is_for_group(group) && !is_copying(replay));
         let replays = replays.map(|replay| (replay.start().uid.clone(), Revision::new(&replay))).collect();
         Self { checkpoint, replays }
     }
+}
+
+/// A copy to another topic leaves its messages open, so it takes effect only when it ends. Otherwise each count would read
+/// everything that it has sent so far.
+fn is_copying(replay: &StartedReplay) -> bool {
+    replay.end.is_none() && !replay.start().closes_messages()
 }
 
 /// What the replays that have changed may have closed or opened again.
@@ -61,6 +67,7 @@ pub struct LedgerChanges<'a> {
     open_again: PartitionSets,
     /// A chunk does not know the messages of its duplicates, so a reopening may affect any.
     has_reopening: bool,
+    is_copying: bool,
     /// Whether a replay of the group has not ended, changed or not.
     pub is_ongoing: bool,
     /// Set if it has grown. A dead letter can be read before the ledger entry that explains it.
@@ -73,6 +80,11 @@ impl<'a> LedgerChanges<'a> {
         let mut changes = Self { lineage, ..Self::default() };
         for replay in history.candidates_since(&before.checkpoint)?.filter(|replay| replay.is_for_group(group)) {
             changes.is_ongoing |= replay.end.is_none();
+            if is_copying(&replay) {
+                changes.is_copying = true;
+                continue;
+            }
+
             let revision = Revision::new(&replay);
             let previous = before.replays.get(&replay.start().uid);
             if previous == Some(&revision) {
@@ -132,6 +144,7 @@ impl<'a> LedgerChanges<'a> {
         let handled = self.handled_dead_letters.get(&span.partition);
         let open_again = self.open_again.get(&span.partition);
         self.has_reopening
+            || (self.is_copying && chunk.has_in_doubt)
             || handled.is_some_and(|handled| !handled.is_disjoint(&chunk.dead_letters))
             || open_again.is_some_and(|offsets| !offsets.within(span.from, span.until).is_empty())
             || chunk.open_sets().iter().any(|open| {

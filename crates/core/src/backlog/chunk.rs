@@ -23,6 +23,8 @@ pub struct Chunk {
     pub is_outdated: bool,
     /// Whether messages were removed without a read, so that the oldest times may be too early.
     pub is_estimate: bool,
+    /// Whether a message was being sent when it was read, which hid its lasting state.
+    pub has_in_doubt: bool,
     /// A message in `pending` counts as neither of the other two. An unconfirmed one can be lost too.
     pub pending: MessageSet,
     pub unconfirmed: MessageSet,
@@ -52,6 +54,7 @@ impl Chunk {
             closed: Closed::default(),
             is_outdated: false,
             is_estimate: false,
+            has_in_doubt: false,
             pending: MessageSet::default(),
             unconfirmed: MessageSet::default(),
             lost: MessageSet::default(),
@@ -88,6 +91,7 @@ impl Chunk {
             return;
         }
 
+        self.has_in_doubt |= message.state == State::InDoubt;
         let is_lost = message.facts.is_lost && message.state != State::InDoubt;
         if is_lost {
             self.lost.insert(message);
@@ -118,6 +122,7 @@ impl Chunk {
         self.span.until = next.span.until;
         self.scanned_at = self.scanned_at.min(next.scanned_at);
         self.is_estimate |= next.is_estimate;
+        self.has_in_doubt |= next.has_in_doubt;
         self.closed.append(&next.closed);
         self.watched_records.add_all(&next.watched_records);
         self.pending.add(&next.pending);
