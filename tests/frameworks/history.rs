@@ -57,11 +57,8 @@ async fn messages_that_a_script_resent_count_once_and_can_be_skipped() {
     let preview = user.run(&format!("preview {name}"), 0).await;
     assert_contains(&preview, &["214 messages failed before", "fw-script-resender", "--skip-republished"]);
     let spec = json!({"selection": {"skipRepublished": true}, "canary": {"initialStepSize": 100}});
-    assert_eq!(
-        problem(&scenario.replay("needed", spec, "AllSettled").await.preview.expect("a preview"), "Republished")
-            .messages,
-        82
-    );
+    let needed = scenario.replay("needed", spec, "AllSettled").await.preview.expect("a preview");
+    assert_eq!(["Republished", "PredatesQueue"].map(|subtype| problem(&needed, subtype).messages), [82, 132]);
     let expected = (107..214).map(|id| format!("v{id}")).chain((0..25).map(|id| format!("copy of v{id}")));
     assert_eq!(sent(&scenario).await, Vec::from_iter(expected));
     let listed = run_query::<MessagesQuestion>(&scenario, json!({"selection": {"skipRepublished": true}})).await;

@@ -14,13 +14,14 @@ const MAX_ADDRESS_BYTES: usize = 500;
 
 pub(super) fn predates_queue(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let scan = &input.observed.scan;
-    let Some(adoption) = input.observed.adoption.as_ref().filter(|_| scan.republished.is_none()) else {
+    let Some(adoption) = input.observed.adoption.as_ref().filter(|adoption| adoption.is_suspect()) else {
         return Vec::new();
     };
-    let history = &adoption.history;
-    if !adoption.is_suspect() {
-        return Vec::new();
+    if scan.republished.is_some() {
+        return Vec::from_iter(without_copy(input));
     }
+
+    let history = &adoption.history;
     let failed = if input.observed.has_original_timestamps { "<was|were> produced" } else { "failed" };
     let Some(found) = MessageProblem::new(ProblemType::AlreadyReplayed, &scan.before_queue, |count| {
         format!(
@@ -43,6 +44,20 @@ pub(super) fn predates_queue(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         Remedy::run("close <it|them all>, if nothing that old is still needed", dismiss_command(input, &filter))
     });
     vec![dismiss.into_iter().fold(found, MessageProblem::with_remedy)]
+}
+
+/// Finding no copy does not prove that there is none. A policy that skips copies has accepted that, and must hold nothing for it.
+fn without_copy(input: &RuleInput<'_>) -> Option<MessageProblem> {
+    if input.observed.attempts.is_some() {
+        return None;
+    }
+    let found = MessageProblem::new(ProblemType::AlreadyReplayed, &input.observed.scan.before_queue, |count| {
+        format!(
+            "{count} message<|s> without a copy <is|are> older than the queue, and may still have been handled. The search \
+             misses a copy that lost its key, went to another topic or has expired"
+        )
+    })?;
+    Some(found.with_subtype(ProblemSubtype::PredatesQueue))
 }
 
 /// A dismissal often means that the message was handled by hand, and nothing watched the group for it in the meantime.
