@@ -31,25 +31,25 @@ pub const MAX_CONTEXT_BYTES: usize = 4 << 10;
 const MAX_QUOTED_BYTES: usize = 40;
 
 pub fn parse(record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
-    let headers = &ContextHeaders::new(record);
+    let headers = ContextHeaders::new(record);
     let source = Coordinates {
-        topic: topic(headers)?,
-        partition: required(number(headers, PARTITION)?, PARTITION)?,
-        offset: check_offset(OFFSET, required(number(headers, OFFSET)?, OFFSET)?)?,
+        topic: topic(&headers)?,
+        partition: required(number(headers.partition, PARTITION)?, PARTITION)?,
+        offset: check_offset(OFFSET, required(number(headers.offset, OFFSET)?, OFFSET)?)?,
     };
-    let (cause, message) = cause(headers)?;
+    let (cause, message) = cause(&headers)?;
     Ok(DeadLetter {
         partition: record.partition,
         offset: record.offset,
         timestamp: record.timestamp,
-        group: name(headers, GROUP)?,
+        group: name(headers.group, GROUP)?,
         source: Source::Known(source),
         original_timestamp: None,
         text_key: None,
         key_hash: None,
         cause,
         message,
-        deliveries: number(headers, DELIVERY_COUNT)?,
+        deliveries: number(headers.delivery_count, DELIVERY_COUNT)?,
         has_payload: (record.key.is_some() || record.value.is_some()) && !copies_marker(record),
         is_exact: true,
         has_exact_value: true,
@@ -63,26 +63,38 @@ fn copies_marker(record: &Record) -> bool {
 }
 
 /// The last value of each context header, collected in one pass.
-struct ContextHeaders<'r>([Option<&'r [u8]>; 8]);
+#[derive(Default)]
+struct ContextHeaders<'r> {
+    topic: Value<'r>,
+    partition: Value<'r>,
+    offset: Value<'r>,
+    group: Value<'r>,
+    delivery_count: Value<'r>,
+    message: Value<'r>,
+    exception_message: Value<'r>,
+    exception_class: Value<'r>,
+}
+
+type Value<'r> = Option<&'r [u8]>;
 
 impl<'r> ContextHeaders<'r> {
     fn new(record: &'r Record) -> Self {
-        let mut values = [None; 8];
+        let mut found = Self::default();
         for header in record.headers.iter() {
-            if let Some(index) = Self::index(header.key) {
-                values[index] = header.value;
-            }
+            let field = match header.key {
+                key if key == TOPIC.as_bytes() => &mut found.topic,
+                key if key == PARTITION.as_bytes() => &mut found.partition,
+                key if key == OFFSET.as_bytes() => &mut found.offset,
+                key if key == GROUP.as_bytes() => &mut found.group,
+                key if key == DELIVERY_COUNT.as_bytes() => &mut found.delivery_count,
+                key if key == MESSAGE.as_bytes() => &mut found.message,
+                key if key == EXCEPTION_MESSAGE.as_bytes() => &mut found.exception_message,
+                key if key == EXCEPTION_CLASS.as_bytes() => &mut found.exception_class,
+                _ => continue,
+            };
+            *field = header.value;
         }
-        Self(values)
-    }
-
-    fn get(&self, header: &str) -> Option<&'r [u8]> {
-        self.0[Self::index(header.as_bytes())?]
-    }
-
-    fn index(key: &[u8]) -> Option<usize> {
-        let all = [TOPIC, PARTITION, OFFSET, GROUP, DELIVERY_COUNT, MESSAGE, EXCEPTION_MESSAGE, EXCEPTION_CLASS];
-        all.iter().position(|name| name.as_bytes() == key)
+        found
     }
 }
 
@@ -103,35 +115,38 @@ fn truncate(text: &str, max_bytes: usize) -> String {
 }
 
 fn message<'r>(headers: &ContextHeaders<'r>) -> Result<&'r str, ParseDeadLetterError> {
-    for header in [MESSAGE, EXCEPTION_MESSAGE, EXCEPTION_CLASS] {
-        if let Some(text) = text(headers, header)? {
+    for (value, header) in [
+        (headers.message, MESSAGE),
+        (headers.exception_message, EXCEPTION_MESSAGE),
+        (headers.exception_class, EXCEPTION_CLASS),
+    ] {
+        if let Some(text) = text(value, header)? {
             return Ok(text);
         }
     }
     Ok("")
 }
 
-fn text<'r>(headers: &ContextHeaders<'r>, header: &'static str) -> Result<Option<&'r str>, ParseDeadLetterError> {
-    let bytes = headers.get(header);
-    bytes.map(str::from_utf8).transpose().map_err(|_| ParseDeadLetterError::InvalidUtf8(header))
+fn text<'r>(value: Value<'r>, header: &'static str) -> Result<Option<&'r str>, ParseDeadLetterError> {
+    value.map(str::from_utf8).transpose().map_err(|_| ParseDeadLetterError::InvalidUtf8(header))
 }
 
-fn name(headers: &ContextHeaders<'_>, header: &'static str) -> Result<String, ParseDeadLetterError> {
-    let name = required(text(headers, header)?, header)?;
+fn name(value: Value<'_>, header: &'static str) -> Result<String, ParseDeadLetterError> {
+    let name = required(text(value, header)?, header)?;
     if name.is_empty() { Err(ParseDeadLetterError::EmptyHeader(header)) } else { Ok(name.to_owned()) }
 }
 
 /// Rejects an invalid topic name, because no broker can have written it.
 fn topic(headers: &ContextHeaders<'_>) -> Result<String, ParseDeadLetterError> {
-    let name = name(headers, TOPIC)?;
+    let name = name(headers.topic, TOPIC)?;
     if is_topic_name(&name) { Ok(name) } else { Err(ParseDeadLetterError::InvalidTopicName) }
 }
 
-fn number<N>(headers: &ContextHeaders<'_>, header: &'static str) -> Result<Option<N>, ParseDeadLetterError>
+fn number<N>(value: Value<'_>, header: &'static str) -> Result<Option<N>, ParseDeadLetterError>
 where
     N: std::str::FromStr + PartialOrd + Default,
 {
-    let Some(digits) = text(headers, header)? else { return Ok(None) };
+    let Some(digits) = text(value, header)? else { return Ok(None) };
     match digits.parse::<N>() {
         Ok(number) if number >= N::default() => Ok(Some(number)),
         _ => Err(ParseDeadLetterError::InvalidNumber { header, value: truncate(digits, MAX_QUOTED_BYTES) }),

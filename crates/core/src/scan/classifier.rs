@@ -153,6 +153,10 @@ impl<'a> Classifier<'a> {
         let summarize = |record: Record, _: &mut BytesMut| summarize(&record);
         let stable: Vec<_> = sources.iter().copied().filter(|source| rules.sources.is_stable(source)).collect();
         let committed = self.committed.fetch_as(stable, summarize).await?;
+        if committed.count() == sources.len() {
+            return Ok(Originals { committed, ..Originals::default() });
+        }
+
         let others: Vec<_> = sources.into_iter().filter(|source| committed.get(source).is_none()).collect();
         let uncommitted = self.uncommitted.fetch_as(others, summarize).await?;
         Ok(Originals { committed, uncommitted })

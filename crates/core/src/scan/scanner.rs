@@ -98,7 +98,9 @@ type Candidate = (DeadLetter, Content);
 
 /// Classified candidates, and the records that they were classified with.
 struct Batch {
-    messages: std::iter::Zip<std::vec::IntoIter<Message>, std::vec::IntoIter<Content>>,
+    /// They are large, so a scan reads them in place.
+    messages: Vec<Message>,
+    contents: Vec<Content>,
     originals: Originals,
     /// Embedded payloads are summarized with the same options as the originals.
     options: SummaryOptions,
@@ -280,11 +282,11 @@ impl<'a> Scanner<'a> {
         Ok(planner)
     }
 
-    fn add_to_plan(&mut self, Batch { messages, originals, options }: Batch, planner: &mut LimitPlanner) {
-        for (message, content) in messages {
-            let record = self.record_to_send(&message, &content, &originals, options);
-            if self.matches(&message, &content, record) {
-                planner.add(&message);
+    fn add_to_plan(&mut self, Batch { messages, contents, originals, options }: Batch, planner: &mut LimitPlanner) {
+        for (message, content) in messages.iter().zip(contents) {
+            let record = self.record_to_send(message, &content, &originals, options);
+            if self.matches(message, &content, record) {
+                planner.add(message);
             }
         }
     }
@@ -318,7 +320,7 @@ impl<'a> Scanner<'a> {
             }
         }
         self.match_embedded(&messages, &mut contents).await?;
-        Ok(Batch { messages: messages.into_iter().zip(contents), originals, options })
+        Ok(Batch { messages, contents, originals, options })
     }
 
     fn record_to_send(
@@ -338,37 +340,37 @@ impl<'a> Scanner<'a> {
     /// Selects the matching messages whose dead letter has at least this priority, and defers the others.
     fn add_batch(
         &mut self,
-        Batch { messages, originals, options }: Batch,
+        Batch { messages, contents, originals, options }: Batch,
         max_priority: usize,
     ) -> Result<(), ScanError> {
         let mut limits = self.source_limits(("", ""));
-        for (message, content) in messages {
-            let record = self.record_to_send(&message, &content, &originals, options);
-            if !self.matches(&message, &content, record) {
+        for (message, content) in messages.iter().zip(contents) {
+            let record = self.record_to_send(message, &content, &originals, options);
+            if !self.matches(message, &content, record) {
                 continue;
             }
             let DeadLetter { partition, offset, .. } = message.dead_letter;
             if let Some(survey) = self.survey.as_mut().filter(|_| max_priority == 0) {
-                survey.add(&message);
+                survey.add(message);
             }
-            let priority = if self.was_dismissed_directly(&message) { 0 } else { priority(&message) };
+            let priority = if self.was_dismissed_directly(message) { 0 } else { priority(message) };
             if priority > max_priority {
                 self.deferred[priority - 1].insert(partition, offset);
-            } else if self.result.seen.contains(&message) {
-                self.result.add_duplicate(&message);
-            } else if self.limit.as_mut().is_none_or(|limit| limit.take(&message)) {
-                self.note_if_unproven(&message);
+            } else if self.result.seen.contains(message) {
+                self.result.add_duplicate(message);
+            } else if self.limit.as_mut().is_none_or(|limit| limit.take(message)) {
+                self.note_if_unproven(message);
                 if let (Some(copies), Some(record)) = (&mut self.copies, &record) {
-                    copies.insert(&message, &record.info, self.classifier.scope.routing().fixed_target());
+                    copies.insert(message, &record.info, self.classifier.scope.routing().fixed_target());
                 }
                 let topics = (message.dead_letter.source.stored_at().topic.as_str(), message.main_topic());
                 if !limits.are_for(topics) {
                     limits = self.source_limits(topics);
                 }
-                let findings = self.examine(&message, &content, record, &originals, &limits);
-                self.result.add(&message, findings);
+                let findings = self.examine(message, &content, record, &originals, &limits);
+                self.result.add(message, findings);
                 if let Some(edit) = &mut self.edit {
-                    edit.add(&message, record.and_then(|record| record.kept), content.embedded.map(|record| *record));
+                    edit.add(message, record.and_then(|record| record.kept), content.embedded.map(|record| *record));
                 }
                 if let Some(state) = content.state_after_reopening {
                     self.result.add_reopening(state);

@@ -30,6 +30,10 @@ impl OffsetRanges {
         self.0.len() as i64
     }
 
+    pub(super) fn offsets(&self) -> usize {
+        self.0.iter().map(|&(from, until)| (from..until).count()).sum()
+    }
+
     /// The offset after the last wanted one.
     pub(super) fn end(&self) -> i64 {
         self.0.last().map_or(0, |range| range.1)

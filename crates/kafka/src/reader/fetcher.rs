@@ -153,6 +153,7 @@ impl Fetcher {
     ) -> Result<Fetched<T>, ReadError> {
         let extract = &extract;
         let readers = by_partition(wanted).into_iter().map(|((topic, partition), cursor)| {
+            let wanted = cursor.wanted().offsets();
             let mut reader = PartitionReader::new(&self.client, topic, partition, cursor, OPTIONS);
             async move {
                 let at = TopicPartition::new(topic, partition);
@@ -162,7 +163,7 @@ impl Fetcher {
                     Some((_, transform)) => extract(transform(record), buffer),
                     None => extract(record, buffer),
                 };
-                let records = read(&mut reader, &extract).await?;
+                let records = read(&mut reader, wanted, &extract).await?;
                 self.last_fetches.lock().keep(at, reader.last_fetch, records.offsets.len());
                 Ok((topic, partition, records))
             }
@@ -195,9 +196,10 @@ fn by_partition<'w>(wanted: impl IntoIterator<Item = &'w Coordinates>) -> BTreeM
 
 async fn read<T>(
     reader: &mut PartitionReader,
+    wanted: usize,
     extract: &(impl Fn(Record, &mut BytesMut) -> T + Sync),
 ) -> Result<Slots<T>, ReadError> {
-    let mut fetched = Slots::default();
+    let mut fetched = Slots { offsets: Vec::with_capacity(wanted), records: Vec::with_capacity(wanted) };
     let mut buffer = BytesMut::new();
     while let Some(mut chunk) = reader.next().await? {
         while let Some(read) = chunk.read_next(|record| fetched.push(record.offset, extract(record, &mut buffer))) {
@@ -217,6 +219,11 @@ impl<T> Fetched<T> {
     pub fn get(&self, at: &Coordinates) -> Option<&T> {
         let slots = self.0.get(&at.topic)?.get(&at.partition)?;
         slots.records[slots.index_of(at.offset)?].as_ref()
+    }
+
+    /// The number of records that were fetched, including those that have been taken.
+    pub fn count(&self) -> usize {
+        self.0.values().flat_map(BTreeMap::values).map(|slots| slots.offsets.len()).sum()
     }
 
     /// Removes and returns the record.

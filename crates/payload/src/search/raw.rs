@@ -36,7 +36,7 @@ impl RawSearch {
 
     pub fn is_match(&self, bytes: &[u8]) -> bool {
         let may_be_in_text = memchr::memchr3(b'\\', b'%', b'&', bytes).is_some() || self.prefilter.is_match(bytes);
-        let is_binary = || memchr::memchr(0, bytes).is_some() || str::from_utf8(bytes).is_err();
+        let is_binary = || memchr::memchr(0, bytes).is_some() || (!bytes.is_ascii() && str::from_utf8(bytes).is_err());
         (may_be_in_text && self.in_text.is_match(bytes)) || (is_binary() && self.in_binary.is_match(bytes))
     }
 }

@@ -278,6 +278,7 @@ impl BatchBuilder {
             if pending.is_empty() {
                 break;
             }
+            batch.records.reserve(pending.len());
             let bytes_before = batch.bytes;
             let count = pending.len();
             let Some(mut payloads) = self.fetch(routing.route, &pending).await? else {

@@ -48,7 +48,7 @@ impl Scanner<'_> {
             })
             .await?
         {
-            for (message, _) in self.classify(candidates, Fetch::All).await?.messages {
+            for message in self.classify(candidates, Fetch::All).await?.messages {
                 self.excluded.insert(&message);
             }
         }

@@ -50,7 +50,10 @@ pub struct Slot {
 }
 
 /// Classified candidates, ready for evaluation.
-pub struct CandidateBatch(Batch);
+pub struct CandidateBatch {
+    batch: Batch,
+    evaluated: usize,
+}
 
 /// A message together with an extract of the record that a replay would send for it.
 pub struct ResolvedMessage<T> {
@@ -159,10 +162,11 @@ impl<'a> IncrementalScanner<'a> {
 
     /// Classifies the candidates among `slots`.
     pub async fn classify(&mut self, slots: Vec<Slot>) -> Result<CandidateBatch, ScanError> {
-        let candidates: Vec<_> = slots.into_iter().filter_map(|slot| Some(*slot.candidate?)).collect();
+        let mut candidates = Vec::with_capacity(slots.len());
+        candidates.extend(slots.into_iter().filter_map(|slot| Some(*slot.candidate?)));
         candidates.iter().for_each(|(dead_letter, _)| self.deny_unless_source(dead_letter));
         let fetch = if self.scanner.matcher.needs_content() { Fetch::All } else { Fetch::Needed };
-        Ok(CandidateBatch(self.scanner.classify(candidates, fetch).await?))
+        Ok(CandidateBatch { batch: self.scanner.classify(candidates, fetch).await?, evaluated: 0 })
     }
 
     /// The number of messages so far that the content filters could not be applied to.
@@ -175,19 +179,20 @@ impl<'a> IncrementalScanner<'a> {
     }
 
     /// Evaluates the next candidate and returns it if it is selected.
-    pub fn evaluate_next(&mut self, CandidateBatch(batch): &mut CandidateBatch) -> Option<Message> {
-        let (message, content) = batch.messages.next()?;
-        let record = self.scanner.record_to_send(&message, &content, &batch.originals, batch.options);
-        if !self.scanner.matches(&message, &content, record) {
+    pub fn evaluate_next(&mut self, CandidateBatch { batch, evaluated }: &mut CandidateBatch) -> Option<Message> {
+        let (message, content) = (batch.messages.get(*evaluated)?, &batch.contents[*evaluated]);
+        *evaluated += 1;
+        let record = self.scanner.record_to_send(message, content, &batch.originals, batch.options);
+        if !self.scanner.matches(message, content, record) {
             return None;
         }
         let is_closed_attempt = !message.state.is_open() && !message.source_id.is_nil();
         let is_new = if is_closed_attempt {
             self.closed.insert(message.source())
         } else {
-            self.scanner.result.seen.insert(&message)
+            self.scanner.result.seen.insert(message)
         };
-        is_new.then_some(message)
+        is_new.then(|| message.clone())
     }
 
     /// Resolves the message at each offset, ignoring the selection. An offset without a dead letter of the group gives `None`.

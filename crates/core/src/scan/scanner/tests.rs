@@ -172,7 +172,7 @@ impl Fixture {
             .iter()
             .filter_map(|record| Some((scope.format.parse(record).ok()?, scanner.content(record))));
         let excluded = parsed.filter(|(dead_letter, _)| scanner.is_excluded(dead_letter)).collect();
-        for (message, _) in self.classify(&scanner, excluded).messages {
+        for message in self.classify(&scanner, excluded).messages {
             scanner.excluded.insert(&message);
         }
         if let Some(limit) = scanner.matcher.limit() {
@@ -215,7 +215,7 @@ impl Fixture {
             (message, content)
         };
         let (messages, contents): (Vec<_>, Vec<_>) = candidates.into_iter().map(classify).unzip();
-        Batch { messages: messages.into_iter().zip(contents), originals, options }
+        Batch { messages, contents, originals, options }
     }
 
     fn selects(&self, selection: Value) -> String {
