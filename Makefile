@@ -83,9 +83,11 @@ test-version: rust-tools kafka
 
 # Each benchmark runs in its own process, so that its brokers stop before the next one starts. BENCH selects benchmarks
 # (docs/performance.md); `soak` and `busy` run only when they are named. By default they measure the binaries that the image ships,
-# which take ten minutes or more to build. REDRIVE_OPERATOR and REDRIVE_PLUGIN select other binaries.
+# which take half an hour to build. REDRIVE_OPERATOR and REDRIVE_PLUGIN select other binaries.
 BENCH ?= sending transactions concurrent load age takeover previewing partitions applications originals reordering querying explaining filtering finding editing masking painting declaring regression
 RUNS ?= 1
+# Of the benchmarks' own code, only the parts that write to Kafka need to be fast. Optimizing the rest would double the build.
+bench_profile := $(foreach crate,redrive-kafka redrive-ledger,--config profile.dev.package.$(crate).opt-level=3)
 bench: export REDRIVE_OPERATOR ?= $(target)/image/redrive
 bench: export REDRIVE_PLUGIN ?= $(target)/image/kubectl-redrive
 bench: rust-tools test-environment
@@ -93,7 +95,7 @@ bench: rust-tools test-environment
 	@$(if $(and $(filter-out regression,$(BENCH)),$(filter $(target)/image/%,$(REDRIVE_OPERATOR) $(REDRIVE_PLUGIN))),cargo build --locked --profile image --features jemalloc)
 	@mkdir -p $(target) && : > $(target)/bench.log
 	@for run in $$(seq $(RUNS)); do for name in $(filter-out regression,$(BENCH)); do \
-	  cargo test --release -p redrive --test redrive -- bench::$$name --ignored --nocapture --test-threads=1 | tee -a $(target)/bench.log \
+	  cargo test $(bench_profile) --test redrive -- bench::$$name --ignored --nocapture --test-threads=1 | tee -a $(target)/bench.log \
 	  || echo "FAILED: $$name" >> $(target)/bench.log; done; done
 	@$(if $(filter regression,$(BENCH)),$(MAKE) released jemalloc-operator; REDRIVE_OPERATOR=$(target)/debug/redrive-jemalloc cargo test --test redrive -- bench::regression --ignored --nocapture | tee -a $(target)/bench.log)
 	@python3 tests/bench/report.py $(target)/bench.log $(target)/bench.svg
