@@ -1,7 +1,7 @@
 //! Checks that every documented command is either run by a test or exempted with a reason.
 
 use super::extract::{DOCUMENTED_COMMANDS, entries_matching};
-use super::{files_under, guides, install, kafka, on_call, pem, read};
+use super::{files_under, install, kafka, on_call, pem, read};
 use crate::plugin::manual::PAGES;
 
 /// Patterns for the commands that no test runs, each with the reason.
@@ -26,9 +26,7 @@ const RUN_ELSEWHERE: &[(&str, &str)] = &[
     ("docs/how-to/create.md: |text: kubectl redrive create", "plugin::creating"),
     ("docs/tutorial/first-replay.md: kubectl ", "docs::tutorial"),
     ("docs/reference/kubectl-redrive.md: ", "plugin::replaying"),
-    ("docs/how-to/read-and-export.md: ", "plugin::exporting"),
     ("docs/reference/filters.md: ", "plugin::filtering"),
-    ("docs/how-to/backup.md: ", "queue::backup"),
     ("kubectl redrive dismiss .kind.", "frameworks::history"),
     ("text: kubectl -n shop patch sgdlq .queue. ", "plugin::replay_topic"),
     ("kubectl -n shop patch consumergroupdlq .*(findOriginals|'.patch.'$)", "frameworks::originals"),
@@ -59,8 +57,9 @@ fn every_documented_command_is_tested_or_exempt() {
 
 #[test]
 fn every_guide_with_a_transcript_is_followed() {
+    let tests = ["tests/docs/guides.rs", "tests/docs/guides/setup.rs"].map(read).concat();
     for page in files_under("docs/how-to").iter().filter(|page| read(page).contains("```console")) {
-        let is_followed = guides::GUIDES.iter().any(|guide| page.ends_with(format!("{guide}.md")));
-        assert!(is_followed, "add {} to tests/docs/guides.rs", page.display());
+        let guide = page.file_stem().expect("a file name").display();
+        assert!(tests.contains(&format!("Reader::open(\"{guide}\"")), "add {guide} to tests/docs/guides.rs");
     }
 }

@@ -1,28 +1,15 @@
 //! Follows each guide, compares the output with what it shows, and checks what the consumer processed.
 
 mod reader;
+mod setup;
 mod shop;
 mod transcript;
 
 use self::reader::Reader;
-use self::shop::{MALFORMED, Shop, failing, is_swiss};
+use self::shop::{MALFORMED, Shop, amount, failing, is_swiss};
 use crate::support::{Scenario, WAIT_TIMEOUT, accept, reject, until, until_within};
 use jiff::Timestamp;
 use serde_json::{Value, json};
-
-/// The guides whose `console` blocks run here.
-pub const GUIDES: [&str; 10] = [
-    "replay",
-    "spring",
-    "poison-messages",
-    "auto-replay",
-    "adopt",
-    "replay-topic",
-    "gitops",
-    "selection",
-    "edit",
-    "troubleshooting",
-];
 
 const RETURNED: i32 = 2;
 const NOT_STARTED: i32 = 4;
@@ -194,4 +181,44 @@ async fn edit() {
 async fn troubleshooting() {
     let shop = after_incident("g9").await;
     Reader::open("troubleshooting", &shop.names).await.finish(&[]).await;
+}
+
+#[tokio::test]
+async fn why() {
+    let is_large = |id: &usize| amount(*id) >= 90;
+    let shop = Shop::with_share_group("ga", "orders").await;
+    let mut reader = Reader::open("why", &shop.names).await;
+    let failed = Vec::from_iter((0..200).filter(|id| is_swiss(*id) || is_large(id)));
+    shop.deploy(failing(failed.clone(), "REJECT")).await;
+    shop.order(0..200).await;
+    shop.until_open(failed.len()).await;
+
+    reader.follow_until("Deploy your fix").await;
+    shop.deploy(failing((0..300).filter(is_large), "REJECT")).await;
+    shop.order(200..300).await;
+    shop.until_open(failed.len() + (200..300).filter(is_large).count()).await;
+    reader.finish(&[]).await;
+    shop.assert_processed("orders", (0..300).filter(|id| !is_large(id))).await;
+}
+
+#[tokio::test]
+async fn read_and_export() {
+    let shop = after_incident("gb").await;
+    Reader::open("read-and-export", &shop.names).await.finish(&[]).await;
+}
+
+#[tokio::test]
+async fn unconfirmed_messages() {
+    let shop = Shop::with_share_group("gc", "orders").await;
+    let scenario @ Scenario { clients, name, .. } = &shop.scenario;
+    shop.reject_swiss(0..12).await;
+    clients.stop_share_consumer(name).await;
+    scenario.create_replay("first", json!({"action": "Replay"})).await;
+    scenario.until_sent("first", 3).await;
+    clients.request("alterShareOffsets", json!({"group": name, "topic": name, "partition": 0, "offset": 15})).await;
+    assert_eq!(scenario.until_finished("first").await.0, "Unconfirmed");
+
+    clients.start_share_consumer(&format!("{name}-fixed"), name, name, accept()).await;
+    Reader::open("unconfirmed-messages", &shop.names).await.finish(&[]).await;
+    shop.assert_processed("orders-fixed", [0, 11].into_iter()).await;
 }

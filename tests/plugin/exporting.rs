@@ -1,6 +1,5 @@
 //! Decoded lists and exports.
 
-use super::manual::code_blocks;
 use super::user::{User, assert_contains};
 use crate::query::{new_pager, round_trip};
 use crate::support::{Scenario, base64, forged_dead_letter};
@@ -38,15 +37,18 @@ async fn messages_are_decoded_listed_and_exported() {
         ("k3", &large.to_string()),
     ];
     let (_scenario, user) = queue_with("kr-export", &messages).await;
-    let page = include_str!("../../docs/how-to/read-and-export.md")
-        .replace("redrive export payments", "redrive export kr-export");
-    let script: String = code_blocks(&page, "sh").collect();
-    let output = user
-        .shell(
-            &script.replace("messages payments", "messages kr-export").replace("message payments", "message kr-export"),
-            0,
-        )
-        .await;
+    let script = r#"
+        kubectl redrive messages kr-export
+        kubectl redrive messages kr-export --columns .orderId,.total.currency
+        kubectl redrive messages kr-export --where '.total.currency == "CHF"'
+        kubectl redrive message kr-export 0@1
+        kubectl redrive message kr-export 0@1 --hex
+        kubectl redrive message kr-export 0@1 --raw > payload.bin
+        kubectl redrive export kr-export > payments.jsonl
+        kubectl redrive export kr-export --since 2h --limit 100 --raw > evidence.jsonl
+        kubectl redrive export kr-export -o csv --columns .orderId,.total.amount,.total.currency > payments.csv
+    "#;
+    let output = user.shell(script, 0).await;
     assert_contains(
         &output,
         &[

@@ -4,11 +4,10 @@ use super::user::User;
 use crate::support::{Scenario, accept};
 
 /// The pages whose kubectl commands run here, in this order. See tests/docs/commands.rs for all other commands.
-pub const PAGES: [&str; 6] = [
+pub const PAGES: [&str; 5] = [
     "docs/reference/queries.md",
     "docs/reference/replays.md",
     "docs/how-to/queues.md",
-    "docs/how-to/permissions.md",
     "docs/reference/gitops.md",
     "docs/how-to/troubleshooting.md",
 ];

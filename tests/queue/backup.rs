@@ -10,12 +10,8 @@ const GUIDE: &str = include_str!("../../docs/how-to/backup.md");
 
 fn commands_under(heading: &str, namespace: &str) -> String {
     let (_, section) = GUIDE.split_once(&format!("\n## {heading}\n")).expect("the heading");
-    section
-        .split("```")
-        .nth(1)
-        .and_then(|block| block.strip_prefix("sh"))
-        .expect("a code block")
-        .replace("shop", namespace)
+    let block = section.split("```").nth(1).and_then(|block| block.strip_prefix("console")).expect("a code block");
+    Vec::from_iter(block.lines().filter_map(|line| line.strip_prefix("$ "))).join("\n").replace("shop", namespace)
 }
 
 /// Starts an operator with the only account that may label automatic replays in the namespace.

@@ -1,6 +1,6 @@
 //! Follows a guide from top to bottom on a terminal.
 
-use super::transcript::{Example, TOKEN};
+use super::transcript::{Example, GENERATED_NAME, TOKEN};
 use crate::docs::{captures, read};
 use crate::plugin::user::User;
 use crate::support::until;
@@ -88,7 +88,9 @@ impl Reader {
         let code = terminal.exit_code().await.expect("no signal ends the command");
         self.failed_exit_codes.extend(Some(code).filter(|code| *code != 0));
 
-        self.note_token(&terminal.transcript());
+        for pattern in [TOKEN, GENERATED_NAME] {
+            self.note_copied(pattern, &terminal.transcript());
+        }
         let output = self.names.documented(&terminal.transcript());
         println!("--- {}\n$ {}\n{output}\n---", self.path, example.command);
         if !example.matches(&output) {
@@ -96,9 +98,9 @@ impl Reader {
         }
     }
 
-    /// A reader copies the token from their own preview.
-    fn note_token(&mut self, output: &str) {
-        let first = |text: &str| captures(&format!("({TOKEN})"), text).into_iter().next();
+    /// A reader copies a token or a name from their own output.
+    fn note_copied(&mut self, pattern: &str, output: &str) {
+        let first = |text: &str| captures(&format!("({pattern})"), text).into_iter().next();
         if let (Some(actual), Some(documented)) = (first(output), first(&read(&self.path))) {
             self.names.insert(&documented, &actual);
         }

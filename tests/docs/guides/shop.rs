@@ -13,8 +13,12 @@ pub fn is_swiss(id: usize) -> bool {
     id * 37 % 11 < 2
 }
 
+pub fn amount(id: usize) -> usize {
+    10 + id * 7 % 90
+}
+
 fn order(id: usize) -> String {
-    let amount = if MALFORMED.contains(&id) { r#""12,50""#.into() } else { format!("{}.5", 10 + id * 7 % 90) };
+    let amount = if MALFORMED.contains(&id) { r#""12,50""#.into() } else { format!("{}.5", amount(id)) };
     let currency = if is_swiss(id) { "CHF" } else { ["EUR", "USD"][id % 2] };
     format!(r#"{{"id":{id},"amount":{amount},"currency":"{currency}"}}"#)
 }
@@ -92,7 +96,7 @@ impl Shop {
     }
 
     /// Returns the last offset.
-    async fn produce(&self, ids: impl Iterator<Item = usize>, value: fn(usize) -> String) -> i64 {
+    pub async fn produce(&self, ids: impl Iterator<Item = usize>, value: fn(usize) -> String) -> i64 {
         let record = |id: usize| json!({"key": base64(&format!("order-{id}")), "value": base64(&value(id))});
         let records = Vec::from_iter(ids.map(record));
         let sent = self.scenario.clients.request("produce", json!({"topic": self.topic, "records": records})).await;

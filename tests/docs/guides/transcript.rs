@@ -4,13 +4,13 @@ use regex::Regex;
 use std::sync::LazyLock;
 
 pub const TOKEN: &str = r"pv\d-[\w-]+";
+pub const GENERATED_NAME: &str = r"-[b-df-hj-np-tv-z2-9]{5}\b";
 
 /// What differs between runs: times, ages, tokens, generated names, sample sizes, and where a cell is cut off.
 static VARYING: LazyLock<Regex> = LazyLock::new(|| {
     let time = r"(\d{4}-\d\d-\d\d[ T])?\d\d:\d\d(:[\d.]*\d)?Z?";
     let age = r"just now|\b(\d+ ?(s|min|m|h|days?|d) ?)*\d+ ?(s|min|m|h|days?|d)\b( ago)?";
-    let generated_name = r"-[b-df-hj-np-tv-z2-9]{5}\b";
-    Regex::new(&format!(r"{TOKEN}|(at )?{time}( to {time})?|{age}|{generated_name}|\d+ others|\S*…"))
+    Regex::new(&format!(r"{TOKEN}|(at )?{time}( to {time})?|{age}|{GENERATED_NAME}|\d+ others|\S*…"))
         .expect("the pattern is valid")
 });
 

@@ -1,0 +1,119 @@
+//! Follows the guides that set up a queue.
+
+use super::reader::Reader;
+use super::shop::Shop;
+use super::{NOT_STARTED, after_incident};
+use crate::support::secured::{PASSWORD, SecuredKafka};
+use crate::support::{Cluster, Operator, accept, accept_except, reject, until};
+
+const ERROR: i32 = 1;
+
+#[tokio::test]
+async fn create() {
+    let shop = Shop::without_queue("s0", "billing").await;
+    let _service = shop.start_spring().await;
+    shop.pay(0..20).await;
+    Reader::open("create", &shop.names).await.finish(&[]).await;
+}
+
+#[tokio::test]
+async fn queues() {
+    let shop = Shop::without_queue("s1", "orders").await;
+    let mut reader = Reader::open("queues", &shop.names).await;
+    reader.follow_until("## Open messages").await;
+    shop.scenario.clients.start_share_consumer(&shop.topic, &shop.topic, &shop.topic, accept()).await;
+    shop.reject_swiss(0..100).await;
+    reader.finish(&[]).await;
+}
+
+#[tokio::test]
+async fn connections() {
+    let (shop, kafka) = tokio::join!(Shop::without_queue("s2", "orders"), SecuredKafka::shared());
+    let mut reader = Reader::open("connections", &shop.names).await;
+    reader.names.insert("kafka-0.example:9093", &kafka.address("SCRAM"));
+    reader.user.write("ca.crt", &kafka.ca);
+    reader.user.write("password", PASSWORD);
+    reader.finish(&[]).await;
+}
+
+#[tokio::test]
+async fn schemas() {
+    const SCHEMA: &str = r#"{"type": "record", "name": "Order",
+        "fields": [{"name": "id", "type": "int"}, {"name": "currency", "type": "string"}]}"#;
+    let shop = Shop::with_share_group("s3", "orders").await;
+    shop.deploy(reject()).await;
+    // Avro doubles small numbers and lengths.
+    shop.produce(1..3, |id| format!("{}\x06CHF", char::from(2 * id as u8))).await;
+    shop.until_open(2).await;
+
+    let reader = Reader::open("schemas", &shop.names).await;
+    reader.user.write("order.avsc", SCHEMA);
+    reader.finish(&[]).await;
+}
+
+#[tokio::test]
+async fn backup() {
+    let shop = after_incident("s4").await;
+    let mut reader = Reader::open("backup", &shop.names).await;
+    reader.follow_until("## Restore").await;
+    reader.user.shell("kubectl delete sgdlq --all", 0).await;
+    reader.finish(&[]).await;
+}
+
+#[tokio::test]
+async fn permissions() {
+    let mut shop = after_incident("s5").await;
+    let mut reader = Reader::open("permissions", &shop.names).await;
+    install_policies(&mut shop, &mut reader).await;
+    reader.finish(&[ERROR]).await;
+    assert_eq!(shop.scenario.clients.read(&shop.topic, "read_uncommitted").await.len(), 100);
+}
+
+#[tokio::test]
+async fn sensitive_data() {
+    let mut shop = Shop::with_share_group("s6", "orders").await;
+    let mut reader = Reader::open("sensitive-data", &shop.names).await;
+    install_policies(&mut shop, &mut reader).await;
+    shop.deploy(accept_except("1", "REJECT")).await;
+    let payment = |id| format!(r#"{{"id":{id},"card":{{"{}":"4111111111111111"}}}}"#, ["pan", "number"][id]);
+    shop.produce(0..2, payment).await;
+    shop.until_open(1).await;
+
+    let name = &shop.scenario.namespace;
+    let bind = format!("kubectl create rolebinding $role --clusterrole {name}-$role --user $role");
+    reader.user.shell(&format!("for role in previewer unmasker editor approver; do {bind}; done"), 0).await;
+    for (passage, role) in [
+        ("## Investigate", "previewer"),
+        ("## Unmask", "unmasker"),
+        ("The editor starts", "editor"),
+        ("The approver sees", "approver"),
+    ] {
+        reader.follow_until(passage).await;
+        let user = "$(kubectl config view --minify -o jsonpath='{.users[0].name}')";
+        reader.user.shell(&format!("kubectl config set users.{user}.act-as {role}"), 0).await;
+    }
+    reader.finish(&[NOT_STARTED]).await;
+    shop.assert_processed("orders", 0..2).await;
+}
+
+/// Installs the chart's roles under the namespace's name, and its policies for that namespace alone.
+async fn install_policies(shop: &mut Shop, reader: &mut Reader) {
+    let name = &shop.scenario.namespace;
+    shop.scenario.operator.terminate();
+    shop.scenario.operator.until_exited().await;
+
+    let chart = concat!(env!("CARGO_MANIFEST_DIR"), "/charts/redrive");
+    let policies = format!(
+        "--set 'watchNamespaces={{{name}}}' -s templates/policies.yaml -s templates/sensitive-data-policies.yaml"
+    );
+    for part in ["--set policies.enabled=false -s templates/rbac.yaml -s templates/policies.yaml", &policies] {
+        let render = format!("helm template {name} {chart} -n {name} --set fullnameOverride={name} {part}");
+        reader.user.shell(&format!("{render} | kubectl apply -f -"), 0).await;
+    }
+    reader.names.insert("redrive-previewer", &format!("{name}-previewer"));
+    shop.scenario.operator = Operator::start_as(Cluster::shared().await, name, name, &["--lease-name", name]).await;
+
+    let queue = &shop.scenario.name;
+    let write_status = format!("kubectl patch sgdlq {queue} --subresource status --type merge -p '{{}}' || true");
+    until("the policies to apply", || reader.user.shell(&write_status, 0), |output| output.contains("denied")).await;
+}
