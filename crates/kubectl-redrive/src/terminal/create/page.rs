@@ -130,7 +130,7 @@ fn add_histories(page: &mut Page, plan: &Plan) {
         );
     }
     if !histories.is_empty() {
-        page.text("They count as open, even if they were handled. Close those with dismiss --until TIME, or replay with --skip-republished to leave out what a script has resent.");
+        page.text("Any that were handled without Redrive count as open. Close those with dismiss --until TIME, or replay with --skip-republished to leave out what a script has resent.");
     }
 }
 
