@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Sending")]
 pub struct TargetFlags {
-    /// Send to this topic instead of the queue's replay topic or each message's source topic
+    /// Send to this topic instead of the queue's replay topic or each message's source topic. A copy includes the messages
+    /// that were already replayed elsewhere
     #[arg(long, value_name = "TOPIC")]
     pub to: Option<String>,
     /// Send to each message's source topic, although the queue has a replay topic
