@@ -46,11 +46,8 @@ pub(super) fn predates_queue(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     vec![dismiss.into_iter().fold(found, MessageProblem::with_remedy)]
 }
 
-/// Finding no copy does not prove that there is none. A policy that skips copies has accepted that, and must hold nothing for it.
+/// Finding no copy does not prove that there is none.
 fn without_copy(input: &RuleInput<'_>) -> Option<MessageProblem> {
-    if input.observed.attempts.is_some() {
-        return None;
-    }
     let found = MessageProblem::new(ProblemType::AlreadyReplayed, &input.observed.scan.before_queue, |count| {
         format!(
             "{count} message<|s> without a copy <is|are> older than the queue, and may still have been handled. The search \
