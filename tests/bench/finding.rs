@@ -22,8 +22,8 @@ async fn many_queues() {
         queues::produce_dead_letters(&scenario, name, 1).await;
         scenario.clients.stop_share_consumer(name).await;
     }
-    // The second round shows whether memory grows with the size of the queues.
-    for (added, batches) in [(1, 1), (2, 3)] {
+    // The later rounds show whether memory grows with the size of the queues.
+    for (added, batches) in [(1, 1), (2, 3), (6, 9)] {
         for name in &names {
             fill_queue(kafka, name, added * FILL_BATCH_SIZE, json_order, 1, 1).await;
         }
