@@ -38,5 +38,5 @@ END
 } >redrive.yaml
 
 rm -f SHA256SUMS SHA256SUMS.*
-sums=$(for file in *; do echo "$(sha256 "$file")  $file"; done)
+sums=$(LC_ALL=C; for file in *; do echo "$(sha256 "$file")  $file"; done)
 echo "$sums" >SHA256SUMS

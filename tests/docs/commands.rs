@@ -1,7 +1,7 @@
 //! Checks that every documented command is either run by a test or exempted with a reason.
 
 use super::extract::{DOCUMENTED_COMMANDS, entries_matching};
-use super::{files_under, install, kafka, on_call, pem, read};
+use super::{captures, files_under, install, kafka, on_call, pem, read};
 use crate::plugin::manual::PAGES;
 
 /// Patterns for the commands that no test runs, each with the reason.
@@ -42,7 +42,9 @@ const RUN_ELSEWHERE: &[(&str, &str)] = &[
 #[test]
 fn every_documented_command_is_tested_or_exempt() {
     let manual_pages = format!("({}): kubectl ", PAGES.join("|"));
-    let mut patterns = [install::COMMANDS, kafka::COMMANDS, on_call::DURING_REPLAY, on_call::AFTER_REPLAY].concat();
+    let mut patterns =
+        [install::WITH_HELM, install::WITHOUT_HELM, kafka::COMMANDS, on_call::DURING_REPLAY, on_call::AFTER_REPLAY]
+            .concat();
     patterns.extend([kafka::ACLS_FUNCTION, manual_pages.as_str()]);
     patterns.extend(EXEMPT.iter().chain(RUN_ELSEWHERE).chain(&pem::CONVERSIONS).map(|(pattern, _)| *pattern));
 
@@ -56,10 +58,12 @@ fn every_documented_command_is_tested_or_exempt() {
 }
 
 #[test]
-fn every_guide_with_a_transcript_is_followed() {
-    let tests = ["tests/docs/guides.rs", "tests/docs/guides/setup.rs"].map(read).concat();
-    for page in files_under("docs/how-to").iter().filter(|page| read(page).contains("```console")) {
-        let guide = page.file_stem().expect("a file name").display();
-        assert!(tests.contains(&format!("Reader::open(\"{guide}\"")), "add {guide} to tests/docs/guides.rs");
+fn every_guide_has_a_transcript_that_a_test_follows() {
+    let tests = ["tests/docs/guides.rs", "tests/docs/guides/setup.rs", "tests/install/pods/dist.rs"].map(read).concat();
+    let followed = captures(r#"Reader::open(?:_as)?\("([a-z-]+)""#, &tests);
+    for page in files_under("docs/how-to") {
+        let guide = page.file_stem().expect("a file name").display().to_string();
+        assert!(read(&page).contains("```console"), "show a command with its output in {guide}");
+        assert!(followed.contains(&guide), "add {guide} to tests/docs/guides.rs");
     }
 }

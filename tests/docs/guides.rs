@@ -1,6 +1,6 @@
 //! Follows each guide, compares the output with what it shows, and checks what the consumer processed.
 
-mod reader;
+pub mod reader;
 mod setup;
 mod shop;
 mod transcript;

@@ -5,7 +5,7 @@ use crate::plugin::user::User;
 use crate::support::{Cluster, strimzi};
 
 /// Patterns for the commands, in the order in which they run.
-pub const COMMANDS: &[&str] = &[
+pub const WITH_HELM: &[&str] = &[
     "redrive run --help",
     "helm template redrive ",
     "helm install redrive .* --create-namespace --set ",
@@ -14,8 +14,10 @@ pub const COMMANDS: &[&str] = &[
     "kubectl -n kafka ",
     "kubectl -n shop annotate kafka ",
     "gitops/argocd/config.sh ",
-    "helm uninstall redrive ",
-    "kubectl delete crd ",
+];
+
+/// These follow on a cluster from which Redrive has been removed again.
+pub const WITHOUT_HELM: &[&str] = &[
     "kubectl apply --server-side -f crds/$",
     "kubectl apply --server-side -k manifests$",
     "manifests/apply.sh",
@@ -45,7 +47,10 @@ async fn documented_install_commands_succeed() {
     strimzi::install_kafka_topic_crd(&cluster).await;
     user.shell("kubectl create namespace argocd; kubectl -n argocd create configmap argocd-cm", 0).await;
     let supports_mutating_policies = cluster.mutating_policies().await.is_some();
-    for command in commands(COMMANDS, &SUBSTITUTIONS) {
+    let mut script = commands(WITH_HELM, &SUBSTITUTIONS);
+    script.push("helm uninstall redrive -n redrive-system; kubectl delete -k crds".into());
+    script.extend(commands(WITHOUT_HELM, &SUBSTITUTIONS));
+    for command in script {
         if supports_mutating_policies || !command.contains("mutatingadmissionpolicy") {
             user.shell(&format!("set -o pipefail; cd '{}'; {command}", env!("CARGO_MANIFEST_DIR")), 0).await;
         }

@@ -51,13 +51,14 @@ async fn documented_kafka_commands_succeed() {
     let clients = kafka.clients();
     let user = User::without_cluster();
     create_empty_group(&clients).await;
-    user.write("tools", &tool_functions(kafka));
+    install_tools(&user).await;
+    let prelude = format!("BROKERS={}\n{}", kafka.direct(), commands(&[ACLS_FUNCTION], &[]).concat());
     for command in commands(COMMANDS, &SUBSTITUTIONS) {
         assert!(
             command.starts_with("acls ") || command.contains("$BROKERS"),
             "{command} does not target the test broker"
         );
-        let output = user.shell(&format!(". ./tools; {command}"), 0).await;
+        let output = user.shell(&format!("{prelude}\n{command}"), 0).await;
         // Some of the tools exit with 0 even when they fail.
         assert!(!output.contains("Error") && !output.contains("Exception"), "{output}");
         if command.contains("--reset-offsets") {
@@ -66,17 +67,15 @@ async fn documented_kafka_commands_succeed() {
     }
 }
 
-/// Defines a shell function for each tool, because Kafka's jars contain the tools' classes but not their scripts.
-fn tool_functions(kafka: &Kafka) -> String {
+/// Puts a script for each tool on the user's PATH, because Kafka's jars contain only the tools' classes.
+pub async fn install_tools(user: &User) {
     let options: Vec<_> = java().get_args().map(|argument| format!("'{}'", argument.display())).collect();
     let java = format!("java -Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 {}", options.join(" "));
-    let script = |(name, class)| format!("kafka-{name}.sh() {{ {java} org.apache.kafka.tools.{class} \"$@\"; }}\n");
-    format!(
-        "BROKERS={}\n{}{}",
-        kafka.direct(),
-        TOOL_CLASSES.map(script).concat(),
-        commands(&[ACLS_FUNCTION], &[]).concat()
-    )
+    for (name, class) in TOOL_CLASSES {
+        let script = format!("#!/bin/sh\nexec {java} org.apache.kafka.tools.{class} \"$@\"\n");
+        user.write(&format!("kafka-{name}.sh"), &script);
+    }
+    user.shell("mkdir bin; install kafka-*.sh bin", 0).await;
 }
 
 async fn offsets(clients: &Clients) -> Value {

@@ -2,7 +2,7 @@
 
 mod commands;
 mod extract;
-mod guides;
+pub mod guides;
 mod install;
 mod kafka;
 mod links;

@@ -6,7 +6,7 @@ use crate::plugin::user::User;
 use crate::support::until;
 
 /// Pairs a name in the guide with the one that its test uses on the shared servers.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Names(Vec<(String, String)>);
 
 impl Names {
@@ -41,10 +41,15 @@ pub struct Reader {
 
 impl Reader {
     pub async fn open(guide: &str, names: &Names) -> Self {
+        Self { names: names.clone(), ..Self::open_as(guide, User::in_namespace(&names.actual("shop")).await) }
+    }
+
+    /// Keeps the guide's own names, for a user who shares no server with other tests.
+    pub fn open_as(guide: &str, user: User) -> Self {
         let path = format!("docs/how-to/{guide}.md");
         Self {
-            user: User::in_namespace(&names.actual("shop")).await,
-            names: names.clone(),
+            user,
+            names: Names::default(),
             unread: read(&path),
             path,
             failed_exit_codes: Vec::new(),

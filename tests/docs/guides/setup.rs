@@ -1,12 +1,16 @@
-//! Follows the guides that set up a queue.
+//! Follows the guides that set up a queue, its connection or a checkout.
 
 use super::reader::Reader;
 use super::shop::Shop;
 use super::{NOT_STARTED, after_incident};
+use crate::docs::kafka::install_tools;
+use crate::plugin::user::User;
 use crate::support::secured::{PASSWORD, SecuredKafka};
-use crate::support::{Cluster, Operator, accept, accept_except, reject, until};
+use crate::support::strimzi::{TopicOperator, install_kafka, install_kafka_topic_crd};
+use crate::support::{Cluster, Kafka, KafkaOptions, Operator, accept, accept_except, reject, until};
 
 const ERROR: i32 = 1;
+const RUNNING: i32 = 3;
 
 #[tokio::test]
 async fn create() {
@@ -33,6 +37,50 @@ async fn connections() {
     reader.names.insert("kafka-0.example:9093", &kafka.address("SCRAM"));
     reader.user.write("ca.crt", &kafka.ca);
     reader.user.write("password", PASSWORD);
+    reader.finish(&[]).await;
+}
+
+#[tokio::test]
+async fn strimzi() {
+    let (shop, secured) = tokio::join!(Shop::without_queue("s7", "orders"), SecuredKafka::shared());
+    let (cluster, namespace) = (Cluster::shared().await, &shop.scenario.namespace);
+    install_kafka(cluster, namespace, "tls", true, &secured.address("SCRAM")).await;
+    install_kafka_topic_crd(cluster).await;
+    let _topic_operator = TopicOperator::start(&cluster.client().await, namespace, &secured.kafka.settings());
+
+    let mut reader = Reader::open("strimzi", &shop.names).await;
+    reader.names.insert("name: my-cluster", "name: our");
+    for (secret, key, value) in [("our-cluster-ca-cert", "ca.crt", &*secured.ca), ("redrive", "password", PASSWORD)] {
+        reader.user.write(key, value);
+        reader.user.shell(&format!("kubectl create secret generic {secret} --from-file {key}"), 0).await;
+    }
+    reader.user.shell("kubectl label secrets --all strimzi.io/cluster=our", 0).await;
+    reader.finish(&[]).await;
+}
+
+/// The broker is dedicated, because all operators share a client ID.
+#[tokio::test]
+async fn quotas() {
+    let shop = Shop::on(Kafka::dedicated(KafkaOptions::default()).await, "s8", "orders").await;
+    shop.start_share_group().await;
+    shop.deploy(reject()).await;
+    shop.produce(0..200, |id| format!(r#"{{"id":{id},"invoice":"{}"}}"#, "x".repeat(25_000))).await;
+    shop.until_open(200).await;
+    shop.deploy(accept()).await;
+
+    let mut reader = Reader::open("quotas", &shop.names).await;
+    install_tools(&reader.user).await;
+    reader.follow_until("Once Kafka throttles").await;
+    let status = format!("status {}", shop.scenario.name);
+    until("the throttle", || reader.user.run(&status, RUNNING), |output| output.contains("Throttled")).await;
+    reader.finish(&[RUNNING]).await;
+    shop.assert_processed("orders", 0..200).await;
+}
+
+#[tokio::test]
+async fn contributing() {
+    let reader = Reader::open_as("contributing", User::without_cluster());
+    reader.user.shell(concat!("ln -s '", env!("CARGO_MANIFEST_DIR"), "'/* ."), 0).await;
     reader.finish(&[]).await;
 }
 

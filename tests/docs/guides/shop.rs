@@ -43,9 +43,12 @@ pub struct Shop {
 }
 
 impl Shop {
-    /// The topic has one partition, so that lists have the same order in every run.
     pub async fn without_queue(tag: &str, group: &str) -> Self {
-        let kafka = Kafka::shared().await;
+        Self::on(Kafka::shared().await, tag, group).await
+    }
+
+    /// The topic has one partition, so that lists have the same order in every run.
+    pub async fn on(kafka: &'static Kafka, tag: &str, group: &str) -> Self {
         let mut names = Names::tagged(tag);
         names.insert(&names.actual("kafka.shop.svc:9092"), &kafka.proxied());
         let topic = names.actual("orders");
@@ -56,19 +59,23 @@ impl Shop {
         Self { scenario, names, topic }
     }
 
-    /// Starts a share consumer, with a queue like the one that `create` gives a new group.
     pub async fn with_share_group(tag: &str, group: &str) -> Self {
         let shop = Self::without_queue(tag, group).await;
-        let Scenario { clients, name, .. } = &shop.scenario;
+        shop.start_share_group().await;
+        shop
+    }
+
+    /// Starts a share consumer, with a queue like the one that `create` gives a new group.
+    pub async fn start_share_group(&self) {
+        let Scenario { clients, name, .. } = &self.scenario;
         let spec = json!({
             "copyRecords": true,
             "topic": {"config": {"retention.ms": "2592000000"}},
             "groupConfig": {"share.isolation.level": "read_committed"},
         });
-        shop.scenario.apply_dlq(spec).await;
-        shop.scenario.until_dlq("Ready", "True").await;
-        clients.start_share_consumer(name, name, &shop.topic, accept()).await;
-        shop
+        self.scenario.apply_dlq(spec).await;
+        self.scenario.until_dlq("Ready", "True").await;
+        clients.start_share_consumer(name, name, &self.topic, accept()).await;
     }
 
     pub async fn start_spring(&self) -> Application {

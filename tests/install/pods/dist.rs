@@ -2,6 +2,8 @@
 
 use super::release::{Release, run};
 use super::shop::{BROKER, clients};
+use crate::docs::guides::reader::Reader;
+use crate::plugin::user::User;
 use crate::support::{accept, reject, until};
 use serde_json::json;
 
@@ -39,4 +41,30 @@ async fn dist_alone_leads_to_a_finished_replay() {
     let log = shell(&format!("kubectl redrive log -n {NAME} -o json")).await;
     shell("kubectl delete -f dist/install.yaml -l app.kubernetes.io/name=redrive").await;
     assert!(log.contains("AllSettled"), "{log}");
+}
+
+#[tokio::test]
+#[ignore = "make test-pods"]
+async fn guides_lead_from_the_release_to_its_removal() {
+    let release = Release::uninstalled().await;
+    follow(Reader::open_as("release", user_with_dist().await)).await;
+    follow(Reader::open_as("install", user_with_dist().await)).await;
+    follow(Reader::open_as("uninstall", user_with_dist().await)).await;
+
+    until("the pods to terminate", || release.pods(), Vec::is_empty).await;
+    let left = release.kubectl("get crds,clusterroles,validatingadmissionpolicies -o name").await;
+    assert!(!left.contains("redrive"), "{left}");
+}
+
+async fn user_with_dist() -> User {
+    let user = User::without_cluster();
+    let copy = r#"mkdir bin && cp -R "$REDRIVE_DIST" dist && cp "$REDRIVE_NODES_KUBECONFIG" config"#;
+    run(&format!("cd '{}' && {copy}", user.path("").display())).await;
+    user
+}
+
+async fn follow(mut reader: Reader) {
+    reader.names.insert("/usr/local/bin", "$HOME/bin");
+    reader.names.insert("amd64", &run("dpkg --print-architecture").await);
+    reader.finish(&[]).await;
 }
