@@ -53,6 +53,25 @@ async fn malformed_messages_are_tolerated_and_dismissed() {
 }
 
 #[tokio::test]
+async fn advice_after_a_second_stop_covers_the_first() {
+    let (scenario, user) = set_up("kr-twice", 40).await;
+    scenario.start_consumer(json!({"default": "REJECT", "rules": [{"then": "ACCEPT", "key": base64("k0")}]})).await;
+    let mut terminal = user.run_on_terminal("replay kr-twice");
+    for prompt in ["? [y/N", "fail? [y/N]"] {
+        terminal.wait_for(prompt).await;
+        terminal.press("y\n");
+    }
+    let screen = terminal.wait_for_exit(2).await;
+
+    scenario.clients.change_rules(&scenario.name, accept()).await;
+    for line in screen.lines().filter(|line| line.contains("redrive rest")) {
+        user.run(&format!("{} --yes", suggested_command(line, "rest")), 0).await;
+    }
+    user.expect_output("show kr-twice", 0, &["Nothing is open in kr-twice."]).await;
+    assert_eq!(scenario.clients.accepted(&scenario.name).await.len(), 40);
+}
+
+#[tokio::test]
 async fn source_addresses_select_the_logged_message() {
     let (scenario, user) = set_up("kr-address", 1).await;
     // Five records succeed, so that source offsets and dead-letter offsets differ.

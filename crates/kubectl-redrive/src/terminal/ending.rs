@@ -113,7 +113,7 @@ pub fn result(cluster: &Cluster, aftermath: &Aftermath) -> Page {
     page
 }
 
-/// Says what is open, with at most two commands.
+/// Says what is open, with at most two commands for the last replay.
 pub fn advice(cluster: &Cluster, aftermath: &Aftermath) -> Page {
     let mut page = Page::new();
     let replay = &aftermath.replay;
@@ -142,13 +142,24 @@ pub fn advice(cluster: &Cluster, aftermath: &Aftermath) -> Page {
         // The last replay's steps would leave out what failed in the earlier ones.
         None if is_done && aftermath.chain.len() > 1 => {}
         None if replay.declined().is_some() => {}
-        None => hints::add_steps(&mut page, cluster, aftermath.advice(cluster).suggested()),
+        None => {
+            hints::add_steps(&mut page, cluster, aftermath.advice(cluster).suggested());
+            add_earlier_returns(&mut page, cluster, &aftermath.chain);
+        }
     }
     if let Some(later) = later.filter(|_| page.suggestions == 0) {
         hints::add(&mut page, cluster, &[("See that one", format!("status {}", later.replay.name_any()))]);
     }
     add_effect(&mut page, cluster, aftermath);
     page
+}
+
+/// The headline counts the whole chain, but the last replay's steps cover only its own messages.
+fn add_earlier_returns(page: &mut Page, cluster: &Cluster, chain: &[DLQReplay]) {
+    for earlier in chain.iter().rev().skip(1) {
+        let label = format!("Then the {} that you left open", number(status::progress(earlier).returned));
+        hints::add(page, cluster, &[(&label, format!("rest {}", earlier.name_any()))]);
+    }
 }
 
 fn add_effect(page: &mut Page, cluster: &Cluster, aftermath: &Aftermath) {
