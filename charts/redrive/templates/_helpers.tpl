@@ -24,6 +24,9 @@ A release that already runs the image `redrive` keeps it.
     {{- end }}
   {{- end }}
 {{- end }}
+{{- if and (regexMatch `://|:[^/]*$` (.Values.image.repository | default "")) (not .Values.image.digest) }}
+  {{- fail "image.repository has a scheme or a tag. Write it as registry.example/redrive, and put the tag in image.tag" }}
+{{- end }}
 {{- .Values.image.repository | default "redrive" }}
 {{- with .Values.image.digest }}@{{ . }}{{ else }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ end }}
 {{- end }}

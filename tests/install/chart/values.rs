@@ -7,6 +7,7 @@ use serde_json::{Map, Value};
 /// A `--set` argument, a piece of the output, and whether the argument adds that piece (true) or removes it (false).
 const EFFECTS: &[(&str, &str, bool)] = &[
     ("image.repository=registry.example/redrive", "image: \"registry.example/redrive:0.2.0\"", true),
+    ("image.repository=localhost:5000/redrive", "image: \"localhost:5000/redrive:0.2.0\"", true),
     ("image.tag=1.2.3", "image: \"redrive:1.2.3\"", true),
     (
         "image.digest=sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",
@@ -218,6 +219,8 @@ async fn invalid_values_are_rejected() {
         ("replicas=-1", schema_error),
         ("replica=2", schema_error),
         ("operator.leaseSeconds=1", schema_error),
+        ("image.repository=registry.example/redrive:0.2.0", "put the tag in image.tag"),
+        ("image.repository=https://registry.example/redrive", "has a scheme"),
         ("image.digest=latest", schema_error),
         ("watchNamespaces={A}", schema_error),
         // Helm parses this as a list with one empty name.
