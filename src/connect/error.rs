@@ -25,9 +25,13 @@ pub enum ConnectError {
     #[error("spec.kafka.sasl.oauth: required with mechanism OAUTHBEARER, to say where tokens come from")]
     OauthMissing,
     #[error(
-        "spec.kafka.strimziCluster: there is no Kafka {cluster} (kafka.strimzi.io) in this namespace; if it is in another one, set strimziCluster.namespace"
+        "spec.kafka.strimziCluster: there is no Kafka {cluster} (kafka.strimzi.io) in this namespace; check its name, and that Strimzi is installed. If it is in another namespace, set strimziCluster.namespace"
     )]
     ClusterNotFound { cluster: String },
+    #[error(
+        "spec.kafka.strimziCluster: there is no Secret {secret} in this namespace; wait until Strimzi has created it, or set tls.caSecret"
+    )]
+    ClusterCaNotFound { secret: String },
     #[error("spec.kafka.strimziCluster: Kafka {cluster} {reason}")]
     ListenerNotFound { cluster: String, reason: String },
     #[error("spec.kafka.strimziCluster: Kafka {cluster} has not yet reported {what} for its listener {listener}")]

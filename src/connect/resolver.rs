@@ -174,6 +174,7 @@ impl Secrets<'_> {
         }
         match self.get(strimzi::FIELD, &format!("{}-cluster-ca-cert", cluster.name)).await {
             Err(ConnectError::SecretNotFound { .. } | ConnectError::Forbidden { .. }) if !is_needed => Ok(None),
+            Err(ConnectError::SecretNotFound { secret, .. }) => Err(ConnectError::ClusterCaNotFound { secret }),
             values => values?.all_cas().map(Some),
         }
     }

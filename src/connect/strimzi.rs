@@ -67,7 +67,7 @@ fn allows(kafka: &DynamicObject, namespace: &str) -> bool {
 /// The message doesn't reveal whether the `Kafka` exists. Its command fails rather than overwrite an existing list.
 fn not_allowed(name: &str, namespace: &str, object_namespace: &str) -> ConnectError {
     let reason = format!(
-        "namespace {namespace} has no Kafka {name} that allows namespace {object_namespace} to use it. Ask its owner to add {object_namespace} to the list in \
+        "namespace {namespace} has no Kafka {name} that allows namespace {object_namespace} to use it. If both names are right, ask its owner to add {object_namespace} to the list in \
          its annotation, or to create the list: kubectl -n {namespace} annotate kafka {name} {ALLOWED_NAMESPACES}={object_namespace}"
     );
     ConnectError::Forbidden { field: FIELD, reason }

@@ -191,7 +191,8 @@ async fn blocked_by_other_readers() {
     let command = recommended(&scenario, &user, "Blocked", NextStepType::SendRest).await;
     let printed = user.run("status try", 5).await;
     assert!(!printed.contains("allowOtherReaders"), "{printed}");
-    let flags = printed.lines().find_map(|line| line.strip_prefix("  To allow that: add ")).expect("a remedy");
+    let flags =
+        printed.lines().find_map(|line| line.strip_prefix("  To accept the duplicates: add ")).expect("a remedy");
     assert_eq!(flags, "--allow-reader 'cache-*'");
     send_the_rest(&scenario, &user, &format!("{command} {flags}"), 5).await;
     for group in ["cache-10001", "cache-10002"] {

@@ -187,7 +187,7 @@ async fn replay_survives_ctrl_c_and_is_controlled_by_queue_name() {
     assert_eq!(user.run("__complete cancel ''", 0).await, format!("{name}\n:4\n"));
 
     scenario.create_replay("second", json!({"action": "Replay", "suspend": true})).await;
-    user.expect_output("cancel kr-control", 1, &["Specify one", "second", &name]).await;
+    user.expect_output("cancel kr-control", 1, &["Specify one", "second (", &name]).await;
     assert_eq!(user.json("cancel second", 0).await["spec"]["cancel"], true);
     user.expect_output("pause second", 1, &["has already ended"]).await;
 

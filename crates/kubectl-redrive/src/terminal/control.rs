@@ -52,8 +52,11 @@ pub async fn find_among(
     let name = queue.id().label();
     let all = cluster.replays(Scope::Namespace).await?;
     let replays: Vec<_> = queue.replays(&all).into_iter().filter(|replay| is_candidate(replay)).collect();
-    let running: Vec<_> =
-        replays.iter().filter(|replay| status::is_running(replay)).map(|replay| replay.name_any()).collect();
+    let running: Vec<_> = replays
+        .iter()
+        .filter(|replay| status::is_running(replay))
+        .map(|replay| format!("{} ({})", replay.name_any(), summary::brief(replay)))
+        .collect();
     if running.len() > 1 {
         return Err(Failure::new(format!(
             "Queue {name} has several unfinished replays. Specify one: {}.",

@@ -59,7 +59,7 @@ impl Controller {
             Ok(slot) => slot,
             Err(other) => {
                 let message = format!(
-                    "DLQReplay {other} is running on the same group or dead-letter topic. This one starts after it, or ends as SelectionChanged if any of its messages are sent by then"
+                    "DLQReplay {other} has not finished on the same group or dead-letter topic. If it is paused, resume or cancel it. This one starts after it, or ends as SelectionChanged if any of its messages are sent by then"
                 );
                 return self.wait(object, Reason::WaitingForReplay, &message).await;
             }

@@ -144,7 +144,7 @@ pub fn recreated_replay_outcome(first_run: &ReplayHistory, start: &Start) -> (Re
         left => (Reason::SelectionChanged, format!(", and left {left} of {} messages", start.selected.count())),
     };
     let message = format!(
-        "a DLQReplay with this name and spec has already run{detail}; the object was recreated since, and nothing is sent. To replay the current dead letters, create one with a different name that does not include replayed messages"
+        "a DLQReplay with this name and spec has already run{detail}; the object was recreated since, and nothing is sent. To replay the current dead letters, use a different name, and select only open messages"
     );
     (reason, message)
 }

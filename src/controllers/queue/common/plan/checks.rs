@@ -108,7 +108,9 @@ impl Check {
     /// Describes connection settings that could not be resolved. This is retried, because a Secret may be created later.
     pub fn connect_error(error: &ConnectError) -> Self {
         let reason = match error {
-            ConnectError::SecretNotFound { .. } | ConnectError::KeyNotFound { .. } => Reason::SecretMissing,
+            ConnectError::SecretNotFound { .. }
+            | ConnectError::ClusterCaNotFound { .. }
+            | ConnectError::KeyNotFound { .. } => Reason::SecretMissing,
             ConnectError::Forbidden { .. } => Reason::NotAuthorized,
             ConnectError::InvalidLogin { .. } => Reason::KafkaAuthFailed,
             ConnectError::ApiServerUnavailable { .. } => Reason::ApiServerUnavailable,

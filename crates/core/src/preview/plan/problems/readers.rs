@@ -77,7 +77,8 @@ fn not_allowed(input: &RuleInput<'_>) -> Option<Problem> {
     let (groups_by_entry, messages) = receivers(input, |group| !is_allowed(input, group))?;
     // The suggested list replaces the current one, so it must repeat the current entries.
     let entries = input.request.spec.allow_other_readers.iter().chain(groups_by_entry.keys());
-    let allow = Remedy::set("allow that", [SpecField::AllowOtherReaders.to_all(entries.take(MAX_ENTRIES).cloned())]);
+    let allow =
+        Remedy::set("accept the duplicates", [SpecField::AllowOtherReaders.to_all(entries.take(MAX_ENTRIES).cloned())]);
     let cause = format!(
         "other groups would also receive the messages: {}. They would process them again even if they had not failed there. Consumers without a group cannot be detected",
         list(input, &groups_by_entry)
