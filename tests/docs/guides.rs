@@ -25,6 +25,7 @@ async fn replay() {
 
     reader.follow_until("## If the replay stops").await;
     shop.reject_swiss(300..400).await;
+    shop.deploy(failing((300..400).filter(|id| is_swiss(*id)).skip(1), "REJECT")).await;
     reader.follow_until("Fix the consumer, and").await;
     shop.deploy(accept()).await;
     reader.finish(&[RETURNED]).await;

@@ -26,10 +26,11 @@ pub const WITHOUT_HELM: &[&str] = &[
     "helm install redrive .* --take-ownership$",
 ];
 
-const SUBSTITUTIONS: [(&str, &str); 5] = [
+const SUBSTITUTIONS: [(&str, &str); 6] = [
     ("dist/redrive-0.2.0.tgz", "charts/redrive --set image.repository=registry.example/redrive"),
     ("my-cluster", "our"),
     ("kafka orders {ALLOWED_NAMESPACES}={object_namespace}", "kafka our redrive.dev/allowed-namespaces=billing"),
+    ("-f values.yaml", "-f charts/redrive/values.yaml"),
     ("TAG", "0.1.1"),
     // The namespace is deleted first, and on a slow machine its objects can disappear before kubectl deletes them.
     ("delete -k manifests", "delete -k manifests --ignore-not-found"),

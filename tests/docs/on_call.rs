@@ -23,7 +23,7 @@ pub const AFTER_REPLAY: &[&str] = &[
     "text: kubectl -n shop annotate .*/orphan=",
 ];
 
-const SUBSTITUTIONS: [(&str, &str); 12] = [
+const SUBSTITUTIONS: [(&str, &str); 13] = [
     ("orders-first", "running"),
     ("-1@81", "-0@8"),
     ("dlqreplay orders", "dlqreplay running"),
@@ -31,6 +31,7 @@ const SUBSTITUTIONS: [(&str, &str); 12] = [
     ("}}", "}"),
     ("shop", NAME),
     ("orders", NAME),
+    ("billing", NAME),
     ("QUEUE_NAME", NAME),
     ("QUEUE_KIND", "sharegroupdlq"),
     ("NAME", NAME),

@@ -49,11 +49,24 @@ async fn guides_lead_from_the_release_to_its_removal() {
     let release = Release::uninstalled().await;
     follow(Reader::open_as("release", user_with_dist().await)).await;
     follow(Reader::open_as("install", user_with_dist().await)).await;
+    create_queue_with_finalizer(&release).await;
     follow(Reader::open_as("uninstall", user_with_dist().await)).await;
 
     until("the pods to terminate", || release.pods(), Vec::is_empty).await;
     let left = release.kubectl("get crds,clusterroles,validatingadmissionpolicies -o name").await;
     assert!(!left.contains("redrive"), "{left}");
+}
+
+async fn create_queue_with_finalizer(release: &Release) {
+    let queue = json!({
+        "apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": {"name": "orders", "namespace": "shop"},
+        "spec": {"kafka": {"bootstrapServers": BROKER}, "groupId": "uninstalled", "deletionPolicy": "Delete"},
+    });
+    // This starts the broker.
+    clients().await;
+    release.cluster.create_namespace("shop").await;
+    release.cluster.kubectl_with_stdin(&["apply", "-f", "-"], &queue.to_string()).await.expect("the queue is valid");
+    run("kubectl -n shop wait sgdlq/orders --for 'jsonpath={.metadata.finalizers[0]}' --timeout 2m").await;
 }
 
 async fn user_with_dist() -> User {
