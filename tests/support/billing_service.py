@@ -25,6 +25,8 @@ OUTAGE = range(200, 500)
 POISON = (260, 311, 402, 475)
 # This order of the outage is healthy, but its replay times out.
 UNLUCKY = 444
+# A replay can start with either partition, so the first orders of both must not hit a second bug.
+WITHOUT_VOUCHERS = range(20)
 
 BUGS: dict[str, tuple[Callable[[dict], bool], str]] = {
     "rates": (lambda order: order["currency"] == "CHF", "IllegalArgumentException: No exchange rate for CHF"),
@@ -43,6 +45,8 @@ def produce(producer: Producer, topic: str) -> None:
             "method": choose(["voucher"] + 6 * ["card"] + 5 * ["invoice"]),
             "amount": "12,50" if number in POISON else f"{choose(range(10, 99))}.50",
         }
+        if number in WITHOUT_VOUCHERS:
+            order["method"] = "card"
         producer.produce(topic, key=f"order-{number}", value=json.dumps(order), partition=number % 2)
         if number >= BACKLOG:
             time.sleep(1 / ORDERS_PER_SECOND)
