@@ -16,6 +16,14 @@ async function signIn(role) {
   await user.sees(`as system:serviceaccount:${NAME}:${role}`);
 }
 
+/** Fetches the queue's causes without leaving the current page. */
+async function fetchCauses({ page }) {
+  const fetchText = (url) => fetch(url).then(async (response) => [response.status, await response.text()]);
+  const [status, html] = await page.evaluate(fetchText, `${QUEUE}/findings`);
+  assert.equal(status, 200, html);
+  return html;
+}
+
 async function hasNoPermissionsOfItsOwn() {
   for (const role of ["viewer", "previewer", "replayer"]) {
     await kubectl(`create serviceaccount ${role} -n ${NAME}`);
@@ -108,7 +116,10 @@ async function replayerSignsInThroughProxy() {
   for (const viewer of [user, other]) await viewer.open(`/replays/${NAME}/${preview}`);
   await other.check("Leave 1 message in the queue");
   await other.type("Reason", MARKUP);
+  assert.match(await fetchCauses(other), /of cause 1/);
   await other.press("Replay 5 messages");
+  await other.sees(/Done\. \d+ processed/);
+  assert.doesNotMatch(await fetchCauses(other), /of cause 1/, "the causes are from before the replay");
   for (const viewer of [user, other]) await viewer.sees(/Done\. \d+ processed/, "Skipped 1", `Reason ${MARKUP}`);
   assert.equal((await request("replayed", NAME, preview)).length, 5);
   await other.open(`${QUEUE}?include-replayed=on&key=bidi`);

@@ -3,8 +3,8 @@
 
 use super::context::RequestContext;
 use super::queue;
-use crate::api::{Permission, QueueView};
-use crate::failure::{Failure, FailureKind};
+use crate::api::{Permission, QueueView, Scope};
+use crate::failure::{Failure, FailureKind, unless_forbidden};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use redrive_api::DlqRef;
@@ -16,7 +16,7 @@ use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 const MAX_CACHED_QUEUES: usize = 50;
-/// How long the findings on a page may be reused while the queue's status stays the same.
+/// How long the findings on a page may be reused while the queue's [version](queue::version) stays the same.
 const CURRENT_TTL: Duration = Duration::from_secs(20);
 /// How long they may be reused to choose columns and highlights, which stay useful when the counts change.
 const RECENT_TTL: Duration = Duration::from_secs(300);
@@ -61,13 +61,16 @@ impl RequestContext {
     }
 
     async fn explain(&self, id: &DlqRef, reuse: Reuse) -> Result<(QueueView, Option<Arc<WhyAnswer>>), Failure> {
+        let replays = async { unless_forbidden(self.cluster.replays(Scope::Namespace).await) };
+        let (queue, replays, denial) =
+            tokio::try_join!(self.cluster.queue(id), replays, self.missing_permission(Permission::ReadMessages, id))?;
         // A cached result must not outlive the permission to read it.
-        let (queue, denial) =
-            tokio::try_join!(self.cluster.queue(id), self.missing_permission(Permission::ReadMessages, id))?;
         if let Some(denial) = denial {
             return Err(FailureKind::Forbidden.with_message(denial));
         }
-        let version = queue::version(&queue, &[]);
+
+        // A replay or dismissal closes messages before the queue's status shows it.
+        let version = queue::version(&queue, &replays.unwrap_or_default());
         let mut entries = self.login.explanations.0.lock().await;
         entries.retain(|entry| entry.started.elapsed() < RECENT_TTL);
         let cached = entries.iter().find(|entry| entry.queue == queue.uid() && entry.is_usable(&version, reuse));
