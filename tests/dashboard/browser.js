@@ -50,16 +50,18 @@ class BrowserUser {
   }
 
   button(name) {
-    return this.page.getByRole("button", { name });
+    // "Replay 6…" must not match "Replay 6… of cause 1", which can load first.
+    return this.page.getByRole("button", { name, exact: String(name).endsWith("…") });
   }
 
+  /** Returns the focused element. Unlike the keyboard's `press`, its own waits for a navigation that the key starts. */
   async tabTo(locator) {
     activeUser = this;
     const element = await locator.first().elementHandle();
     await this.page.waitForLoadState();
     for (let presses = 0; presses < 200; presses++) {
       const position = await element.evaluate((target) => target.compareDocumentPosition(document.activeElement));
-      if (position === 0) return;
+      if (position === 0) return element;
       const focusFollows = position & DOCUMENT_POSITION_FOLLOWING;
       await this.page.keyboard.press(focusFollows ? "Shift+Tab" : "Tab");
     }
@@ -68,8 +70,8 @@ class BrowserUser {
 
   async press(name) {
     const summary = this.page.locator("summary").filter({ hasText: name });
-    await this.tabTo(this.button(name).or(this.page.getByRole("link", { name })).or(summary));
-    await this.page.keyboard.press("Enter");
+    const element = await this.tabTo(this.button(name).or(this.page.getByRole("link", { name })).or(summary));
+    await element.press("Enter");
   }
 
   async check(name) {
@@ -78,10 +80,10 @@ class BrowserUser {
   }
 
   async type(label, text, finalKey) {
-    await this.tabTo(this.page.getByLabel(label, { exact: true }));
+    const element = await this.tabTo(this.page.getByLabel(label, { exact: true }));
     await this.page.keyboard.press("ControlOrMeta+A");
     await this.page.keyboard.insertText(text);
-    if (finalKey) await this.page.keyboard.press(finalKey);
+    if (finalKey) await element.press(finalKey);
   }
 
   async download(name) {

@@ -83,8 +83,7 @@ async function returnedMessageIsFoundByItsSource() {
   await user.sees(`Source ${NAME}-0@45 Dead letter`, /First failed, .* It failed again\. .* Failed again/);
   await user.press("More filters");
   await user.check("Only those that failed again");
-  // The current page shows the same message, so its text cannot tell when the next one has loaded.
-  await Promise.all([user.page.waitForEvent("load"), user.press("Apply filters")]);
+  await user.press("Apply filters");
   await user.sees("1 of 4", "order-45 failed again");
   assert.match(await runCommand(await user.command("messages")), /order-45/);
 }
